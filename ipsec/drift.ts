@@ -1,4 +1,4 @@
-/** Compares the IPsec that a kernel has with what is wanted, to show both to people. No text has a key. All functions are pure. */
+/** Reports the drift between the wanted IPsec state and the kernel's. The report contains no key material. All functions are pure. */
 import { type Association, formatSpi, type ObservedAssociation, type Policy } from "../native-bindings/xfrm/index.js";
 import { expectedPeers } from "./expected.js";
 import { isOurAssociation, isOurPolicy } from "./identity.js";
@@ -24,7 +24,7 @@ export function compareIpsec(observed: ObservedIpsec, wanted: IpsecWanted): read
       wanted.localAddress,
     ),
     ...comparePolicies(
-      // Those for marked datagrams come and go with the generations of the associations.
+      // Policies for marked datagrams are left out: they exist only while an association of the second generation is in use.
       observed.policies.filter((policy) => isOurPolicy(policy) && policy.mark === undefined),
       peers.map(({ policy }) => policy),
     ),
@@ -32,7 +32,7 @@ export function compareIpsec(observed: ObservedIpsec, wanted: IpsecWanted): read
 }
 
 /**
- * Describes what drops datagrams that are not encrypted, in one direction.
+ * Builds the report's row for the guard that drops unencrypted datagrams in one direction.
  * @param dropped how many it has dropped; undefined when it is not there
  */
 export function guardDrift(direction: "sent" | "received", dropped: bigint | undefined, networkId = ""): IpsecDrift {
@@ -54,18 +54,18 @@ function compareAssociations(
   const byId = new Map<string, ObservedAssociation[]>();
   for (const one of found) byId.set(associationId(one), [...(byId.get(associationId(one)) ?? []), one]);
   const rows = wanted.map((association): IpsecDrift => {
-    const some = byId.get(associationId(association));
+    const generations = byId.get(associationId(association));
     byId.delete(associationId(association));
     const row = { kind: "association", key: nameOf(association, localAddress), wanted: "rfc4106(gcm(aes))" } as const;
-    if (!some) return { ...row, state: "missing" };
-    const isRight = some.some((one) => sameAssociation(one, association));
-    return { ...row, found: usageOf(some), state: isRight ? "present" : "different" };
+    if (!generations) return { ...row, state: "missing" };
+    const matches = generations.some((one) => sameAssociation(one, association));
+    return { ...row, found: usageOf(generations), state: matches ? "present" : "different" };
   });
   const rest = [...byId.values()].map(
-    (some): IpsecDrift => ({
+    (generations): IpsecDrift => ({
       kind: "association",
-      key: nameOf(some[0]!, localAddress),
-      found: usageOf(some),
+      key: nameOf(generations[0]!, localAddress),
+      found: usageOf(generations),
       state: "extra",
     }),
   );
@@ -75,11 +75,11 @@ function compareAssociations(
 function comparePolicies(found: readonly Policy[], wanted: readonly Policy[]): readonly IpsecDrift[] {
   const byKey = new Map(found.map((policy) => [policyKey(policy), policy]));
   const rows = wanted.map((policy): IpsecDrift => {
-    const there = byKey.get(policyKey(policy));
+    const existing = byKey.get(policyKey(policy));
     byKey.delete(policyKey(policy));
     const row = { kind: "policy", key: `to ${policy.selector.destination}`, wanted: describe(policy) } as const;
-    if (!there) return { ...row, state: "missing" };
-    return { ...row, found: describe(there), state: samePolicy(there, policy) ? "present" : "different" };
+    if (!existing) return { ...row, state: "missing" };
+    return { ...row, found: describe(existing), state: samePolicy(existing, policy) ? "present" : "different" };
   });
   const rest = [...byKey.values()].map(
     (policy): IpsecDrift => ({

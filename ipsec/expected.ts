@@ -1,7 +1,7 @@
 /**
- * The associations and policies that follow from what is wanted. All functions are pure.
+ * Derives the security associations and policies from the wanted state. All functions are pure.
  *
- * For each peer there is an association to receive with for every key, one to send with, and a policy that leads the
+ * For each peer there is an inbound association for every key, one outbound association, and a policy that directs the
  * datagrams of encrypted networks to it.
  */
 import { type Association, type Policy, xfrm } from "../native-bindings/xfrm/index.js";
@@ -9,20 +9,21 @@ import { ENCRYPT_MARK, ENCRYPTED_SOURCE_PORT, INTERFACE_ID, REQUEST_ID } from ".
 import { spiOf } from "./spi.js";
 import type { IpsecKey, IpsecWanted } from "./wanted.js";
 
+/** The cipher (AES-GCM, RFC 4106) and the length of its integrity check value are Docker's, so that nodes of both kinds interoperate. */
 const ALGORITHM = "rfc4106(gcm(aes))";
 const ICV_BITS = 64;
 const IPPROTO_UDP = 17;
 
 export interface ExpectedPeer {
   readonly receiving: readonly Association[];
-  /** Without a mark: see {@link ./generation.ts}. */
+  /** The outbound association, without the mark that selects its generation: see {@link ./generation.ts}. */
   readonly sending: Association;
   readonly policy: Policy;
 }
 
 export function expectedPeers({ localAddress, vxlanPort, peers }: IpsecWanted): readonly ExpectedPeer[] {
   return peers.map(({ address, sendKey, receiveKeys }) => {
-    // On the wire, both modes look alike. In this one, encrypted datagrams have a route of their own.
+    // BEET mode looks like transport mode on the wire, but the kernel routes the datagram again after encrypting it.
     const sending = { ...association(localAddress, sendKey, address), mode: xfrm.XFRM_MODE_BEET };
     return {
       receiving: receiveKeys.map((key) => ({
@@ -71,7 +72,7 @@ function policyFor({ source, destination, protocol, spi, mode, requestId }: Asso
   };
 }
 
-/** The same policy for marked datagrams, which finds the other generation of the association. */
+/** Returns a copy of the policy for marked datagrams, which selects the second generation of the association. */
 export function forMarked(policy: Policy): Policy {
   return { ...policy, priority: 0, mark: { value: ENCRYPT_MARK, mask: 0xffffffff } };
 }

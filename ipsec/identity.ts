@@ -1,16 +1,16 @@
-/** What makes an association, a policy or a packet one of encrypted overlay networks. */
+/** The ids and names that identify the associations, policies, packets and devices of encrypted overlay networks. */
 import { type Association, type Policy, xfrm } from "../native-bindings/xfrm/index.js";
 
-/** The request id of all associations of encrypted networks, as Docker has it. Other programs that use IPsec have others. */
+/** The request id (reqid) that distinguishes our associations from those of other IPsec programs. Docker uses the same value. */
 export const REQUEST_ID = 0xd0c4e3;
 /**
  * The UDP source port of encrypted networks' datagrams, by which policies select them. The kernel takes the source ports of other datagrams
  * from a range that begins at 1024 or above. Nobody outside sees the port.
  */
 export const ENCRYPTED_SOURCE_PORT = 789;
-/** Interface id of the associations to receive with: what they decrypt arrives by the device with this id. */
+/** XFRM interface id of the inbound associations: decrypted packets arrive on the xfrm device with this id. It reuses {@link REQUEST_ID}. */
 export const INTERFACE_ID = 0xd0c4e3;
-/** The packet mark by which a policy selects the datagrams that the other generation of an association is for: see {@link ./generation.ts}. */
+/** The packet mark that selects the second generation of an association: see {@link ./generation.ts}. The value is Docker's mark for encryption. */
 export const ENCRYPT_MARK = 0xd0c4e3;
 
 export function isOurAssociation({ requestId, protocol }: Association): boolean {

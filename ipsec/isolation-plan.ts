@@ -6,14 +6,14 @@ export interface FoundDevice {
   readonly kind: string;
   readonly index: number;
   readonly up: boolean;
-  /** Of an xfrm device. */
+  /** The XFRM interface id; present only for an xfrm device. */
   readonly interfaceId?: number;
 }
 
 export interface ActualIsolation {
   /** The link that drops what no policy encrypts. */
   readonly blackhole?: FoundDevice;
-  /** The device for decrypted datagrams, while it is still in the host's namespace: an agent ended before it had moved it. */
+  /** The xfrm device, if it is still in the host's namespace because an agent exited between creating and moving it. */
   readonly unmoved?: FoundDevice;
   readonly hasNamespace: boolean;
   readonly decrypted?: FoundDevice;
@@ -36,7 +36,10 @@ export type IsolationStep =
 
 const LOOPBACK_PREFIX = "127.0.0.1/8";
 
-/** @param localAddress the address to which other nodes send; absent when no network of the node is encrypted */
+/**
+ * Plans the steps that create, repair or remove the blackhole link, the xfrm device and its namespace.
+ * @param localAddress the address to which other nodes send; absent when no network of the node is encrypted
+ */
 export function planIsolation(actual: ActualIsolation, localAddress: string | undefined): readonly IsolationStep[] {
   const { blackhole, unmoved, hasNamespace, decrypted, addresses } = actual;
   const drops = blackhole?.kind === "dummy" && blackhole.index === BLACKHOLE_INDEX;
@@ -45,7 +48,7 @@ export function planIsolation(actual: ActualIsolation, localAddress: string | un
   if (unmoved) add("remove-unmoved");
   if (localAddress === undefined) {
     if (drops) add("remove-blackhole");
-    // The namespace takes a moment to go, and until then no other device could have the same interface id.
+    // The kernel deletes a namespace asynchronously, so the device is removed first to release its interface id at once.
     if (decrypted) add("remove-decrypted");
     if (hasNamespace) add("remove-namespace");
     return steps;
@@ -54,10 +57,10 @@ export function planIsolation(actual: ActualIsolation, localAddress: string | un
   if (!drops) add("create-blackhole");
   if (!(drops && blackhole.up)) add("set-blackhole-up");
   if (!hasNamespace) add("create-namespace");
-  const isRight = decrypted?.kind === "xfrm" && decrypted.interfaceId === INTERFACE_ID;
-  if (decrypted && !isRight) add("remove-decrypted");
-  if (!isRight) add("create-decrypted");
-  if (!(isRight && decrypted.up)) add("set-decrypted-up");
+  const isDeviceValid = decrypted?.kind === "xfrm" && decrypted.interfaceId === INTERFACE_ID;
+  if (decrypted && !isDeviceValid) add("remove-decrypted");
+  if (!isDeviceValid) add("create-decrypted");
+  if (!(isDeviceValid && decrypted.up)) add("set-decrypted-up");
   const own = `${localAddress}/32`;
   for (const prefix of addresses) {
     if (prefix !== own && prefix !== LOOPBACK_PREFIX) steps.push({ kind: "remove-address", prefix });

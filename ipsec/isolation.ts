@@ -1,10 +1,10 @@
 /**
- * Keeps clear text apart from encrypted networks, by where packets can go instead of by rules that look at each of them:
+ * Keeps clear text apart from encrypted networks, by routing and namespaces instead of packet filter rules:
  *
  * - What the networks' VXLAN devices send is routed to a link that drops everything. The policies of IPsec give encrypted datagrams a route of their own.
  * - The devices that receive are in a namespace in which nothing arrives but what the networks' associations have decrypted.
  *
- * So nothing opens when somebody flushes rules, policies or associations, and all of it stays when the agent ends.
+ * The isolation therefore fails closed when rules, policies or associations are flushed, and it outlives the agent.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import {
@@ -24,7 +24,7 @@ import { INTERFACE_ID } from "./identity.js";
 import { type ActualIsolation, type FoundDevice, type IsolationStep, planIsolation } from "./isolation-plan.js";
 import { BLACKHOLE, BLACKHOLE_INDEX, DECRYPTED, decryptedNamespace } from "./names.js";
 
-/** The largest that the kernel takes, so that it never limits the VXLAN devices above it. */
+/** MTU of the blackhole link: the size of the largest IPv4 packet, so that it never limits the VXLAN devices above it. */
 const BLACKHOLE_MTU = 65_535;
 const LOOPBACK = "lo";
 const IPV6_OFF = "net/ipv6/conf/default/disable_ipv6";
@@ -32,10 +32,10 @@ const IPV6_OFF = "net/ipv6/conf/default/disable_ipv6";
 const NO_REVERSE_PATH = { "net/ipv4/conf/all/rp_filter": 0, "net/ipv4/conf/default/rp_filter": 0 } as const;
 
 export class Isolation {
-  readonly #place: string;
+  readonly #namespaceName: string;
 
   constructor(nodeId: string) {
-    this.#place = decryptedNamespace(nodeId);
+    this.#namespaceName = decryptedNamespace(nodeId);
   }
 
   /**
@@ -60,8 +60,8 @@ export class Isolation {
       ...optional("blackhole", host.link({ name: BLACKHOLE })),
       ...optional("unmoved", host.link({ name: DECRYPTED })),
     };
-    if (!namespaceExists(this.#place)) return { ...found, hasNamespace: false, addresses: [] };
-    using namespace = openNamespace(this.#place);
+    if (!namespaceExists(this.#namespaceName)) return { ...found, hasNamespace: false, addresses: [] };
+    using namespace = openNamespace(this.#namespaceName);
     using socket = inNamespace(namespace, () => RouteSocket.open());
     return {
       ...found,
@@ -81,21 +81,21 @@ export class Isolation {
         host.execute(deleteLink({ name: BLACKHOLE }));
         return;
       case "set-blackhole-up":
-        // Otherwise the kernel announces the link to neighbours that it has not.
+        // With IPv6 on, the kernel would send neighbour discovery packets on the link, which would count as dropped datagrams.
         disableIpv6(BLACKHOLE);
         host.execute(setLink({ name: BLACKHOLE }, { up: true }));
         return;
       case "create-namespace":
-        createNamespace(this.#place).close();
+        createNamespace(this.#namespaceName).close();
         return;
       case "remove-namespace":
-        removeNamespace(this.#place);
+        removeNamespace(this.#namespaceName);
         return;
       case "remove-unmoved":
         host.execute(deleteLink({ name: DECRYPTED }));
         return;
       case "create-decrypted": {
-        using namespace = openNamespace(this.#place);
+        using namespace = openNamespace(this.#namespaceName);
         writeSysctls(namespace, NO_REVERSE_PATH);
         if (readSysctl(namespace, IPV6_OFF) !== undefined) writeSysctl(namespace, IPV6_OFF, 1);
         // The device serves the associations of the namespace that it was created in, wherever it is moved to.
@@ -104,7 +104,7 @@ export class Isolation {
         return;
       }
       default: {
-        using namespace = openNamespace(this.#place);
+        using namespace = openNamespace(this.#namespaceName);
         using socket = inNamespace(namespace, () => RouteSocket.open());
         socket.execute(operationInside(step, socket));
       }

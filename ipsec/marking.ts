@@ -13,17 +13,19 @@ import { ENCRYPT_MARK } from "./identity.js";
 const TABLE: TableId = { family: "bridge", table: "tswarm-ipsec" };
 const CHAIN = "mark";
 const BASE = { type: "filter", hook: "postrouting", priority: 0 } as const;
+/** Size of an interface name: IFNAMSIZ of include/uapi/linux/if.h. */
 const INTERFACE_NAME_BYTES = 16;
 
 /**
- * Marks what leaves by a VXLAN device of the thread's namespace, or no longer does. The rule goes with the namespace.
+ * Adds or removes the rule that marks frames leaving by a VXLAN device of the thread's namespace. The rule is deleted with the
+ * namespace.
  * @throws NftTransactionError, NetlinkError, NetlinkTransportError, SystemCallError
  */
 export function markFrames(device: string, isWanted: boolean): void {
   using socket = NftSocket.open();
   const hasTable = socket.tables(TABLE.family).some(({ table }) => table === TABLE.table);
   const expressions = markingExpressions(device);
-  if (isWanted ? hasTable && marks(socket, expressions) : !hasTable) return;
+  if (isWanted ? hasTable && hasMarkRule(socket, expressions) : !hasTable) return;
   const batch = new NftBatch();
   if (hasTable) batch.deleteTable(TABLE);
   if (isWanted) {
@@ -35,7 +37,7 @@ export function markFrames(device: string, isWanted: boolean): void {
   socket.commit(batch);
 }
 
-function marks(socket: NftSocket, wanted: readonly Expression[]): boolean {
+function hasMarkRule(socket: NftSocket, wanted: readonly Expression[]): boolean {
   const [rule, ...others] = socket.rules(TABLE);
   const hasChain = socket
     .chains(TABLE.family)

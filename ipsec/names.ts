@@ -5,7 +5,7 @@ import { namespaceName } from "../netns/names.js";
  * encrypts get another route.
  */
 export const BLACKHOLE = "tswarm-ipsec";
-/** Its index, the same on every host. The kernel numbers links from 1. */
+/** Interface index of the blackhole link, the same on every host. It is far above the indexes that the kernel assigns, which count up from 1. */
 export const BLACKHOLE_INDEX = 0xd0c4e3;
 /** Name of the device by which decrypted datagrams arrive. */
 export const DECRYPTED = "tswarm-esp";

@@ -5,9 +5,9 @@ import { associationId, type IpsecStep, type ObservedIpsec, planIpsec } from "./
 import { applySteps } from "./steps.js";
 import type { IpsecWanted } from "./wanted.js";
 
-/** How long an association stays that nothing needs any more: packets may be on their way with it. */
+/** Grace period before an unused association is deleted: well above a packet's time in flight, yet short enough that retired keys stop working soon. */
 const LINGER_MS = 2000;
-const NOTHING: ObservedIpsec = { associations: [], policies: [] };
+const EMPTY_STATE: ObservedIpsec = { associations: [], policies: [] };
 
 export class PeerTunnels {
   /** The associations that nothing needs, with the time at which that was first seen. */
@@ -19,10 +19,13 @@ export class PeerTunnels {
     return this.#marks;
   }
 
-  /** Creates and repairs what leads to the peers. @returns what the kernel refused, one line each */
+  /**
+   * Creates and repairs the associations and policies of all peers.
+   * @returns what the kernel refused, one line each
+   */
   extend(wanted: IpsecWanted): readonly string[] {
     using socket = XfrmSocket.open();
-    const { extend, marks } = planIpsec(look(socket), wanted);
+    const { extend, marks } = planIpsec(dumpState(socket), wanted);
     const refused = applySteps(socket, extend);
     this.#marks = marks;
     return refused;
@@ -33,14 +36,14 @@ export class PeerTunnels {
    * @returns what the kernel refused, and whether nothing is left that is not wanted
    */
   trim(wanted: IpsecWanted): { readonly refused: readonly string[]; readonly isDone: boolean } {
-    const { trim } = planIpsec(observed(), wanted);
-    const ripe = this.#ripe(trim);
-    return { refused: remove(ripe), isDone: trim.length === 0 };
+    const { trim } = planIpsec(readState(), wanted);
+    const due = this.#dueSteps(trim);
+    return { refused: remove(due), isDone: trim.length === 0 };
   }
 
-  /** Reads what the kernel has, without associations that have just been replaced: they still serve the packets on their way. */
+  /** Reads the kernel's associations and policies, leaving out unused associations that are still within their grace period. */
   observe(): ObservedIpsec {
-    const { associations, policies } = observed();
+    const { associations, policies } = readState();
     const now = performance.now();
     const settled = associations.filter(
       (association) => now - (this.#unneeded.get(identityOf(association)) ?? Number.NEGATIVE_INFINITY) > LINGER_MS,
@@ -50,10 +53,10 @@ export class PeerTunnels {
 
   /** Removes everything at once. @returns what the kernel refused, one line each */
   clear(): readonly string[] {
-    return remove(planIpsec(observed(), undefined).trim);
+    return remove(planIpsec(readState(), undefined).trim);
   }
 
-  #ripe(steps: readonly IpsecStep[]): readonly IpsecStep[] {
+  #dueSteps(steps: readonly IpsecStep[]): readonly IpsecStep[] {
     const now = performance.now();
     const before = this.#unneeded;
     this.#unneeded = new Map();
@@ -73,18 +76,18 @@ function remove(steps: readonly IpsecStep[]): readonly string[] {
   return applySteps(socket, steps);
 }
 
-/** Looks at the kernel; one without IPsec has nothing. */
-function observed(): ObservedIpsec {
+/** Reads the associations and policies through a new socket. The result is empty on a kernel without IPsec. */
+function readState(): ObservedIpsec {
   try {
     using socket = XfrmSocket.open();
-    return look(socket);
+    return dumpState(socket);
   } catch (error) {
-    if (error instanceof SystemCallError && error.code === "EPROTONOSUPPORT") return NOTHING;
+    if (error instanceof SystemCallError && error.code === "EPROTONOSUPPORT") return EMPTY_STATE;
     throw error;
   }
 }
 
-function look(socket: XfrmSocket): ObservedIpsec {
+function dumpState(socket: XfrmSocket): ObservedIpsec {
   return { associations: socket.associations(), policies: socket.policies() };
 }
 

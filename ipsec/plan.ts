@@ -1,6 +1,6 @@
 /**
- * Plans the steps from the kernel's associations and policies to the wanted ones, in an order in which no packet is lost: a peer's
- * packets are understood before it can send them, an association exists before a policy leads to it, and it goes some time after.
+ * Plans the steps from the kernel's associations and policies to the wanted ones, in an order that loses no packet: inbound
+ * associations come first, an outbound association exists before a policy refers to it, and unused ones are removed last.
  */
 import type { Association, ObservedAssociation, Policy } from "../native-bindings/xfrm/index.js";
 import { expectedPeers, forMarked } from "./expected.js";
@@ -18,15 +18,18 @@ export type IpsecStep =
   | { readonly kind: "set-policy" | "remove-policy"; readonly policy: Policy };
 
 export interface IpsecPlan {
-  /** What has to exist before packets of new peers and keys arrive. */
+  /** The steps that create what has to exist before packets of new peers and keys arrive. */
   readonly extend: readonly IpsecStep[];
-  /** What nothing needs any more. Packets on their way may still use an association for a moment. */
+  /** The steps that remove unused policies and associations. Packets in flight may still need an association for a moment. */
   readonly trim: readonly IpsecStep[];
   /** Whether frames have to be marked, after {@link extend}: see {@link ./generation.ts}. */
   readonly marks: boolean;
 }
 
-/** @param wanted absent where the node has no encrypted network */
+/**
+ * Compares the observed associations and policies with the wanted ones, and returns the steps that reconcile them.
+ * @param wanted absent where the node has no encrypted network
+ */
 export function planIpsec(observed: ObservedIpsec, wanted: IpsecWanted | undefined): IpsecPlan {
   const found = new Associations(observed.associations.filter(isOurAssociation));
   const policies = new Map(observed.policies.filter(isOurPolicy).map((policy) => [policyKey(policy), policy]));
@@ -51,8 +54,8 @@ export function planIpsec(observed: ObservedIpsec, wanted: IpsecWanted | undefin
   };
 }
 
-/** What makes an association to send with be there, and its generation. */
-interface Sending {
+/** The steps that install an outbound association, and the generation that it has afterwards. */
+interface OutboundPlan {
   readonly generation: number;
   readonly steps: readonly IpsecStep[];
 }
@@ -82,7 +85,7 @@ class Associations {
     return [...found.map(removal), { kind: "add-association", association: wanted }];
   }
 
-  send(wanted: Association): Sending {
+  send(wanted: Association): OutboundPlan {
     const id = associationId(wanted);
     if (this.#kept.has(id)) return { generation: 0, steps: [] };
     this.#kept.add(id);
@@ -96,7 +99,7 @@ class Associations {
       return { generation: generationOf(fresh), steps: foreign.map(removal) };
     }
     this.#byId.delete(id);
-    // With both near their end, which takes hours without an agent, one has to go first.
+    // If both generations are past the soft limit, which takes hours without an agent, one has to be removed first.
     const used = new Set(expiring.slice(0, GENERATIONS.length - 1).map(generationOf));
     const generation = GENERATIONS.findIndex((_, one) => !used.has(one));
     const mark = GENERATIONS[generation]!;
@@ -120,9 +123,9 @@ function removal(association: Association): IpsecStep {
 
 function policySteps(wanted: Policy, found: Map<string, Policy>): readonly IpsecStep[] {
   const key = policyKey(wanted);
-  const there = found.get(key);
+  const existing = found.get(key);
   found.delete(key);
-  return there && samePolicy(there, wanted) ? [] : [{ kind: "set-policy", policy: wanted }];
+  return existing && samePolicy(existing, wanted) ? [] : [{ kind: "set-policy", policy: wanted }];
 }
 
 export function associationId({ destination, spi }: Association): string {

@@ -7,11 +7,12 @@
  */
 import { ipToBytes } from "../native-bindings/address-text.js";
 
+/** The offset basis and the prime of 32-bit FNV-1a. */
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
-/** What is before an IPv4 address in its form of 16 bytes. */
-const MAPPED = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+/** The first 12 bytes of an IPv4-mapped IPv6 address (RFC 4291). */
+const IPV4_MAPPED_PREFIX = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
 export function spiOf(sender: string, tag: number, receiver: string): number {
   const afterSender = withAddress(FNV_OFFSET, sender);
@@ -21,7 +22,7 @@ export function spiOf(sender: string, tag: number, receiver: string): number {
 
 function withAddress(hash: number, address: string): number {
   const bytes = ipToBytes(address);
-  return withBytes(bytes.length === 4 ? withBytes(hash, MAPPED) : hash, bytes);
+  return withBytes(bytes.length === 4 ? withBytes(hash, IPV4_MAPPED_PREFIX) : hash, bytes);
 }
 
 function withBytes(before: number, bytes: ArrayLike<number>): number {

@@ -9,14 +9,17 @@ import {
 } from "../native-bindings/xfrm/index.js";
 import type { IpsecStep } from "./plan.js";
 
-/** What somebody else has done already. */
-const DONE: ReadonlySet<string> = new Set(["ESRCH", "ENOENT"]);
+/** Error codes that mean that the object to remove no longer exists. */
+const NOT_FOUND_CODES: ReadonlySet<string> = new Set(["ESRCH", "ENOENT"]);
 
-/** @returns what the kernel refused, one line each */
+/**
+ * Executes the steps in their order, and continues after one that fails.
+ * @returns what the kernel refused, one line each
+ */
 export function applySteps(socket: XfrmSocket, steps: readonly IpsecStep[]): readonly string[] {
   const refused = socket.executeAll(steps.map(operationOf));
   return [...refused]
-    .filter(([index, { code }]) => !(steps[index]!.kind.startsWith("remove") && DONE.has(code)))
+    .filter(([index, { code }]) => !(steps[index]!.kind.startsWith("remove") && NOT_FOUND_CODES.has(code)))
     .map(([, error]) => error.message);
 }
 

@@ -13,7 +13,7 @@ import type { IpsecWanted } from "./wanted.js";
 export class IpsecTunnels {
   readonly #isolation: Isolation;
   readonly #peers = new PeerTunnels();
-  /** Whether nothing was wanted and nothing found the last time, so that there is nothing to look at. */
+  /** Whether nothing was wanted and nothing found the last time, so that the kernel need not be read. */
   #isIdle = false;
 
   constructor(nodeId: string) {
@@ -26,7 +26,7 @@ export class IpsecTunnels {
   }
 
   /**
-   * Creates and repairs the devices that the networks' VXLAN devices need, and what leads to their peers.
+   * Creates and repairs the devices that the networks' VXLAN devices need, and the associations and policies of their peers.
    * @returns what the kernel refused, one line each
    * @throws Error when the devices cannot be created
    */

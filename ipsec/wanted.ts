@@ -1,4 +1,4 @@
-/** What encrypted networks need of IPsec on this node. */
+/** The wanted IPsec state of this node's encrypted networks. */
 export interface IpsecWanted {
   /** The address of this node's tunnels, as other nodes know it (IPv4). */
   readonly localAddress: string;
@@ -19,6 +19,6 @@ export interface IpsecPeer {
 export interface IpsecKey {
   /** The low 32 bits of the key's Lamport time, part of the SPI. */
   readonly tag: number;
-  /** 16 bytes. */
+  /** The AES-128 key, 16 bytes long. */
   readonly key: Uint8Array;
 }

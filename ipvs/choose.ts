@@ -98,14 +98,17 @@ export function chooseLoadBalancer(
 
 type Families = Pick<LoadBalancer, "balancesIpv6">;
 
-interface Working extends Families {
+interface UsableDriver extends Families {
   readonly create: () => LoadBalancer;
   readonly iptables?: IptablesFlavour;
   readonly ipv6Refusal?: string;
 }
 
-/** @returns the driver, or the reason why it cannot be used */
-function tryIpvs(): Working | string {
+/**
+ * Probes the IPVS driver with each flavour of iptables.
+ * @returns the driver, or the reason why it cannot be used
+ */
+function tryIpvs(): UsableDriver | string {
   if (!hasIpvs()) return "the kernel has no IPVS (module ip_vs)";
   const reasons: string[] = [];
   for (const flavour of FLAVOURS) {
@@ -117,7 +120,7 @@ function tryIpvs(): Working | string {
   return reasons.join("; ");
 }
 
-function tryFlavour(commands: IptablesCommands): Working | string {
+function tryFlavour(commands: IptablesCommands): UsableDriver | string {
   const working = tryDriver((families) => new FwmarkLoadBalancer(commands, families));
   return typeof working === "string" ? working : { ...working, iptables: commands.flavour };
 }
@@ -128,7 +131,7 @@ function hasIpvs(): boolean {
 }
 
 /** Tests a driver. It is usable when it balances IPv4; IPv6 is optional. */
-function tryDriver(make: (families: Families) => LoadBalancer): Working | string {
+function tryDriver(make: (families: Families) => LoadBalancer): UsableDriver | string {
   const refusal = tryServices(make({ balancesIpv6: false }), PROBE);
   if (refusal !== undefined) return refusal;
   const ipv6Refusal = kernelHasIpv6()
@@ -145,7 +148,7 @@ function tryDriver(make: (families: Families) => LoadBalancer): Working | string
 function tryServices(driver: LoadBalancer, services: readonly VirtualService[]): string | undefined {
   try {
     return inNewNetworkNamespace(() => {
-      raiseLoopback();
+      setLoopbackUp();
       driver.apply(services);
       const faults = driver.observe(services).filter(({ state }) => state !== "present");
       driver.clear();
@@ -160,7 +163,7 @@ function tryServices(driver: LoadBalancer, services: readonly VirtualService[]):
   }
 }
 
-function raiseLoopback(): void {
+function setLoopbackUp(): void {
   using socket = RouteSocket.open();
   socket.execute(setLink({ name: "lo" }, { up: true }));
 }

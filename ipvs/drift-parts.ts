@@ -8,6 +8,7 @@ import type { Sysctl } from "./sysctl.js";
 import type { VirtualRoutes } from "./virtual-routes.js";
 import { isCallable, type Ways } from "./ways.js";
 
+/** One row of a drift report, without the service that it belongs to. */
 export type Part = Omit<DestinationDrift, "serviceId" | "mark">;
 
 export function routePart(virtual: NonNullable<VirtualService["virtual"]>, routes: VirtualRoutes): Part {
@@ -22,7 +23,7 @@ export function routePart(virtual: NonNullable<VirtualService["virtual"]>, route
  * Reports whether the virtual address and the published ports lead to the service or, when it has no destination for new
  * connections, are refused.
  */
-export function markPart(service: VirtualService, ways: Ways): Part {
+export function markPart(service: VirtualService, frontends: Ways): Part {
   const { mark, virtual, published } = service;
   const callable = isCallable(service);
   const problems: string[] = [];
@@ -32,11 +33,11 @@ export function markPart(service: VirtualService, ways: Ways): Part {
   };
   if (virtual) {
     const { address } = virtual;
-    check(address, ways.virtualServices.get(address), ways.virtualAddresses.has(address), true);
+    check(address, frontends.virtualServices.get(address), frontends.virtualAddresses.has(address), true);
   }
   for (const entry of published) {
     const port = portKey(entry);
-    check(port, ways.publishedServices.get(port), ways.refusedPorts.has(port), !callable);
+    check(port, frontends.publishedServices.get(port), frontends.refusedPorts.has(port), !callable);
   }
   if (problems.length === 0) return { part: "mark", state: "present" };
   const wanted = callable ? `leads to ${mark}` : "refused";
@@ -47,16 +48,20 @@ export function markPart(service: VirtualService, ways: Ways): Part {
 }
 
 /** Reports the virtual addresses, ports and routes that belong to no wanted service. */
-export function extraWays(wanted: readonly VirtualService[], ways: Ways, routes: VirtualRoutes): DestinationDrift[] {
+export function extraWays(
+  wanted: readonly VirtualService[],
+  frontends: Ways,
+  routes: VirtualRoutes,
+): DestinationDrift[] {
   const addresses = new Set(wanted.flatMap(({ virtual }) => (virtual ? [virtual.address] : [])));
   const ports = new Set(wanted.flatMap(({ published }) => published.map(portKey)));
   const drifts: DestinationDrift[] = [];
   const extra = (mark: number, part: string, found: string) =>
     drifts.push({ serviceId: "", mark, part, state: "extra", found });
-  for (const [address, mark] of ways.virtualServices) if (!addresses.has(address)) extra(mark, "mark", address);
-  for (const [port, mark] of ways.publishedServices) if (!ports.has(port)) extra(mark, "mark", port);
-  for (const address of ways.virtualAddresses) if (!addresses.has(address)) extra(0, "mark", address);
-  for (const port of ways.refusedPorts) if (!ports.has(port)) extra(0, "mark", port);
+  for (const [address, mark] of frontends.virtualServices) if (!addresses.has(address)) extra(mark, "mark", address);
+  for (const [port, mark] of frontends.publishedServices) if (!ports.has(port)) extra(mark, "mark", port);
+  for (const address of frontends.virtualAddresses) if (!addresses.has(address)) extra(0, "mark", address);
+  for (const port of frontends.refusedPorts) if (!ports.has(port)) extra(0, "mark", port);
   for (const address of routes.keys()) if (!addresses.has(address)) extra(0, "route", `local ${address}`);
   return drifts;
 }

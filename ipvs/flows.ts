@@ -31,7 +31,7 @@ export interface Flow {
 }
 
 /** The connections to one virtual address or published port that may continue. */
-interface Allowed {
+interface AllowedFlows {
   readonly destinations: ReadonlySet<string>;
   /**
    * Draining destinations, while others take new connections. They keep their TCP connections, but the next UDP datagram goes to
@@ -42,7 +42,7 @@ interface Allowed {
   readonly callable: boolean;
   /** The destinations that were removed; undefined when they are not known. */
   readonly lost?: readonly string[];
-  /** Whether untranslated connections may be left over. */
+  /** Whether the service may just have begun to accept connections, so that untranslated conntrack entries may be left over. */
   readonly awoken: boolean;
 }
 
@@ -51,9 +51,9 @@ interface Allowed {
  * connection to it may continue.
  */
 export interface FlowRules {
-  readonly virtual: ReadonlyMap<string, Allowed | undefined>;
+  readonly virtual: ReadonlyMap<string, AllowedFlows | undefined>;
   /** Published ports by protocol number and port: `6/80`. */
-  readonly published: ReadonlyMap<string, Allowed | undefined>;
+  readonly published: ReadonlyMap<string, AllowedFlows | undefined>;
 }
 
 /** Selects the connections to list. All given fields must match. */
@@ -169,9 +169,10 @@ export function flowRulesOfLook(
 
 /** Collects the rules. Removed addresses and ports are entered first; a service that still exists then overrides its own. */
 class RuleBuilder implements FlowRules {
-  readonly virtual = new Map<string, Allowed | undefined>();
-  readonly published = new Map<string, Allowed | undefined>();
+  readonly virtual = new Map<string, AllowedFlows | undefined>();
+  readonly published = new Map<string, AllowedFlows | undefined>();
 
+  /** Records the virtual address and the published ports of a service as removed. */
   gone({ virtual, published }: VirtualService): void {
     if (virtual && !this.virtual.has(virtual.address)) this.virtual.set(virtual.address, undefined);
     for (const port of published) {
@@ -180,8 +181,9 @@ class RuleBuilder implements FlowRules {
     }
   }
 
+  /** Records a service that exists after the change, with the destinations that its connections may keep. */
   stands(service: VirtualService, lost?: readonly string[], awoken = true): void {
-    const allowed: Allowed = {
+    const allowed: AllowedFlows = {
       destinations: new Set(service.destinations.map(({ address }) => address)),
       drained: drainedOf(service),
       callable: isCallable(service),
@@ -206,8 +208,8 @@ class RuleBuilder implements FlowRules {
 }
 
 function drainedOf(service: VirtualService): ReadonlySet<string> {
-  const resting = isCallable(service) ? service.destinations.filter(({ weight }) => weight === 0) : [];
-  return new Set(resting.map(({ address }) => address));
+  const draining = isCallable(service) ? service.destinations.filter(({ weight }) => weight === 0) : [];
+  return new Set(draining.map(({ address }) => address));
 }
 
 /** Converts `tcp/80` to the form with the protocol's number, which tracked connections carry. */

@@ -5,8 +5,9 @@
  */
 import type { TransportProtocol } from "../netns/packet-filter/rules.js";
 
-/** The lowest and the highest {@link VirtualService.mark}. */
+/** The lowest {@link VirtualService.mark}; Docker Swarm also counts its marks from 256. */
 export const MARK_MIN = 256;
+/** The highest {@link VirtualService.mark}: the nf_tables driver has 24 bits for a mark in the names and keys of its maps. */
 export const MARK_MAX = 65535 * 256;
 
 export interface Destination {

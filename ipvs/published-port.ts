@@ -1,5 +1,6 @@
 import type { TransportProtocol } from "../netns/packet-filter/rules.js";
 
+/** A port on which a service accepts connections from outside. */
 export interface PublishedPort {
   readonly protocol: TransportProtocol;
   readonly port: number;
@@ -16,4 +17,5 @@ export function portOfKey(key: string): PublishedPort {
   return { protocol: key.slice(0, slash) as TransportProtocol, port: Number(key.slice(slash + 1)) };
 }
 
+/** The IP protocol numbers: IPPROTO_* of include/uapi/linux/in.h. */
 export const PROTOCOL_NUMBERS: Readonly<Record<TransportProtocol, number>> = { tcp: 6, udp: 17, sctp: 132 };

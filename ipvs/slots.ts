@@ -5,7 +5,10 @@
  */
 import type { Destination, VirtualService } from "./load-balancer.js";
 
-/** The maximum length of a row, unless there are more destinations: then each has one slot. */
+/**
+ * The maximum length of a row, unless there are more destinations: then each has one slot. A longer row follows the weights more
+ * exactly, but each slot is a map element in every namespace.
+ */
 export const SLOTS_TARGET = 256;
 
 /**
@@ -51,13 +54,13 @@ function spread(destinations: readonly Destination[], counts: readonly number[])
   const length = counts.reduce((total, count) => total + count, 0);
   const credits = counts.map(() => 0);
   return Array.from({ length }, () => {
-    let richest = 0;
+    let best = 0;
     for (let index = 0; index < counts.length; index++) {
       credits[index]! += counts[index]!;
-      if (credits[index]! > credits[richest]!) richest = index;
+      if (credits[index]! > credits[best]!) best = index;
     }
-    credits[richest]! -= length;
-    return destinations[richest]!.address;
+    credits[best]! -= length;
+    return destinations[best]!.address;
   });
 }
 

@@ -23,8 +23,8 @@ export function validateChanges(
 ): void {
   for (const service of added) validateService(service, driver);
   for (const { after } of changed) validateService(after, driver);
-  const claimsAnew = changed.some(({ before, after }) => before.mark !== after.mark || !sameWays(before, after));
-  if (added.length > 0 || claimsAnew) validateTogether(wanted);
+  const keysChanged = changed.some(({ before, after }) => before.mark !== after.mark || !sameWays(before, after));
+  if (added.length > 0 || keysChanged) validateTogether(wanted);
 }
 
 /**

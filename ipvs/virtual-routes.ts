@@ -18,7 +18,7 @@ import {
 import { AF, familyOfAddress, kernelFamilies } from "./family.js";
 import type { VirtualService } from "./load-balancer.js";
 
-/** The protocol number that marks the routes as ours (RTPROT_*, of which routing daemons may use 5…255). */
+/** The protocol number that marks the routes as ours. The choice is arbitrary: RTPROT_* values 5…255 are left to routing daemons. */
 export const ROUTE_PROTOCOL = 84;
 /** Interface index of `lo`, which is the first link of every namespace. */
 const LOOPBACK_INDEX = 1;

@@ -1,10 +1,11 @@
 /**
- * Describes the virtual addresses and published ports that lead to services as plain data, in one form for the wanted state (from
- * services) and the actual one (from the kernel's rules).
+ * Describes the frontends of services, their virtual addresses and published ports, as plain data. The wanted state (from services)
+ * and the actual one (from the kernel's rules) have the same form.
  */
 import type { VirtualService } from "./load-balancer.js";
 import { portKey } from "./published-port.js";
 
+/** The virtual addresses and published ports of one namespace, with the services that they map to. */
 export interface Ways {
   /** The mark of the service behind each virtual address that takes new connections. */
   readonly virtualServices: ReadonlyMap<string, number>;

@@ -36,6 +36,7 @@ function fail(syscall: string, ...args: readonly (string | number)[]): never {
   throw new SystemCallError(syscall, args.join(", "), koffi.errno());
 }
 
+/** Numbers of sys/socket.h, netinet/in.h, poll.h, sched.h, sys/mount.h and sys/file.h on Linux. */
 export const AF_INET = 2;
 export const AF_BRIDGE = 7;
 export const AF_INET6 = 10;

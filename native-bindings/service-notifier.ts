@@ -24,7 +24,7 @@ export function notifier(
 ): Notifier {
   const path = environment.NOTIFY_SOCKET;
   let hasFailed = false;
-  const tell = (...lines: readonly string[]) => {
+  const notify = (...lines: readonly string[]) => {
     if (!path) return;
     try {
       send(path, Buffer.from(lines.join("\n")));
@@ -34,19 +34,19 @@ export function notifier(
     }
   };
   const periodMs = watchdogMs(environment);
-  const timer = path && periodMs ? setInterval(() => tell("WATCHDOG=1"), periodMs).unref() : undefined;
+  const timer = path && periodMs ? setInterval(() => notify("WATCHDOG=1"), periodMs).unref() : undefined;
   return {
-    ready: (status) => tell("READY=1", `STATUS=${status}`),
-    status: (text) => tell(`STATUS=${text}`),
-    stopping: () => tell("STOPPING=1"),
+    ready: (status) => notify("READY=1", `STATUS=${status}`),
+    status: (text) => notify(`STATUS=${text}`),
+    stopping: () => notify("STOPPING=1"),
     close: () => clearInterval(timer),
   };
 }
 
 /** Time between two watchdog notifications; undefined where systemd does not require any from this process. */
 export function watchdogMs(environment: Environment, pid = process.pid): number | undefined {
-  const wantedOf = environment.WATCHDOG_PID;
-  if (wantedOf && Number(wantedOf) !== pid) return undefined;
+  const watchdogPid = environment.WATCHDOG_PID;
+  if (watchdogPid && Number(watchdogPid) !== pid) return undefined;
   const periodUs = Number(environment.WATCHDOG_USEC);
   return periodUs > 0 ? Math.max(1, Math.floor(periodUs / 2000)) : undefined;
 }

@@ -11,6 +11,7 @@ const c = {
   getsockopt: libc.func("int getsockopt(int fd, int level, int name, void *value, void *length)"),
 };
 
+/** Numbers of include/uapi/linux/fcntl.h and include/uapi/asm-generic/socket.h. */
 const F_DUPFD_CLOEXEC = 1030;
 const SOL_SOCKET = 1;
 const SO_PEERCRED = 17;

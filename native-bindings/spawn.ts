@@ -26,7 +26,9 @@ const c = {
 
 /** Size of the buffers for glibc's posix_spawn_file_actions_t and posix_spawnattr_t, larger than they are on any machine. */
 const STRUCTURE_BYTES = 1024;
+/** Size of glibc's sigset_t. */
 const SIGNAL_SET_BYTES = 128;
+/** Flags of glibc's spawn.h and sys/wait.h. */
 const POSIX_SPAWN_SETSIGDEF = 0x04;
 const POSIX_SPAWN_SETSIGMASK = 0x08;
 const POSIX_SPAWN_SETSID = 0x80;

@@ -29,6 +29,7 @@ const IPPROTO_ICMP = 1;
 const IP_MTU_DISCOVER = 10;
 const IP_PMTUDISC_DO = 2;
 
+/** ICMP types and codes of RFC 792. */
 const ECHO_REQUEST = 8;
 const ECHO_REPLY = 0;
 const UNREACHABLE = 3;
@@ -39,6 +40,7 @@ const MIN_BYTES = IP_HEADER_BYTES + ICMP_HEADER_BYTES;
 
 /** Number of requests to send: a single lost packet says nothing about the path. */
 const TRIES = 3;
+/** Interval at which the raw socket is read, since the event loop cannot watch it. It trades wake-ups against the delay in noticing a reply. */
 const POLL_INTERVAL_MS = 5;
 
 /**
@@ -66,7 +68,7 @@ export async function echo(
         if (!outcome) throw error;
         return outcome;
       }
-      const outcome = await untilAnswered(fd, id, timeoutMs / TRIES);
+      const outcome = await waitForReply(fd, id, timeoutMs / TRIES);
       if (outcome) return outcome;
     }
     return "silent";
@@ -81,7 +83,7 @@ const REFUSALS: Readonly<Record<string, EchoOutcome>> = {
   EHOSTUNREACH: "unreachable",
 };
 
-async function untilAnswered(fd: number, id: number, timeoutMs: number): Promise<EchoOutcome | undefined> {
+async function waitForReply(fd: number, id: number, timeoutMs: number): Promise<EchoOutcome | undefined> {
   const packet = Buffer.alloc(65_536);
   const end = performance.now() + timeoutMs;
   for (;;) {

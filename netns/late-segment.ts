@@ -33,8 +33,10 @@ const TCP_REPAIR_OFF_NO_WP = -1;
 /** Distance from the next sequence number, larger than any window that a receiver offers at the beginning. */
 const DISTANCE = 50_000_000;
 const DATA = Buffer.from("late");
+/** Size of a TCP header without options, and its ACK flag (RFC 9293). */
 const HEADER_BYTES = 20;
 const ACK = 0x10;
+/** The advertised window. Any value will do, because the receiver discards a segment that is out of its window. */
 const WINDOW = 500;
 
 /**

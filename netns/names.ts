@@ -5,6 +5,7 @@
  */
 
 const PREFIX = "tsw-";
+/** Length of the node id's prefix in a name: enough to tell apart the nodes on one host, and short enough to read in `ip netns`. */
 const NODE_CHARACTERS = 8;
 /** The longest name: names are file names, and ip(8) accepts up to 255 bytes. */
 const NAME_MAX = 255;

@@ -102,7 +102,7 @@ export function ensureNamespace(name: string): Namespace {
   return namespaceExists(name) ? openNamespace(name) : createNamespace(name);
 }
 
-/** @returns whether a namespace is mounted under the name; a plain file that an interrupted creation left does not count */
+/** Whether a namespace is mounted under the name. A plain file that an interrupted creation left does not count. */
 export function namespaceExists(name: string): boolean {
   return isMounted(namespacePath(name));
 }

@@ -34,6 +34,7 @@ export interface Coverage {
 }
 
 export interface ActualNamespace {
+  /** The namespace's name, or "host" for the host's. */
   readonly place: NamespaceKey;
   readonly role: NamespaceRole;
   readonly coverage: Coverage;
@@ -50,7 +51,7 @@ export interface ActualNamespace {
 export interface ActualNode {
   readonly nodeId: string;
   /**
-   * The namespaces that were read, by their place. A namespace that was looked up and does not exist is in `absent`; one that is
+   * The namespaces that were read, by their names. A namespace that was looked up and does not exist is in `absent`; one that is
    * in neither was not observed.
    */
   readonly namespaces: ReadonlyMap<NamespaceKey, ActualNamespace>;

@@ -4,6 +4,7 @@ import { describeStep, type Step } from "./steps.js";
 /** A step that the kernel refused, or that was skipped because the kernel had refused a step it depends on. */
 export interface StepFailure {
   readonly step: Step;
+  /** The namespace that the step applies to. */
   readonly place: NamespaceKey;
   /** Symbolic errno, such as `EEXIST`; absent for a step that was skipped. */
   readonly code?: string;
@@ -33,6 +34,6 @@ export function leftOut(step: Step, cause: string): StepFailure {
   return { step, place: step.place, text: `${describeStep(step)}: left out, because there is no ${cause}` };
 }
 
-export function describeNamespace(place: NamespaceKey): string {
-  return place === HOST ? "the host's namespace" : `namespace ${place}`;
+export function describeNamespace(namespace: NamespaceKey): string {
+  return namespace === HOST ? "the host's namespace" : `namespace ${namespace}`;
 }

@@ -24,36 +24,37 @@ import { findVniHolders, removeVniHolder, VniTakenError } from "./vxlan-holder.j
  * The host's namespace is the one that the calling thread is in.
  */
 export function apply(steps: readonly Step[], nodeId: string): ApplyReport {
-  using places = new OpenPlaces();
-  const work = new Application(places, nodeId);
-  for (const step of steps) work.take(step);
-  work.flush();
-  const late = awaitUsable(work.fresh, places).map((step) => refusal(step, LATE));
-  const failures = [...work.failures, ...late];
+  using handles = new OpenPlaces();
+  const executor = new StepExecutor(handles, nodeId);
+  for (const step of steps) executor.take(step);
+  executor.flush();
+  const unusable = awaitUsable(executor.fresh, handles).map((step) => refusal(step, ADDRESS_NOT_USABLE));
+  const failures = [...executor.failures, ...unusable];
   return { done: steps.length - failures.length, failures };
 }
 
 /**
- * All steps together may wait this long for the kernel to delete the devices of removed namespaces; the second value is the pause
- * between two attempts.
+ * Total time that all steps may wait for the kernel to delete the devices of removed namespaces. It is short because the wait blocks
+ * the data plane, and a later reconciliation retries the step.
  */
-const PATIENCE_MS = 1000;
-const PAUSE_MS = 10;
+const VNI_RELEASE_TIMEOUT_MS = 1000;
+/** Pause between two attempts to use a VNI. A shorter one would waste work, since each attempt lists the VXLAN devices of every namespace. */
+const VNI_RETRY_INTERVAL_MS = 10;
 
-const LATE = new Error("the kernel has it, and still drops packets to it");
+const ADDRESS_NOT_USABLE = new Error("the kernel has it, and still drops packets to it");
 
 /** Errors that mean that the object to remove no longer exists. */
-const GONE: ReadonlySet<string> = new Set(["ENOENT", "ENODEV", "ESRCH", "EADDRNOTAVAIL"]);
+const NOT_FOUND_CODES: ReadonlySet<string> = new Set(["ENOENT", "ENODEV", "ESRCH", "EADDRNOTAVAIL"]);
 
-class Application {
+class StepExecutor {
   readonly failures: StepFailure[] = [];
   /** Steps whose IPv6 addresses the kernel has accepted in this run. */
   readonly fresh: AddressStep[] = [];
-  readonly #places: OpenPlaces;
+  readonly #handles: OpenPlaces;
   readonly #nodeId: string;
-  /** Namespaces and links ("place link") that could not be created. */
+  /** Namespaces and links ("namespace link") that could not be created. */
   readonly #broken = new Set<string>();
-  #patienceMs = PATIENCE_MS;
+  #remainingWaitMs = VNI_RELEASE_TIMEOUT_MS;
   #pending:
     | {
         readonly place: NamespaceKey;
@@ -63,13 +64,13 @@ class Application {
       }
     | undefined;
 
-  constructor(places: OpenPlaces, nodeId: string) {
-    this.#places = places;
+  constructor(handles: OpenPlaces, nodeId: string) {
+    this.#handles = handles;
     this.#nodeId = nodeId;
   }
 
   take(step: Step): void {
-    const cause = this.#brokenNeed(step);
+    const cause = this.#failedDependency(step);
     if (cause !== undefined) {
       this.failures.push(leftOut(step, cause));
       for (const made of madeBy(step)) this.#broken.add(made);
@@ -92,7 +93,7 @@ class Application {
     const pending = this.#pending;
     this.#pending = undefined;
     if (!pending) return;
-    const refused = this.#places.get(pending.place).socket.executeAll(pending.operations);
+    const refused = this.#handles.get(pending.place).socket.executeAll(pending.operations);
     const failed = new Set<number>();
     for (const [operation, error] of refused) {
       const owner = pending.owners[operation]!;
@@ -104,7 +105,7 @@ class Application {
     for (const [owner, step] of pending.steps.entries()) {
       if (step.kind === "replace-address" && isIpv6(step.object.prefix) && !failed.has(owner)) this.fresh.push(step);
     }
-    if (pending.steps.some(({ kind }) => kind === "remove-link")) this.#places.forgetIndexes();
+    if (pending.steps.some(({ kind }) => kind === "remove-link")) this.#handles.forgetIndexes();
   }
 
   #collect(step: SocketStep): void {
@@ -123,9 +124,9 @@ class Application {
 
   #operations(step: SocketStep): readonly RouteOperation[] {
     try {
-      return operationsOf(step, (link) => this.#places.indexOf(step.place, link));
+      return operationsOf(step, (link) => this.#handles.indexOf(step.place, link));
     } catch (error) {
-      if (isRemoval(step) && error instanceof NetlinkError && GONE.has(error.code)) return [];
+      if (isRemoval(step) && error instanceof NetlinkError && NOT_FOUND_CODES.has(error.code)) return [];
       throw error;
     }
   }
@@ -136,11 +137,11 @@ class Application {
         createNamespace(step.place).close();
         return;
       case "remove-namespace":
-        this.#places.close(step.place);
+        this.#handles.close(step.place);
         removeNamespace(step.place);
         return;
       case "create-bridge":
-        this.#places.get(step.place).socket.execute(
+        this.#handles.get(step.place).socket.execute(
           addLink({
             kind: "bridge",
             name: step.link,
@@ -155,9 +156,9 @@ class Application {
         return;
       case "create-veth": {
         const { link, mtu, peer } = step;
-        const namespaceFd = this.#places.get(peer.place).fd;
+        const namespaceFd = this.#handles.get(peer.place).fd;
         const end = { name: peer.link, mtu, namespaceFd, ...(peer.mac === undefined ? {} : { mac: peer.mac }) };
-        this.#places.get(step.place).socket.execute(addLink({ kind: "veth", name: link, mtu, peer: end }));
+        this.#handles.get(step.place).socket.execute(addLink({ kind: "veth", name: link, mtu, peer: end }));
         return;
       }
       case "set-sysctl":
@@ -174,7 +175,7 @@ class Application {
       name: link,
       // Some kernels refuse an MTU above that of Ethernet in this request, but accept it afterwards.
       ...(mtu > ETHERNET_MTU ? {} : { mtu }),
-      namespaceFd: this.#places.get(place).fd,
+      namespaceFd: this.#handles.get(place).fd,
       vxlan: {
         ...(local === undefined ? {} : { local }),
         ...(local6 === undefined ? {} : { local6 }),
@@ -188,18 +189,18 @@ class Application {
         l3Miss: false,
       },
     });
-    const { socket } = this.#places.get(underlay);
+    const { socket } = this.#handles.get(underlay);
     for (;;) {
       try {
         socket.execute(operation);
         break;
       } catch (error) {
         if (!(error instanceof NetlinkError && error.code === "EEXIST")) throw error;
-        this.#makeRoomForVni(step, error);
+        this.#releaseVni(step, error);
       }
     }
-    if (mtu > ETHERNET_MTU) this.#places.get(place).socket.execute(setLink({ name: link }, { mtu }));
-    if (lowerIndex !== undefined) inNamespace(this.#places.get(place).fd, () => dropReceived(link));
+    if (mtu > ETHERNET_MTU) this.#handles.get(place).socket.execute(setLink({ name: link }, { mtu }));
+    if (lowerIndex !== undefined) inNamespace(this.#handles.get(place).fd, () => dropReceived(link));
   }
 
   /**
@@ -207,19 +208,21 @@ class Application {
    * @returns when another attempt is worthwhile
    * @throws VniTakenError when another program's device has the VNI, or the time to wait is used up
    */
-  #makeRoomForVni(
+  #releaseVni(
     { vni, port, place, underlay = HOST }: Extract<Step, { readonly kind: "create-vxlan" }>,
     refusal: NetlinkError,
   ): void {
-    const holders = inNamespace(this.#places.get(underlay).fd, () => findVniHolders(this.#nodeId, vni, port, underlay));
+    const holders = inNamespace(this.#handles.get(underlay).fd, () =>
+      findVniHolders(this.#nodeId, vni, port, underlay),
+    );
     const stale = holders.filter((holder) => holder.ours && holder.place !== place);
     if (stale.length > 0) {
       for (const holder of stale) removeVniHolder(holder);
-      this.#places.forgetIndexes();
-    } else if (holders.length === 0 && this.#patienceMs > 0) {
+      this.#handles.forgetIndexes();
+    } else if (holders.length === 0 && this.#remainingWaitMs > 0) {
       // The kernel deletes the devices of a removed namespace some time after the namespace itself.
-      this.#patienceMs -= PAUSE_MS;
-      pause(PAUSE_MS);
+      this.#remainingWaitMs -= VNI_RETRY_INTERVAL_MS;
+      pause(VNI_RETRY_INTERVAL_MS);
     } else {
       throw new VniTakenError(vni, port, holders, refusal);
     }
@@ -228,7 +231,7 @@ class Application {
   #setSysctl({ place, object }: Extract<Step, { readonly kind: "set-sysctl" }>): void {
     const { path, value, optional } = object;
     try {
-      inNamespace(this.#places.get(place).fd, () => writeFileSync(sysctlFile(path), value ?? ""));
+      inNamespace(this.#handles.get(place).fd, () => writeFileSync(sysctlFile(path), value ?? ""));
     } catch (error) {
       if (optional && (error as NodeJS.ErrnoException).code === "ENOENT") return;
       throw error;
@@ -241,9 +244,9 @@ class Application {
     this.failures.push(refusal(step, error, advice(step, error)));
   }
 
-  #brokenNeed(step: Step): string | undefined {
+  #failedDependency(step: Step): string | undefined {
     if (this.#broken.size === 0) return undefined;
-    for (const { key, text } of neededBy(step)) if (this.#broken.has(key)) return text;
+    for (const { key, text } of dependenciesOf(step)) if (this.#broken.has(key)) return text;
     return undefined;
   }
 }
@@ -268,7 +271,7 @@ function isRemoval({ kind }: Step): boolean {
 
 /** Whether the error only says that the object to remove does not exist, or that the rule to add exists already. */
 function isHarmless(step: SocketStep, { code }: NetlinkError): boolean {
-  return (isRemoval(step) && GONE.has(code)) || (step.kind === "add-rule" && code === "EEXIST");
+  return (isRemoval(step) && NOT_FOUND_CODES.has(code)) || (step.kind === "add-rule" && code === "EEXIST");
 }
 
 /** The namespaces and links that a step creates, and that other steps may need. */
@@ -286,13 +289,13 @@ function madeBy(step: Step): readonly string[] {
   }
 }
 
-interface Need {
+interface Dependency {
   readonly key: string;
   readonly text: string;
 }
 
-function neededBy(step: Step): readonly Need[] {
-  const needs: Need[] = [{ key: step.place, text: describeNamespace(step.place) }];
+function dependenciesOf(step: Step): readonly Dependency[] {
+  const needs: Dependency[] = [{ key: step.place, text: describeNamespace(step.place) }];
   const needLink = (link: string) => needs.push({ key: linkKey(step.place, link), text: `link ${link}` });
   if ("object" in step && "link" in step.object) needLink(step.object.link);
   if (step.kind === "set-link") {

@@ -9,7 +9,7 @@ export interface Comparison<W extends KernelObject, F extends KernelObject> {
   readonly present: readonly { readonly wanted: W; readonly found: F }[];
   readonly missing: readonly W[];
   readonly different: readonly Difference<W, F>[];
-  /** Objects that were found and are not wanted, but are ours by their place and kind. */
+  /** Objects that were found and are not wanted, but are ours by their namespace and kind. */
   readonly extra: readonly F[];
 }
 
@@ -63,7 +63,7 @@ function differingAttributes(wanted: KernelObject, found: KernelObject): readonl
     if (typeof values !== "object" || values === null) continue;
     differingFields(values, field(found, group) ?? NOTHING, Object.keys(values), `${group}.`, differing);
   }
-  return wanted.kind === "sysctl" && isGoodEnough(wanted, found) ? [] : differing;
+  return wanted.kind === "sysctl" && isSysctlSatisfied(wanted, found) ? [] : differing;
 }
 
 /** The fields that are compared as an object's attributes, on their own and in groups. */
@@ -97,7 +97,7 @@ function field(object: object, name: string): unknown {
   return (object as Readonly<Record<string, unknown>>)[name];
 }
 
-function isGoodEnough({ value, optional, atLeast }: SysctlObject, found: KernelObject): boolean {
+function isSysctlSatisfied({ value, optional, atLeast }: SysctlObject, found: KernelObject): boolean {
   const other = found.kind === "sysctl" ? found.value : undefined;
   if (other === undefined) return optional === true;
   return atLeast === true && Number(other) >= Number(value);

@@ -14,8 +14,9 @@ import type { NodeWanted } from "./wanted.js";
 
 export interface OverlayDrift {
   readonly kind: ObjectKind | "namespace";
+  /** The namespace that the object is in. */
   readonly place: NamespaceKey;
-  /** The object's key, unique among objects of the same kind and place: "10.0.1.4 dev vxlan0". */
+  /** The object's key, unique among objects of the same kind and namespace: "10.0.1.4 dev vxlan0". */
   readonly key: string;
   readonly state: "present" | "missing" | "different" | "extra";
   /** The wanted attributes, "type=vxlan up=true …"; absent for an extra object. */

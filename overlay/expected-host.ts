@@ -17,8 +17,8 @@ import type { GatewayBridge, NodeWanted, Sandbox } from "./wanted.js";
 const GATEWAY_PORT: PortAttributes = { isolated: true, learning: true, unicastFlood: true, multicastFlood: true };
 
 /**
- * The neighbour entries of all namespaces share one table, whose default limit of 1,024 is soon reached. These settings exist
- * only in the initial network namespace.
+ * The neighbour entries of all namespaces share one table, whose default limit of 1,024 is soon reached. These settings exist only in
+ * the initial network namespace. The values are those that Docker sets.
  */
 const NEIGHBOUR_LIMITS = neighbourLimits("ipv4");
 const NEIGHBOUR_LIMITS_IPV6 = neighbourLimits("ipv6");

@@ -1,4 +1,4 @@
-/** What the namespace of one overlay network should have: a bridge, the tunnel, and the way to every endpoint. */
+/** What the namespace of one overlay network should have: a bridge, the tunnel, and the FDB and neighbour entries of the endpoints. */
 import {
   address,
   bridgeLink,
@@ -32,7 +32,9 @@ const TUNNEL_PORT_IPV6: PortAttributes = { ...TUNNEL_PORT, multicastFlood: true 
  * Settings of the ports where one device receives and another one sends. Frames for unknown addresses go to the second one alone. Isolated ports
  * cannot reach each other, so that nothing that has come from a node goes on to the next. A locked port takes no frames that arrive by it.
  */
-const apart = (receiver: PortAttributes): { readonly receiver: PortAttributes; readonly sender: PortAttributes } => ({
+const splitTunnelPorts = (
+  receiver: PortAttributes,
+): { readonly receiver: PortAttributes; readonly sender: PortAttributes } => ({
   receiver: { ...receiver, isolated: true, unicastFlood: false },
   sender: { ...TUNNEL_PORT, isolated: true, locked: true },
 });
@@ -82,8 +84,8 @@ export function expectedNetwork(
       });
       localEntries.push({ kind: "fdb", mac, link: port, table: "master", tunnel: "", fixed: true });
       localMacs.add(mac);
-      localAddresses.add(bare(addressPrefix));
-      if (addressPrefix6 !== undefined) localAddresses6.add(bare(addressPrefix6));
+      localAddresses.add(withoutPrefixLength(addressPrefix));
+      if (addressPrefix6 !== undefined) localAddresses6.add(withoutPrefixLength(addressPrefix6));
     }
   }
   // An endpoint that has just moved to this node may still be in the rows of another node; the local sandboxes take precedence.
@@ -133,16 +135,16 @@ export function expectedNetwork(
 function tunnelLinks(network: OverlayNetwork): readonly ExpectedLink[] {
   const { vni, vxlanPort: port, mtu, underlay, sender, tunnelSourcePort: sourcePort } = network;
   const link = { kind: "link", type: "vxlan", up: true, mtu, master: BRIDGE } as const;
-  const quiet = { ...sourceOf(network), learning: false, proxy: true, l2Miss: false, l3Miss: false };
-  const sends = { vni, port, ...(sourcePort !== undefined && { sourcePort }), ...quiet };
-  const where = underlay === undefined ? { underlayIsHost: true } : { underlay };
+  const commonOptions = { ...sourceOf(network), learning: false, proxy: true, l2Miss: false, l3Miss: false };
+  const sendOptions = { vni, port, ...(sourcePort !== undefined && { sourcePort }), ...commonOptions };
+  const underlayOptions = underlay === undefined ? { underlayIsHost: true } : { underlay };
   const tunnelPort = network.gatewayPrefix6 === undefined ? TUNNEL_PORT : TUNNEL_PORT_IPV6;
-  if (!sender) return [{ ...link, name: VXLAN, vxlan: { ...sends, ...where }, port: tunnelPort }];
-  const ports = apart(tunnelPort);
-  const onlySends = { ...sends, ...sender, underlayIsHost: true, dropsReceived: true };
+  if (!sender) return [{ ...link, name: VXLAN, vxlan: { ...sendOptions, ...underlayOptions }, port: tunnelPort }];
+  const ports = splitTunnelPorts(tunnelPort);
+  const senderOptions = { ...sendOptions, ...sender, underlayIsHost: true, dropsReceived: true };
   return [
-    { ...link, name: VXLAN, vxlan: { vni, port, ...quiet, ...where }, port: ports.receiver },
-    { ...link, name: VXLAN_SENDER, vxlan: onlySends, port: ports.sender },
+    { ...link, name: VXLAN, vxlan: { vni, port, ...commonOptions, ...underlayOptions }, port: ports.receiver },
+    { ...link, name: VXLAN_SENDER, vxlan: senderOptions, port: ports.sender },
   ];
 }
 
@@ -160,6 +162,6 @@ function neighbour(remote: string, mac: string): NeighbourObject {
   return { kind: "neighbour", address: remote, link: VXLAN, mac, permanent: true };
 }
 
-function bare(prefix: string): string {
+function withoutPrefixLength(prefix: string): string {
   return prefix.slice(0, prefix.indexOf("/"));
 }

@@ -1,4 +1,4 @@
-/** What the expected state of every kind of namespace is made of. All functions are pure. */
+/** Types and constructors for the expected objects of any namespace. All functions are pure. */
 import type { NamespaceRole } from "./actual-state.js";
 import { parsePrefix } from "./ipv4.js";
 import { isIpv6, parsePrefix6 } from "./ipv6.js";
@@ -17,6 +17,7 @@ import { LOOPBACK } from "./names.js";
 
 /** The other end of a veth pair. */
 export interface Peer {
+  /** The namespace that this end of the pair is in. */
   readonly place: NamespaceKey;
   readonly link: string;
 }
@@ -30,6 +31,7 @@ export interface ExpectedLink extends LinkObject {
 }
 
 export interface ExpectedNamespace {
+  /** The namespace's name, or "host" for the host's. */
   readonly place: NamespaceKey;
   readonly role: NamespaceRole;
   /** Id of the network or the sandbox; "" for the host. */
@@ -45,6 +47,7 @@ export interface ExpectedNamespace {
   readonly sysctls: readonly SysctlObject[];
 }
 
+/** The main routing table: RT_TABLE_MAIN of include/uapi/linux/rtnetlink.h. */
 export const MAIN_TABLE = 254;
 /** The metric that the kernel gives to an IPv6 subnet's route: IP6_RT_PRIO_ADDRCONF of include/net/ip6_route.h. */
 const IPV6_SUBNET_METRIC = 256;
@@ -65,7 +68,7 @@ export const CONNTRACK_TCP_SETTINGS: readonly SysctlObject[] = [
 export const LOOPBACK_LINK: ExpectedLink = { kind: "link", name: LOOPBACK, type: "loopback", up: true };
 export const LOOPBACK_ADDRESS: AddressObject = { kind: "address", link: LOOPBACK, prefix: "127.0.0.1/8" };
 
-/** A bridge with a MAC address of its own does not change it when ports are added or removed. */
+/** Describes a bridge. It gets an explicit MAC address, which the kernel then does not change when ports are added or removed. */
 export function bridgeLink(name: string, prefix: string, mtu: number): ExpectedLink {
   const mac = macFromAddress(parsePrefix(prefix)!.address);
   return { kind: "link", name, type: "bridge", up: true, mtu, mac, bridge: PLAIN_BRIDGE };
@@ -94,6 +97,7 @@ function routeBase(table: number, link: string) {
   return { kind: "route", table, metric: 0, link, type: "unicast" } as const;
 }
 
+/** Describes a sysctl that must exist and have this value. */
 export function exact(path: string, value: string): SysctlObject {
   return { kind: "sysctl", path, value: normalSysctl(value) };
 }
@@ -103,6 +107,7 @@ export function normalSysctl(value: string): string {
   return value.trim().replace(/\s+/g, " ");
 }
 
+/** Describes a sysctl that is set only where the kernel has it. */
 export function optional(path: string, value: string): SysctlObject {
   return { kind: "sysctl", path, value, optional: true };
 }

@@ -19,8 +19,8 @@ import { gatewayPortName, networkNamespace, portName, sandboxNamespace } from ".
 import type { NodeWanted, Sandbox } from "./wanted.js";
 
 /**
- * Priority of the rules that lead packets with a firewall mark to their routing table. Every rule with this priority in a sandbox
- * is ours.
+ * Priority of the rules that lead packets with a firewall mark to their routing table. Every rule with this priority in a sandbox is
+ * ours. It lies between the kernel's rules for the local table (0) and the main table (32766).
  */
 export const RETURN_RULE_PRIORITY = 100;
 

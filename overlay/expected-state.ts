@@ -17,7 +17,7 @@ export { RETURN_RULE_PRIORITY } from "./expected-sandbox.js";
 export interface ExpectedNode {
   readonly nodeId: string;
   readonly gatewayBridge: string;
-  /** The namespaces by their place: the host first, then networks, then sandboxes. */
+  /** The namespaces by their names: the host first, then networks, then sandboxes. */
   readonly namespaces: ReadonlyMap<NamespaceKey, ExpectedNamespace>;
 }
 

@@ -11,7 +11,10 @@ export interface Ipv4Prefix {
   readonly subnet: string;
 }
 
-/** @returns the address as a 32-bit unsigned number, or `undefined` when the text is not four decimal bytes */
+/**
+ * Parses an IPv4 address without throwing.
+ * @returns the address as a 32-bit unsigned number, or `undefined` when the text is not four decimal bytes
+ */
 export function readIpv4(text: string): number | undefined {
   try {
     return parseIpv4(text);
@@ -21,7 +24,10 @@ export function readIpv4(text: string): number | undefined {
   }
 }
 
-/** @returns the parts of "10.0.1.4/24", or `undefined` when it is not an IPv4 prefix */
+/**
+ * Parses an IPv4 prefix.
+ * @returns the parts of "10.0.1.4/24", or `undefined` when it is not an IPv4 prefix
+ */
 export function parsePrefix(text: string): Ipv4Prefix | undefined {
   const slash = text.indexOf("/");
   if (slash < 0) return undefined;
@@ -34,7 +40,7 @@ export function parsePrefix(text: string): Ipv4Prefix | undefined {
   return { address, length, subnet: `${formatIpv4((value & subnetMask(length)) >>> 0)}/${length}` };
 }
 
-/** @returns whether `address` lies in `subnet` ("10.0.1.0/24"); false when either is malformed */
+/** Whether `address` lies in `subnet` ("10.0.1.0/24"); false when either is malformed */
 export function inSubnet(address: string, subnet: string): boolean {
   const prefix = parsePrefix(subnet);
   const value = readIpv4(address);

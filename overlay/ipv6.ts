@@ -16,7 +16,7 @@ export interface Ipv6Prefix {
   readonly subnet: string;
 }
 
-/** @returns whether an address or a prefix, well formed or not, is meant to be IPv6 */
+/** Whether an address or a prefix, well formed or not, is meant to be IPv6 */
 export function isIpv6(text: string): boolean {
   return text.includes(":");
 }

@@ -142,7 +142,7 @@ export type KernelObject =
 
 export type ObjectKind = KernelObject["kind"];
 
-/** The object's key, unique among objects of the same kind and place. */
+/** The object's key, unique among objects of the same kind and namespace. */
 export function keyOf(object: KernelObject): string {
   switch (object.kind) {
     case "link":

@@ -15,12 +15,12 @@ export function macFromAddress(address: string): string {
   return bytesToMac(bytes);
 }
 
-/** @returns whether `text` is a unicast MAC address in lower-case colon form */
+/** Whether `text` is a unicast MAC address in lower-case colon form */
 export function isUnicastMac(text: string): boolean {
   return /^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(text) && !isMulticastMac(text) && text !== "00:00:00:00:00:00";
 }
 
-/** @returns whether the group bit of a MAC address is set */
+/** Whether the group bit of a MAC address is set */
 export function isMulticastMac(mac: string): boolean {
   return (Number.parseInt(mac.slice(0, 2), 16) & 1) === 1;
 }

@@ -19,7 +19,7 @@ export const VXLAN_SENDER = "vxlan1";
 
 const NETWORK_KIND = "net";
 const SANDBOX_KIND = "sbx";
-/** The longest id that becomes a part of a namespace's name without being hashed. */
+/** The longest id that becomes a part of a namespace's name without being hashed. The cluster's ids and Docker's container ids (64 characters) fit. */
 const PLAIN_ID_MAX = 64;
 
 /**
@@ -54,16 +54,16 @@ function fileNamePart(id: string): string {
 }
 
 /** Name of the bridge port in the network's namespace that is the peer of a sandbox's interface: "v" and 14 characters. */
-export function portName(sandboxPlace: string, interfaceName: string): string {
-  return `v${digest(`${sandboxPlace}\n${interfaceName}`, 14)}`;
+export function portName(sandboxNetns: string, interfaceName: string): string {
+  return `v${digest(`${sandboxNetns}\n${interfaceName}`, 14)}`;
 }
 
 /**
  * Name of the port on the gateway bridge that is the peer of a sandbox's gateway interface: 7 characters for the node, 8 for the
  * sandbox.
  */
-export function gatewayPortName(nodeId: string, sandboxPlace: string): string {
-  return gatewayPortPrefix(nodeId) + digest(sandboxPlace, 8);
+export function gatewayPortName(nodeId: string, sandboxNetns: string): string {
+  return gatewayPortPrefix(nodeId) + digest(sandboxNetns, 8);
 }
 
 /** The prefix of the names of all gateway ports of this node. */
@@ -71,18 +71,19 @@ export function gatewayPortPrefix(nodeId: string): string {
   return `t${digest(namespacePrefix(nodeId), 6)}`;
 }
 
-/** @returns whether a link of the host's namespace has the name of a gateway port of this node */
+/** Whether a link of the host's namespace has the name of a gateway port of this node */
 export function isGatewayPort(nodeId: string, linkName: string): boolean {
   return linkName.length === LINK_NAME_MAX && linkName.startsWith(gatewayPortPrefix(nodeId));
 }
 
-/** @returns whether the kernel accepts `name` for a link */
+/** Whether the kernel accepts `name` for a link */
 export function isLinkName(name: string): boolean {
   return name.length <= LINK_NAME_MAX && /^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(name);
 }
 
 /** A cache of hashes, because every observation needs the same names again. */
 const digests = new Map<string, string>();
+/** Size at which the cache is cleared: a sandbox needs one hash for each interface, so it holds those of some thousand sandboxes. */
 const DIGESTS_MAX = 8192;
 
 /** The last `length` digits of a hash, in base 36. */

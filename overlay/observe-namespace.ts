@@ -46,21 +46,21 @@ export interface NamespaceView {
 }
 
 /**
- * Reads the parts of a namespace that `look` covers.
+ * Reads the parts of a namespace that `target` covers.
  * @param socket a socket of the namespace that the calling thread is in
  * @throws NetlinkError, NetlinkTransportError, the error of reading a setting
  */
-export function lookInside(socket: RouteSocket, look: Look, view: NamespaceView): ActualNamespace {
-  const { place, role, coverage } = look;
-  const raw = findLinks(socket, look, view);
+export function lookInside(socket: RouteSocket, target: Look, view: NamespaceView): ActualNamespace {
+  const { place, role, coverage } = target;
+  const raw = findLinks(socket, target, view);
   const nameOf = new Map(raw.map(({ index, name }) => [index, name]));
   const hasTunnel = raw.some(({ kind, linkNamespaceId }) => kind === "vxlan" && linkNamespaceId !== undefined);
-  const places = new Map<number, NamespaceKey>();
+  const underlaysById = new Map<number, NamespaceKey>();
   if (hasTunnel) {
-    if (view.underlay) places.set(socket.namespaceId(view.underlay.fd), view.underlay.name);
-    places.set(socket.namespaceId(view.hostFd), HOST);
+    if (view.underlay) underlaysById.set(socket.namespaceId(view.underlay.fd), view.underlay.name);
+    underlaysById.set(socket.namespaceId(view.hostFd), HOST);
   }
-  const links = new Map(raw.map((link) => [link.name, toLink(link, nameOf, places)]));
+  const links = new Map(raw.map((link) => [link.name, toLink(link, nameOf, underlaysById)]));
   const sender = links.get(VXLAN_SENDER);
   if (sender?.vxlan?.lowerIndex) {
     const dropsReceived = droppedReceived(VXLAN_SENDER) !== undefined;
@@ -80,7 +80,7 @@ export function lookInside(socket: RouteSocket, look: Look, view: NamespaceView)
     addresses: coverage.routing ? families.flatMap((family) => findAddresses(socket, routed, family)) : [],
     routes: coverage.routing ? families.flatMap((family) => findRoutes(socket, routed, place === HOST, family)) : [],
     rules: coverage.routing && place !== HOST ? findRules(socket) : [],
-    fdb: role === "network" ? findFdb(socket, raw, look) : [],
+    fdb: role === "network" ? findFdb(socket, raw, target) : [],
     neighbours: role === "network" ? devices.flatMap((device) => findNeighbours(socket, device, families)) : [],
     sysctls: coverage.sysctls ? findSettings(view.settings, raw) : [],
   };
@@ -101,15 +101,18 @@ function findLinks(socket: RouteSocket, { place, coverage }: Look, view: Namespa
   return all.filter(({ name }) => name === view.gatewayBridge || isGatewayPort(view.nodeId, name));
 }
 
-/** @param places the namespaces that can have the UDP socket of a VXLAN device, by their ids */
+/**
+ * Converts a link as the kernel reports it, replacing indexes and namespace ids by names.
+ * @param underlaysById the namespaces that can have the UDP socket of a VXLAN device, by their ids
+ */
 function toLink(
   link: Link,
   nameOf: ReadonlyMap<number, string>,
-  places: ReadonlyMap<number, NamespaceKey>,
+  underlaysById: ReadonlyMap<number, NamespaceKey>,
 ): ActualLink {
   const { name, index, kind, up, mtu, mac, master, peerIndex, bridge, vxlan, port, linkNamespaceId = -1 } = link;
   // The kernel uses the id -1 for every namespace that has none here.
-  const underlay = linkNamespaceId < 0 ? undefined : places.get(linkNamespaceId);
+  const underlay = linkNamespaceId < 0 ? undefined : underlaysById.get(linkNamespaceId);
   return {
     kind: "link",
     name,
@@ -155,7 +158,7 @@ function toLink(
   };
 }
 
-/** The kernel takes ports from a range without its end. */
+/** Returns the only port of a range, whose upper bound is exclusive, or 0 when the range is not a single port. */
 function onlyPort({ low, high }: PortRange = { low: 0, high: 0 }): number {
   return high - low === 1 ? low : 0;
 }
@@ -259,12 +262,12 @@ function toNeighbour({ address, mac, state = 0 }: Neighbour, device: Link): Neig
 
 /** Reads the wanted settings. A link's IPv6 settings were reported together with the link; the others are read from files. */
 function findSettings(paths: readonly string[], links: readonly Link[]): readonly SysctlObject[] {
-  const told = new Map<string, number>();
+  const reported = new Map<string, number>();
   for (const { name, ipv6 } of links) {
-    for (const [setting, value] of Object.entries(ipv6 ?? {})) told.set(`net/ipv6/conf/${name}/${setting}`, value);
+    for (const [setting, value] of Object.entries(ipv6 ?? {})) reported.set(`net/ipv6/conf/${name}/${setting}`, value);
   }
   return paths.map((path) => {
-    const value = told.get(path);
+    const value = reported.get(path);
     return value === undefined ? readSetting(path) : { kind: "sysctl", path, value: String(value) };
   });
 }

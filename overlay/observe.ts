@@ -20,15 +20,16 @@ export function observe(expected: ExpectedNode, scope: Scope = "all"): ActualNod
   const absent = new Set<NamespaceKey>();
   const hostFd = openSync("/proc/thread-self/ns/net", "r");
   try {
-    for (const look of looks(scope, expected, existingNamespaces(nodeId, scope)).values()) {
-      if (look.place !== HOST && !namespaceExists(look.place)) {
+    for (const target of looks(scope, expected, existingNamespaces(nodeId, scope)).values()) {
+      if (target.place !== HOST && !namespaceExists(target.place)) {
         // A name without a namespace is left over from an interrupted creation. If it is unwanted, it is removed; if it is
         // wanted, the namespace is created again.
-        if (expected.namespaces.has(look.place)) absent.add(look.place);
-        else if (listNamespaces(look.place).includes(look.place)) namespaces.set(look.place, nothingIn(look));
+        if (expected.namespaces.has(target.place)) absent.add(target.place);
+        else if (listNamespaces(target.place).includes(target.place))
+          namespaces.set(target.place, emptyObservation(target));
         continue;
       }
-      namespaces.set(look.place, observePlace(look, expected, hostFd));
+      namespaces.set(target.place, observeTarget(target, expected, hostFd));
     }
   } finally {
     closeSync(hostFd);
@@ -46,8 +47,8 @@ function existingNamespaces(nodeId: string, scope: Scope): ReadonlyMap<Namespace
   return existing;
 }
 
-function observePlace(look: Look, expected: ExpectedNode, hostFd: number): ActualNamespace {
-  const wanted = expected.namespaces.get(look.place);
+function observeTarget(target: Look, expected: ExpectedNode, hostFd: number): ActualNamespace {
+  const wanted = expected.namespaces.get(target.place);
   const name = wanted?.links.find(({ vxlan }) => vxlan?.underlay !== undefined)?.vxlan?.underlay;
   using underlay = name !== undefined && namespaceExists(name) ? openNamespace(name) : undefined;
   const view: NamespaceView = {
@@ -60,18 +61,18 @@ function observePlace(look: Look, expected: ExpectedNode, hostFd: number): Actua
   };
   const inside = () => {
     using socket = RouteSocket.open();
-    const seen = lookInside(socket, look, view);
+    const seen = lookInside(socket, target, view);
     // When only a part was read, and a device that it depends on is missing, the rest is missing or broken too. So everything is
     // read.
-    return stands(seen, expected) ? seen : lookInside(socket, { ...look, coverage: EVERYTHING }, view);
+    return hasRequiredDevices(seen, expected) ? seen : lookInside(socket, { ...target, coverage: EVERYTHING }, view);
   };
-  if (look.place === HOST) return inside();
-  using namespace = openNamespace(look.place);
+  if (target.place === HOST) return inside();
+  using namespace = openNamespace(target.place);
   return inNamespace(namespace, inside);
 }
 
-/** @returns whether a namespace that was read only in part has the devices that everything else in it depends on */
-function stands(
+/** Whether a namespace that was read only in part has the devices that everything else in it depends on */
+function hasRequiredDevices(
   { place, role, coverage, links }: ActualNamespace,
   { gatewayBridge, namespaces }: ExpectedNode,
 ): boolean {
@@ -80,7 +81,7 @@ function stands(
   return needed.every((name) => coverage.links === "all" || !coverage.links.has(name) || links.has(name));
 }
 
-function nothingIn({ place, role }: Look): ActualNamespace {
+function emptyObservation({ place, role }: Look): ActualNamespace {
   return {
     place,
     role,

@@ -16,20 +16,20 @@ export interface OpenPlace {
  * so {@link close} it before removing its name.
  */
 export class OpenPlaces implements Disposable {
-  readonly #open = new Map<NamespaceKey, OpenPlace>();
+  readonly #handles = new Map<NamespaceKey, OpenPlace>();
 
   /**
    * Returns the open namespace, and opens it first where needed.
    * @throws NamespaceError ENOENT when it does not exist
    */
-  get(place: NamespaceKey): OpenPlace {
-    const known = this.#open.get(place);
+  get(namespace: NamespaceKey): OpenPlace {
+    const known = this.#handles.get(namespace);
     if (known) return known;
-    const fd = place === HOST ? openSync("/proc/thread-self/ns/net", "r") : openDescriptor(place);
+    const fd = namespace === HOST ? openSync("/proc/thread-self/ns/net", "r") : openDescriptor(namespace);
     try {
       const socket = inNamespace(fd, () => RouteSocket.open());
       const opened = { fd, socket, indexes: new Map<string, number>() };
-      this.#open.set(place, opened);
+      this.#handles.set(namespace, opened);
       return opened;
     } catch (error) {
       closeSync(fd);
@@ -41,8 +41,8 @@ export class OpenPlaces implements Disposable {
    * Looks up the interface index of a link.
    * @throws NetlinkError ENODEV when there is no such link
    */
-  indexOf(place: NamespaceKey, link: string): number {
-    const { indexes, socket } = this.get(place);
+  indexOf(namespace: NamespaceKey, link: string): number {
+    const { indexes, socket } = this.get(namespace);
     const known = indexes.get(link);
     if (known !== undefined) return known;
     const index = socket.linkIndex(link);
@@ -52,23 +52,23 @@ export class OpenPlaces implements Disposable {
 
   /** Clears the indexes of all namespaces, because the peer of a removed veth is deleted as well, in whichever namespace it is. */
   forgetIndexes(): void {
-    for (const { indexes } of this.#open.values()) indexes.clear();
+    for (const { indexes } of this.#handles.values()) indexes.clear();
   }
 
-  close(place: NamespaceKey): void {
-    const opened = this.#open.get(place);
+  close(namespace: NamespaceKey): void {
+    const opened = this.#handles.get(namespace);
     if (!opened) return;
-    this.#open.delete(place);
+    this.#handles.delete(namespace);
     opened.socket.close();
     closeSync(opened.fd);
   }
 
   [Symbol.dispose](): void {
-    for (const place of [...this.#open.keys()]) this.close(place);
+    for (const namespace of [...this.#handles.keys()]) this.close(namespace);
   }
 }
 
 /** Opens a descriptor that this module has to close. */
-function openDescriptor(place: NamespaceKey): number {
-  return openNamespace(place).fd;
+function openDescriptor(namespace: NamespaceKey): number {
+  return openNamespace(namespace).fd;
 }

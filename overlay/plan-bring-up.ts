@@ -42,12 +42,12 @@ const ALL_LINKS_OFF = "net/ipv6/conf/all/disable_ipv6";
 const TUNNELS: readonly string[] = [VXLAN, VXLAN_SENDER];
 
 /** A comparison whose missing and different links can be looked up by name. */
-interface Gaps extends NamespaceComparison {
+interface IndexedComparison extends NamespaceComparison {
   readonly missingLinks: ReadonlyMap<string, ExpectedLink>;
   readonly differentLinks: ReadonlyMap<string, Difference<ExpectedLink, ActualLink>>;
 }
 
-function gapsOf(comparison: NamespaceComparison): Gaps {
+function indexComparison(comparison: NamespaceComparison): IndexedComparison {
   const { missing, different } = comparison.links;
   return {
     ...comparison,
@@ -115,47 +115,47 @@ class BringUp {
   plan(namespace: ExpectedNamespace): void {
     const comparison = this.#comparisons.get(namespace.place);
     if (!comparison) return;
-    const gaps = gapsOf(losesIpv6(comparison) ? afterIpv6Loss(comparison) : comparison);
+    const diff = indexComparison(losesIpv6(comparison) ? afterIpv6Loss(comparison) : comparison);
     if (this.#remaining.absent.has(namespace.place))
       this.steps.push({ kind: "create-namespace", place: namespace.place });
-    if (namespace.role === "host") this.#host(namespace, gaps);
-    else if (namespace.role === "network") this.#network(namespace, gaps);
-    else this.#sandbox(namespace, gaps);
+    if (namespace.role === "host") this.#host(namespace, diff);
+    else if (namespace.role === "network") this.#network(namespace, diff);
+    else this.#sandbox(namespace, diff);
   }
 
-  #host({ place, links, sysctls }: ExpectedNamespace, gaps: Gaps): void {
+  #host({ place, links, sysctls }: ExpectedNamespace, diff: IndexedComparison): void {
     const bridge = this.#expected.gatewayBridge;
-    const [ofBridge, general] = settingsOf([bridge], settingsDue(sysctls, gaps));
+    const [ofBridge, general] = settingsOf([bridge], settingsDue(sysctls, diff));
     this.#settings(place, general);
-    this.#bridge(place, bridge, gaps);
+    this.#bridge(place, bridge, diff);
     this.#settings(place, ofBridge);
-    this.#changedPorts(place, links, gaps);
+    this.#changedPorts(place, links, diff);
   }
 
-  #network({ place, links, sysctls }: ExpectedNamespace, gaps: Gaps): void {
-    const due = settingsDue(sysctls, gaps);
+  #network({ place, links, sysctls }: ExpectedNamespace, diff: IndexedComparison): void {
+    const due = settingsDue(sysctls, diff);
     // A new device has none of its settings yet, whether or not they were read.
-    const dueOf = (link: string) => settingsOf([link], gaps.missingLinks.has(link) ? sysctls : due)[0];
+    const dueOf = (link: string) => settingsOf([link], diff.missingLinks.has(link) ? sysctls : due)[0];
     this.#settings(place, settingsOf([BRIDGE, VXLAN], due)[1]);
-    this.#loopback(place, gaps);
-    this.#bridge(place, BRIDGE, gaps, dueOf(BRIDGE));
-    for (const name of TUNNELS) this.#tunnel(place, gaps.missingLinks.get(name));
+    this.#loopback(place, diff);
+    this.#bridge(place, BRIDGE, diff, dueOf(BRIDGE));
+    for (const name of TUNNELS) this.#tunnel(place, diff.missingLinks.get(name));
     this.#settings(place, dueOf(VXLAN));
     // The VXLAN device answers for an address as soon as its neighbour entry exists, so the FDB entry that leads there is added
     // first.
-    this.#replace("replace-fdb", place, gaps.fdb, ({ table }) => table === "self");
-    this.#replace("replace-neighbour", place, gaps.neighbours);
-    for (const name of TUNNELS) this.#changeLink(place, name, gaps);
+    this.#replace("replace-fdb", place, diff.fdb, ({ table }) => table === "self");
+    this.#replace("replace-neighbour", place, diff.neighbours);
+    for (const name of TUNNELS) this.#changeLink(place, name, diff);
     this.#changedPorts(
       place,
       links.filter(({ peer }) => peer),
-      gaps,
+      diff,
     );
     this.#replace(
       "replace-fdb",
       place,
-      gaps.fdb,
-      ({ table, link }) => table === "master" && !gaps.missingLinks.has(link),
+      diff.fdb,
+      ({ table, link }) => table === "master" && !diff.missingLinks.has(link),
     );
   }
 
@@ -173,22 +173,22 @@ class BringUp {
     });
   }
 
-  #sandbox({ place, links, sysctls }: ExpectedNamespace, gaps: Gaps): void {
+  #sandbox({ place, links, sysctls }: ExpectedNamespace, diff: IndexedComparison): void {
     const own = links.filter(({ peer }) => peer);
     const [ofInterfaces, general] = settingsOf(
       own.map(({ name }) => name),
-      settingsDue(sysctls, gaps),
+      settingsDue(sysctls, diff),
     );
     this.#settings(place, general);
-    this.#loopback(place, gaps);
+    this.#loopback(place, diff);
     for (const link of own) {
-      if (gaps.missingLinks.has(link.name)) this.#veth(place, link);
-      this.#changeLink(place, link.name, gaps);
+      if (diff.missingLinks.has(link.name)) this.#veth(place, link);
+      this.#changeLink(place, link.name, diff);
     }
     this.#settings(place, ofInterfaces);
-    this.#replace("replace-address", place, gaps.addresses, ({ link }) => link !== LOOPBACK);
-    this.#replace("replace-route", place, gaps.routes, (route) => !this.#comesByItself(route, gaps));
-    for (const object of gaps.rules.missing) this.steps.push({ kind: "add-rule", place, object });
+    this.#replace("replace-address", place, diff.addresses, ({ link }) => link !== LOOPBACK);
+    this.#replace("replace-route", place, diff.routes, (route) => !this.#isAddedByKernel(route, diff));
+    for (const object of diff.rules.missing) this.steps.push({ kind: "add-rule", place, object });
   }
 
   /**
@@ -221,21 +221,21 @@ class BringUp {
     return ports.get(link)!;
   }
 
-  #loopback(place: NamespaceKey, gaps: Gaps): void {
+  #loopback(place: NamespaceKey, diff: IndexedComparison): void {
     // The kernel adds the loopback address when the link is set up.
-    if (gaps.missingLinks.has(LOOPBACK) || gaps.differentLinks.has(LOOPBACK))
+    if (diff.missingLinks.has(LOOPBACK) || diff.differentLinks.has(LOOPBACK))
       this.#setLink(place, LOOPBACK, { up: true }, ["up"]);
-    else this.#replace("replace-address", place, gaps.addresses, ({ link }) => link === LOOPBACK);
+    else this.#replace("replace-address", place, diff.addresses, ({ link }) => link === LOOPBACK);
   }
 
   /**
    * Creates or corrects a bridge, with its addresses and routes.
    * @param settings the settings that the bridge's addresses need
    */
-  #bridge(place: NamespaceKey, name: string, gaps: Gaps, settings: readonly SysctlObject[] = []): void {
-    const difference = gaps.differentLinks.get(name);
-    const inTheWay = difference?.attributes.includes("type") ? difference.wanted : undefined;
-    const created = gaps.missingLinks.get(name) ?? inTheWay;
+  #bridge(place: NamespaceKey, name: string, diff: IndexedComparison, settings: readonly SysctlObject[] = []): void {
+    const difference = diff.differentLinks.get(name);
+    const conflicting = difference?.attributes.includes("type") ? difference.wanted : undefined;
+    const created = diff.missingLinks.get(name) ?? conflicting;
     if (created) {
       const { mac, mtu, index } = created;
       const step = { kind: "create-bridge", place, link: name, mac: mac! } as const;
@@ -243,24 +243,24 @@ class BringUp {
       // A bridge that is created with an MTU would still follow the MTU of its ports; an MTU that is set afterwards stays.
       this.#setLink(place, name, { mtu, up: true }, ["new"]);
     } else {
-      this.#changeLink(place, name, gaps);
+      this.#changeLink(place, name, diff);
     }
     this.#settings(place, settings);
-    this.#replace("replace-address", place, gaps.addresses, ({ link }) => link === name);
+    this.#replace("replace-address", place, diff.addresses, ({ link }) => link === name);
     this.#replace(
       "replace-route",
       place,
-      gaps.routes,
-      (route) => route.link === name && !this.#comesByItself(route, gaps),
+      diff.routes,
+      (route) => route.link === name && !this.#isAddedByKernel(route, diff),
     );
   }
 
-  #changedPorts(place: NamespaceKey, links: readonly ExpectedLink[], gaps: Gaps): void {
-    for (const { name, peer } of links) if (peer) this.#changeLink(place, name, gaps);
+  #changedPorts(place: NamespaceKey, links: readonly ExpectedLink[], diff: IndexedComparison): void {
+    for (const { name, peer } of links) if (peer) this.#changeLink(place, name, diff);
   }
 
   /** Changes what differs on an existing link, or joins a VXLAN device that this plan creates to its bridge. */
-  #changeLink(place: NamespaceKey, name: string, { missingLinks, differentLinks }: Gaps): void {
+  #changeLink(place: NamespaceKey, name: string, { missingLinks, differentLinks }: IndexedComparison): void {
     const missing = missingLinks.get(name);
     if (missing?.vxlan) {
       this.#setLink(place, name, { master: missing.master, port: missing.port, up: true }, ["new"]);
@@ -309,7 +309,7 @@ class BringUp {
    * Whether the kernel adds the route by itself: it adds a subnet's route together with an address, and again when a link is set
    * up.
    */
-  #comesByItself(route: RouteObject, { addresses, differentLinks }: Gaps): boolean {
+  #isAddedByKernel(route: RouteObject, { addresses, differentLinks }: IndexedComparison): boolean {
     if (!route.connected) return false;
     const newAddress = addresses.missing.some(
       ({ link, prefix }) => link === route.link && isIpv6(prefix) === isIpv6(route.destination),
@@ -323,7 +323,7 @@ function onlyDiffering(bridge: BridgeAttributes, attributes: readonly string[]):
 }
 
 /** The settings to write, in their wanted order. */
-function settingsDue(wanted: readonly SysctlObject[], { sysctls }: Gaps): readonly SysctlObject[] {
+function settingsDue(wanted: readonly SysctlObject[], { sysctls }: IndexedComparison): readonly SysctlObject[] {
   const due = new Set([...sysctls.missing, ...sysctls.different.map((difference) => difference.wanted)]);
   return due.size === 0 ? [] : wanted.filter((object) => due.has(object));
 }

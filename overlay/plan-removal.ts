@@ -77,10 +77,10 @@ function removeExtras(
   part: PlanPart,
 ): readonly Step[] {
   const { place } = wanted;
-  const goes = part === "extend" ? inTheWayOf(wanted) : () => true;
+  const shouldRemove = part === "extend" ? conflictsWith(wanted) : () => true;
   const steps: Step[] = [];
   const removeAll = (step: Step["kind"], kind: RemovableKind) => {
-    const objects: readonly KernelObject[] = comparison[kind].extra.filter(goes);
+    const objects: readonly KernelObject[] = comparison[kind].extra.filter(shouldRemove);
     for (const object of remaining.removeObjects(place, kind, objects as never[])) {
       steps.push({ kind: step, place, object } as Step);
     }
@@ -101,7 +101,7 @@ function removeExtras(
  * Selects the extra objects that are in the way of wanted ones: the tunnel entries of an endpoint that has moved to this node,
  * which would still attract its packets, and an address that moves to another link.
  */
-function inTheWayOf({ fdb, addresses }: ExpectedNamespace): (object: KernelObject) => boolean {
+function conflictsWith({ fdb, addresses }: ExpectedNamespace): (object: KernelObject) => boolean {
   const localMacs = new Set(fdb.filter(({ table }) => table === "master").map(({ mac }) => mac));
   const localPrefixes = new Set(addresses.map(({ prefix }) => prefix));
   return (object) => {

@@ -21,30 +21,30 @@ export class RemainingState {
   constructor(actual: ActualNode) {
     this.#nodeId = actual.nodeId;
     this.#absent = new Set(actual.absent);
-    for (const [place, namespace] of actual.namespaces) this.#namespaces.set(place, { ...namespace });
+    for (const [namespaceKey, namespace] of actual.namespaces) this.#namespaces.set(namespaceKey, { ...namespace });
   }
 
   node(): ActualNode {
     return { nodeId: this.#nodeId, namespaces: this.#namespaces, absent: this.#absent };
   }
 
-  link(place: NamespaceKey, name: string): ActualLink | undefined {
-    return this.#namespaces.get(place)?.links.get(name);
+  link(namespaceKey: NamespaceKey, name: string): ActualLink | undefined {
+    return this.#namespaces.get(namespaceKey)?.links.get(name);
   }
 
-  removeNamespace(place: NamespaceKey): void {
-    for (const name of this.#namespaces.get(place)?.links.keys() ?? []) this.removeLink(place, name);
-    this.#namespaces.delete(place);
-    this.#absent.add(place);
+  removeNamespace(namespaceKey: NamespaceKey): void {
+    for (const name of this.#namespaces.get(namespaceKey)?.links.keys() ?? []) this.removeLink(namespaceKey, name);
+    this.#namespaces.delete(namespaceKey);
+    this.#absent.add(namespaceKey);
   }
 
-  removeLink(place: NamespaceKey, name: string): void {
-    const link = this.#takeLink(place, name);
+  removeLink(namespaceKey: NamespaceKey, name: string): void {
+    const link = this.#takeLink(namespaceKey, name);
     if (link?.type !== "veth") return;
-    for (const [otherPlace, other] of this.#namespaces) {
-      if (otherPlace === place) continue;
-      const peer = otherLeg(link, place, other, this.#nodeId);
-      if (peer) this.#takeLink(otherPlace, peer.name);
+    for (const [otherKey, other] of this.#namespaces) {
+      if (otherKey === namespaceKey) continue;
+      const peer = findVethPeer(link, namespaceKey, other, this.#nodeId);
+      if (peer) this.#takeLink(otherKey, peer.name);
     }
   }
 
@@ -53,20 +53,20 @@ export class RemainingState {
    * @returns those that had not been removed before
    */
   removeObjects<K extends RemovableKind, T extends ActualNamespace[K][number]>(
-    place: NamespaceKey,
+    namespaceKey: NamespaceKey,
     kind: K,
     objects: readonly T[],
   ): readonly T[] {
-    const namespace = this.#namespaces.get(place);
+    const namespace = this.#namespaces.get(namespaceKey);
     if (!namespace || objects.length === 0) return [];
-    const there: ReadonlySet<unknown> = new Set<unknown>(namespace[kind]);
-    const removed = new Set<unknown>(objects.filter((object) => there.has(object)));
+    const existing: ReadonlySet<unknown> = new Set<unknown>(namespace[kind]);
+    const removed = new Set<unknown>(objects.filter((object) => existing.has(object)));
     namespace[kind] = (namespace[kind] as readonly unknown[]).filter((object) => !removed.has(object)) as never;
     return objects.filter((object) => removed.has(object));
   }
 
-  #takeLink(place: NamespaceKey, name: string): ActualLink | undefined {
-    const namespace = this.#namespaces.get(place);
+  #takeLink(namespaceKey: NamespaceKey, name: string): ActualLink | undefined {
+    const namespace = this.#namespaces.get(namespaceKey);
     const link = namespace?.links.get(name);
     if (!namespace || !link) return undefined;
     const rest = new Map<string, ActualLink>();
@@ -92,21 +92,21 @@ export class RemainingState {
  * Finds the peer of a veth. Interface indexes are small numbers that repeat from namespace to namespace, so the names must match
  * as well.
  */
-function otherLeg(
+function findVethPeer(
   end: ActualLink,
-  place: NamespaceKey,
+  namespaceKey: NamespaceKey,
   other: ActualNamespace,
   nodeId: string,
 ): ActualLink | undefined {
   for (const one of other.links.values()) {
     if (one.type !== "veth" || one.index !== end.peerIndex || one.peerIndex !== end.index) continue;
-    if (isPair(place, end.name, one.name, nodeId) || isPair(other.place, one.name, end.name, nodeId)) return one;
+    if (isPair(namespaceKey, end.name, one.name, nodeId) || isPair(other.place, one.name, end.name, nodeId)) return one;
   }
   return undefined;
 }
 
-function isPair(sandboxPlace: NamespaceKey, interfaceName: string, port: string, nodeId: string): boolean {
-  return port === portName(sandboxPlace, interfaceName) || port === gatewayPortName(nodeId, sandboxPlace);
+function isPair(sandboxNetns: NamespaceKey, interfaceName: string, port: string, nodeId: string): boolean {
+  return port === portName(sandboxNetns, interfaceName) || port === gatewayPortName(nodeId, sandboxNetns);
 }
 
 function escapeForRegExp(text: string): string {

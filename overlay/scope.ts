@@ -19,6 +19,7 @@ export type Scope =
 
 /** One namespace to observe, and how much of it. */
 export interface Look {
+  /** The namespace's name, or "host" for the host's. */
   readonly place: NamespaceKey;
   readonly role: NamespaceRole;
   readonly coverage: Coverage;
@@ -35,7 +36,7 @@ export function looks(
   expected: ExpectedNode,
   existing: ReadonlyMap<NamespaceKey, NamespaceRole>,
 ): ReadonlyMap<NamespaceKey, Look> {
-  const result = new Looks();
+  const result = new TargetSet();
   if (scope === "all") {
     for (const { place, role } of expected.namespaces.values()) result.whole(place, role);
     for (const [place, role] of existing) result.whole(place, role);
@@ -46,10 +47,10 @@ export function looks(
     const place = networkNamespace(nodeId, id);
     result.whole(place, "network");
     for (const link of expected.namespaces.get(place)?.links ?? []) {
-      if (link.sandboxId !== undefined) sandboxLooks(result, link.sandboxId, expected);
+      if (link.sandboxId !== undefined) addSandboxTargets(result, link.sandboxId, expected);
     }
   }
-  for (const id of scope.sandboxes ?? []) sandboxLooks(result, id, expected);
+  for (const id of scope.sandboxes ?? []) addSandboxTargets(result, id, expected);
   for (const id of scope.entries ?? []) {
     const place = networkNamespace(nodeId, id);
     const network = expected.namespaces.get(place);
@@ -60,7 +61,7 @@ export function looks(
 }
 
 /** Adds a sandbox, and of the namespaces that it is connected to only its ports and the devices that they depend on. */
-function sandboxLooks(result: Looks, id: string, expected: ExpectedNode): void {
+function addSandboxTargets(result: TargetSet, id: string, expected: ExpectedNode): void {
   const place = sandboxNamespace(expected.nodeId, id);
   result.whole(place, "sandbox");
   for (const { peer } of expected.namespaces.get(place)?.links ?? []) {
@@ -76,7 +77,7 @@ export function devicesOf({ links }: Pick<ExpectedNamespace, "links">): readonly
   return [BRIDGE, ...links.filter(({ type }) => type === "vxlan").map(({ name }) => name)];
 }
 
-class Looks {
+class TargetSet {
   readonly byPlace = new Map<NamespaceKey, Look>();
 
   whole(place: NamespaceKey, role: NamespaceRole): void {

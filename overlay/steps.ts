@@ -31,6 +31,7 @@ export interface LinkChange {
 /** The only attribute of a VXLAN device that is changed in place; when another one differs, the device is created again. */
 export const VXLAN_LOCAL = "vxlan.local";
 
+/** One change of the kernel's state. `place` is the namespace that it applies to. */
 export type Step =
   | { readonly kind: "create-namespace"; readonly place: NamespaceKey }
   | { readonly kind: "remove-namespace"; readonly place: NamespaceKey }

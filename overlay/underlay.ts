@@ -18,7 +18,7 @@ export function underlayPath(address: string): UnderlayPath {
   const route = socket.routeTo({ destination: address });
   const index = route.type === "local" ? linkWith(socket, address) : route.linkIndex;
   const link = index === undefined ? undefined : socket.link({ index });
-  const mtus = link && LEADS_NOWHERE.has(link.kind) ? gatewayMtus(socket, address) : [link?.mtu];
+  const mtus = link && LOCAL_ONLY_KINDS.has(link.kind) ? gatewayMtus(socket, address) : [link?.mtu];
   const limits = [route.mtu, ...mtus].filter((mtu) => mtu !== undefined && mtu > 0);
   const family = address.includes(":") ? 6 : 4;
   return { family, ...(limits.length === 0 ? {} : { mtu: Math.min(...(limits as number[])) }) };
@@ -38,7 +38,7 @@ export function hostRoutes(except = ""): readonly string[] {
     .map(({ destination }) => destination);
 }
 
-/** @returns whether IPv4 frames between the ports of a bridge pass through the packet filter (br_netfilter) */
+/** Whether IPv4 frames between the ports of a bridge pass through the packet filter (br_netfilter) */
 export function bridgedFramesAreFiltered(): boolean {
   try {
     return readFileSync(FILTER_SETTING, "utf8").trim() === "1";
@@ -48,7 +48,7 @@ export function bridgedFramesAreFiltered(): boolean {
   }
 }
 
-const LEADS_NOWHERE: ReadonlySet<string> = new Set(["loopback", "dummy"]);
+const LOCAL_ONLY_KINDS: ReadonlySet<string> = new Set(["loopback", "dummy"]);
 
 function gatewayMtus(socket: RouteSocket, address: string): readonly (number | undefined)[] {
   const family = address.includes(":") ? AF_INET6 : AF_INET;

@@ -11,30 +11,31 @@ import type { Step } from "./steps.js";
 
 export type AddressStep = Extract<Step, { readonly kind: "replace-address" }>;
 
-/** How long to wait for all addresses together, and the pause between two checks. */
-const PATIENCE_MS = 1000;
-const PAUSE_MS = 1;
+/** Timeout for all addresses together. It allows for a contended RTNL lock, but is short because the wait blocks the data plane. */
+const TIMEOUT_MS = 1000;
+/** Pause between two checks. It is short because a check is only one route lookup, and a task's start waits for it. */
+const POLL_INTERVAL_MS = 1;
 
 /**
  * Blocks the thread until packets reach the addresses, for a second at most.
  * @returns the steps whose addresses packets do not reach by then
  * @throws NetlinkTransportError
  */
-export function awaitUsable(steps: readonly AddressStep[], places: OpenPlaces): readonly AddressStep[] {
-  const giveUpAt = performance.now() + PATIENCE_MS;
+export function awaitUsable(steps: readonly AddressStep[], handles: OpenPlaces): readonly AddressStep[] {
+  const deadline = performance.now() + TIMEOUT_MS;
   return steps.filter((step) => {
-    while (!isUsable(step, places)) {
-      if (performance.now() > giveUpAt) return true;
-      pause(PAUSE_MS);
+    while (!isUsable(step, handles)) {
+      if (performance.now() > deadline) return true;
+      pause(POLL_INTERVAL_MS);
     }
     return false;
   });
 }
 
-function isUsable({ place, object }: AddressStep, places: OpenPlaces): boolean {
+function isUsable({ place, object }: AddressStep, handles: OpenPlaces): boolean {
   const destination = splitPrefix(object.prefix).address;
   try {
-    return places.get(place).socket.routeTo({ destination }).type === "local";
+    return handles.get(place).socket.routeTo({ destination }).type === "local";
   } catch (error) {
     if (error instanceof NetlinkError) return false;
     throw error;

@@ -6,6 +6,7 @@ import { isUnicastMac } from "./mac-address.js";
 import { gatewayPortName, isLinkName, LOOPBACK, networkNamespace, portName, sandboxNamespace } from "./names.js";
 import type { NodeWanted, OverlayNetwork, Sandbox } from "./wanted.js";
 
+/** The range of usable VXLAN network identifiers, which have 24 bits (RFC 7348). */
 export const VNI_LOWEST = 1;
 export const VNI_HIGHEST = 0xffffff;
 
@@ -76,8 +77,8 @@ function checkSandbox(
 ): void {
   const what = `sandbox ${sandbox.id}`;
   check.unique("sandbox", what, "id", sandbox.id);
-  const place = sandboxNamespace(nodeId, sandbox.id);
-  check.unique("namespace", what, "namespace", place);
+  const namespace = sandboxNamespace(nodeId, sandbox.id);
+  check.unique("namespace", what, "namespace", namespace);
   const interfaceNames = new Set<string>();
   for (const { networkId, name, addressPrefix, addressPrefix6, mac } of sandbox.interfaces) {
     const link = `${what}: ${name}`;
@@ -91,7 +92,7 @@ function checkSandbox(
     if (prefix) check.unique(`local/${networkId}`, link, "address", prefix.address);
     if (prefix) check.unique(`interface/${sandbox.id}`, link, "subnet", prefix.subnet);
     check.unique(`local/${networkId}`, link, "MAC address", mac);
-    check.unique(`port/${networkId}`, link, "port name", portName(place, name));
+    check.unique(`port/${networkId}`, link, "port name", portName(namespace, name));
     if (addressPrefix6 === undefined) continue;
     if (network) check.hasIpv6(link, addressPrefix6, network);
     const prefix6 = check.prefix6(`${link}: IPv6 address`, addressPrefix6);
@@ -124,7 +125,7 @@ function checkSandbox(
         });
       }
     }
-    check.unique("gateway-port", link, "port name", gatewayPortName(nodeId, place));
+    check.unique("gateway-port", link, "port name", gatewayPortName(nodeId, namespace));
   }
   checkReturnRoutes(check, sandbox, interfaceNames);
   for (const path of Object.keys(sandbox.sysctls)) {

@@ -10,6 +10,7 @@ import { HOST, type NamespaceKey } from "./kernel-objects.js";
 import { roleOfNamespace } from "./names.js";
 
 export interface VniHolder {
+  /** The namespace that the device is in. */
   readonly place: NamespaceKey;
   readonly link: string;
   /** Whether the device is in the namespace of a network of this node, so that no other program can need it. */
@@ -17,6 +18,7 @@ export interface VniHolder {
 }
 
 /**
+ * Searches the underlay and all named namespaces for the VXLAN devices that use a VNI.
  * @param underlay name of the namespace that the calling thread is in
  * @returns the devices with this VNI and port whose UDP socket is in that namespace
  */

@@ -1,4 +1,4 @@
-/** What was read from the kernel. */
+/** The state of the WireGuard device and its namespace, as read from the kernel. */
 import type { WireguardPeerReport } from "../native-bindings/wireguard/index.js";
 
 export interface ActualLink {
@@ -11,7 +11,7 @@ export interface ActualLink {
 }
 
 export interface ActualDevice {
-  /** In Base64; "" while the device has none. */
+  /** The device's public key in Base64; "" while it has none. */
   readonly publicKey: string;
   readonly port: number;
   readonly mark: number;

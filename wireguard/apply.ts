@@ -1,4 +1,7 @@
-/** Applies the steps of a plan to the kernel. The calling thread must be in the host's namespace. */
+/**
+ * Reconciles the WireGuard device, and applies the steps of a plan to the kernel. It is synchronous, and the calling thread must be in
+ * the host's namespace.
+ */
 import {
   addLink,
   deleteAddress,
@@ -28,6 +31,7 @@ export class TunnelError extends Error {
 }
 
 /**
+ * Applies the steps in their order, and stops at the first that fails.
  * @param wanted has the private key; a plan without a wanted device needs none
  * @throws TunnelError
  */
@@ -42,31 +46,31 @@ export function applyTunnel(steps: readonly TunnelStep[], nodeId: string, wanted
   }
 }
 
-function execute(step: TunnelStep, place: string, wanted: TunnelWanted | undefined): void {
+function execute(step: TunnelStep, namespaceName: string, wanted: TunnelWanted | undefined): void {
   switch (step.kind) {
     case "create-namespace":
-      createNamespace(place).close();
+      createNamespace(namespaceName).close();
       return;
     case "remove-namespace":
-      removeNamespace(place);
+      removeNamespace(namespaceName);
       return;
     case "create-device": {
       // The request goes through a socket of the host's namespace, where the device then has its UDP socket.
       using host = RouteSocket.open();
-      using namespace = openNamespace(place);
+      using namespace = openNamespace(namespaceName);
       host.execute(addLink({ kind: "wireguard", name: DEVICE, mtu: step.mtu, namespaceFd: namespace.fd }));
       return;
     }
     default: {
-      using namespace = openNamespace(place);
+      using namespace = openNamespace(namespaceName);
       inNamespace(namespace, () => (step.kind === "set-device" ? setDevice(step, wanted) : setRouting(step)));
     }
   }
 }
 
-type Inside<K extends TunnelStep["kind"]> = Extract<TunnelStep, { readonly kind: K }>;
+type StepOf<K extends TunnelStep["kind"]> = Extract<TunnelStep, { readonly kind: K }>;
 
-function setDevice({ key, port, mark, peers }: Inside<"set-device">, wanted: TunnelWanted | undefined): void {
+function setDevice({ key, port, mark, peers }: StepOf<"set-device">, wanted: TunnelWanted | undefined): void {
   using socket = WireguardSocket.open();
   if (!socket) throw new Error("this kernel has no WireGuard");
   const change: WireguardChange = {
@@ -79,7 +83,7 @@ function setDevice({ key, port, mark, peers }: Inside<"set-device">, wanted: Tun
 }
 
 function setRouting(
-  step: Inside<"remove-device" | "set-link" | "add-address" | "remove-address" | "set-default-route">,
+  step: StepOf<"remove-device" | "set-link" | "add-address" | "remove-address" | "set-default-route">,
 ): void {
   using socket = RouteSocket.open();
   const linkIndex = socket.linkIndex(DEVICE);

@@ -8,7 +8,7 @@ export type Attributes = Readonly<Record<string, string | number | boolean>>;
 
 export interface TunnelObject {
   readonly kind: "namespace" | "link" | "address" | "route" | "peer";
-  /** Unique among objects of the same kind; a peer's public key. */
+  /** The object's key, unique among objects of the same kind. For a peer it is the public key. */
   readonly key: string;
   readonly state: "present" | "missing" | "different" | "extra";
   readonly wanted?: Attributes;
@@ -19,8 +19,8 @@ export interface TunnelObject {
 }
 
 /**
- * Seconds between the packets that peers exchange without need. They keep the path through firewalls open, whose entries for UDP
- * last 30 seconds or longer, and make a device begin its session with a peer before anybody waits for it.
+ * The persistent keepalive interval, below the 30 seconds after which firewalls may forget a UDP flow. Keepalives also make the device
+ * complete its handshake with a peer before any traffic waits for it.
  */
 export const KEEPALIVE_SECONDS = 25;
 /** A session ends this long after its handshake (REJECT_AFTER_TIME of the protocol). */

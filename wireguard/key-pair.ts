@@ -2,18 +2,18 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from "node:crypto";
 
 export interface KeyPair {
-  /** 32 bytes. */
+  /** The raw private key, 32 bytes long. */
   readonly privateKey: Uint8Array;
   /** The public key in Base64. */
   readonly publicKey: string;
 }
 
 export const KEY_BYTES = 32;
-/** What stands before the 32 bytes of an X25519 key in PKCS #8 (RFC 8410, section 7). */
+/** The DER header that precedes the 32 bytes of an X25519 key in PKCS #8 (RFC 8410, section 7). */
 const PKCS8_HEADER = Buffer.from("302e020100300506032b656e04220420", "hex");
 
 export function newKeyPair(): KeyPair {
-  // Node can wait for ever when it reads a key while the job that generated it is collected, so it gets the key's encoding.
+  // Node can deadlock when a key is exported while the job that generated it is garbage-collected, so the job encodes the key itself.
   const { privateKey } = generateKeyPairSync("x25519", {
     privateKeyEncoding: { format: "der", type: "pkcs8" },
     publicKeyEncoding: { format: "der", type: "spki" },

@@ -9,13 +9,16 @@ import { DEVICE, tunnelNamespace } from "./names.js";
 
 const KIND = "wireguard";
 
-/** @throws NetlinkError, NamespaceError, SystemCallError */
+/**
+ * Reads the node's WireGuard device with its peers, addresses and default route.
+ * @throws NetlinkError, NamespaceError, SystemCallError
+ */
 export function observeTunnel(nodeId: string): ActualTunnel {
-  const place = tunnelNamespace(nodeId);
+  const namespaceName = tunnelNamespace(nodeId);
   const nowMs = Date.now();
-  if (!namespaceExists(place)) return { ...NO_TUNNEL, nowMs };
+  if (!namespaceExists(namespaceName)) return { ...NO_TUNNEL, nowMs };
   const hostPorts = udpPorts();
-  using namespace = openNamespace(place);
+  using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
     using socket = RouteSocket.open();
     const link = socket.link({ name: DEVICE });

@@ -28,7 +28,10 @@ export type TunnelStep =
  */
 export type TunnelPart = "extend" | "trim";
 
-/** @param wanted undefined when there should be no device */
+/**
+ * Plans one part of the steps from the observed device to the wanted one.
+ * @param wanted undefined when there should be no device
+ */
 export function planTunnel(
   actual: ActualTunnel,
   wanted: TunnelWanted | undefined,
@@ -64,8 +67,8 @@ function extend(objects: readonly TunnelObject[], actual: ActualTunnel, wanted: 
   const steps: TunnelStep[] = [];
   if (!actual.hasNamespace) steps.push({ kind: "create-namespace" });
   const link = objects.find(({ kind }) => kind === "link")!;
-  if (isUseless(actual)) steps.push({ kind: "remove-device" });
-  if (link.state === "missing" || isUseless(actual)) return [...steps, ...create(wanted)];
+  if (needsRecreation(actual)) steps.push({ kind: "remove-device" });
+  if (link.state === "missing" || needsRecreation(actual)) return [...steps, ...create(wanted)];
 
   const differs = (name: string) => link.attributes.includes(name);
   const wrong = new Set(
@@ -116,11 +119,11 @@ function trim(
  * Whether the link has to be created again: it is of another kind, or its UDP socket was in a namespace of the host that no
  * longer exists, and no other can be opened.
  */
-function isUseless({ link }: ActualTunnel): boolean {
+function needsRecreation({ link }: ActualTunnel): boolean {
   return link !== undefined && (!link.device || (link.up && !link.device.listensOnHost));
 }
 
-/** The peers are known before the device is set up, which then begins a session with each. */
+/** Plans a new device. Its peers are configured before it is set up, so that it starts a handshake with each. */
 function create(wanted: TunnelWanted): readonly TunnelStep[] {
   const peers = wanted.peers.map((peer) => settings(peer, wanted));
   return [

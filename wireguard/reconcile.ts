@@ -4,15 +4,17 @@ import { observeTunnel } from "./observe.js";
 import { planTunnel, type TunnelPart } from "./plan.js";
 import type { TunnelWanted } from "./wanted.js";
 
+/** The arguments of {@link reconcileTunnel}. */
 export interface TunnelRequest {
   /** Id of the node. It begins with 8 letters or digits, which are part of the namespace's name. */
   readonly nodeId: string;
-  /** Absent when the node should have no device. */
+  /** The wanted device; absent when the node should have none. */
   readonly wanted?: TunnelWanted;
   readonly part: TunnelPart;
 }
 
 /**
+ * Brings the node's WireGuard device to the wanted state: observes, plans and applies once.
  * @returns the number of steps that were carried out; 0 when the kernel was as wanted
  * @throws TunnelError for the first step that the kernel refused; NetlinkError, NamespaceError when its state cannot be read
  */

@@ -1,4 +1,4 @@
-/** Describes the node's one WireGuard device as plain data. */
+/** Describes the node's one WireGuard device: its name, its namespace, its MTU, and its wanted state as plain data. */
 import type { KeyPair } from "./key-pair.js";
 
 /** Another node to which packets go through the device. */

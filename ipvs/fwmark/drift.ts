@@ -8,6 +8,7 @@ import { type IpvsServiceState, type KernelIpvs, keyOf, sameDestination, wantedI
 
 export interface FwmarkObservation {
   readonly ipvs: KernelIpvs;
+  /** The frontends (virtual addresses and published ports) that the kernel's rules match. */
   readonly ways: Ways;
   /** Whether the chains have exactly the wanted rules, and the jumps to them exist. */
   readonly rulesAsWanted: boolean;
@@ -58,12 +59,12 @@ function destinationParts(wanted: IpvsServiceState, actual: IpvsServiceState | u
   const parts: Part[] = [];
   for (const [name, destination] of wanted.destinations) {
     const { address, weight } = destination;
-    const there = actual?.destinations.get(name);
+    const existing = actual?.destinations.get(name);
     const common = { part: address, weight, connections: actual?.connections?.get(name) ?? 0 };
-    if (!there) parts.push({ ...common, state: "missing", wanted: `masquerade weight ${weight}` });
-    else if (sameDestination(there, destination)) parts.push({ ...common, state: "present" });
+    if (!existing) parts.push({ ...common, state: "missing", wanted: `masquerade weight ${weight}` });
+    else if (sameDestination(existing, destination)) parts.push({ ...common, state: "present" });
     else {
-      const foundText = `${there.forwarding} weight ${there.weight}`;
+      const foundText = `${existing.forwarding} weight ${existing.weight}`;
       parts.push({ ...common, state: "different", wanted: `masquerade weight ${weight}`, found: foundText });
     }
   }

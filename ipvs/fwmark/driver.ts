@@ -40,7 +40,7 @@ import { differingTimeouts, ipvsSettings, setTimeouts } from "./settings.js";
 import { countWrites, orderedSteps, type Step } from "./steps.js";
 
 /** The state that was read from the kernel. */
-interface Found {
+interface ObservedState {
   readonly routes: VirtualRoutes;
   readonly ipvs: KernelIpvs;
   readonly rules: RulesByFamily;
@@ -100,7 +100,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
     const rules = { ...found.rules, ip6: this.#readRules(this.balancesIpv6 && kernelHasIpv6() ? "ip6" : undefined) };
     const removal = { remove: [...routes.keys()], write: [] };
     const flows = flowRulesOfLook([], routes.keys(), waysFound(rules).publishedServices.keys());
-    this.#carryOut(kernel, orderedSteps(removal, planIpvs(ipvs.services, new Map()), rulesCleared(rules), flows));
+    this.#execute(kernel, orderedSteps(removal, planIpvs(ipvs.services, new Map()), rulesCleared(rules), flows));
   }
 
   #change(
@@ -119,7 +119,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
     this.#known = undefined;
     try {
       const settings = hasIpv6(after) ? setSysctls(familySettings(after)) : 0;
-      const changed = this.#carryOut(kernel, steps);
+      const changed = this.#execute(kernel, steps);
       this.#known = wanted;
       return settings + changed;
     } catch (error) {
@@ -139,7 +139,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
       rulesRebuilt(rules, wanted),
       flowRulesOfLook(wanted, routes.keys(), waysFound(rules).publishedServices.keys()),
     );
-    const changed = this.#carryOut(kernel, steps);
+    const changed = this.#execute(kernel, steps);
     this.#known = wanted;
     return settings + changed;
   }
@@ -148,7 +148,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
    * Carries out the steps. It stops when the kernel refuses iptables rules, so that nothing is removed that marks still lead to.
    * @returns the number of kernel objects written
    */
-  #carryOut(kernel: KernelSockets, steps: readonly Step[]): number {
+  #execute(kernel: KernelSockets, steps: readonly Step[]): number {
     const refusals: string[] = [];
     let ended = 0;
     for (const step of steps) {
@@ -166,7 +166,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
    * Reads the kernel's state. The IPv6 rules are read only where there may be some, so that a namespace that never had any costs
    * no further process. This is safe because the IPv6 services and routes are added before the rules and removed after them.
    */
-  #observe(kernel: KernelSockets, wanted: readonly VirtualService[]): Found {
+  #observe(kernel: KernelSockets, wanted: readonly VirtualService[]): ObservedState {
     const routes = readRoutes(kernel.route);
     const ipvs = readIpvs(kernel.ipvs);
     const mayHaveIpv6 =

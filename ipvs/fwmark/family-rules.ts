@@ -36,9 +36,12 @@ export function ruleChanges(
     const [old, now] = [ofFamily(before, family), ofFamily(after, family)];
     if (old.length + now.length === 0) return { family, input: "" };
     const [had, has] = [stands(family, known), stands(family, wanted)];
-    const ways = wantedWays(now);
+    const frontends = wantedWays(now);
     if (!has) return { family, input: had ? takeDownInput(family) : "" };
-    return { family, input: had ? changeInput(wantedWays(old), ways, family) : rebuildInput(NO_RULES, ways, family) };
+    return {
+      family,
+      input: had ? changeInput(wantedWays(old), frontends, family) : rebuildInput(NO_RULES, frontends, family),
+    };
   });
 }
 

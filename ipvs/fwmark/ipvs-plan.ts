@@ -39,9 +39,9 @@ function planDestinations(
 ): void {
   const { key } = wanted;
   for (const [name, destination] of wanted.destinations) {
-    const there = before?.destinations.get(name);
-    if (!there) build.push({ kind: "add-destination", key, destination });
-    else if (!sameDestination(there, destination)) build.push({ kind: "set-destination", key, destination });
+    const existing = before?.destinations.get(name);
+    if (!existing) build.push({ kind: "add-destination", key, destination });
+    else if (!sameDestination(existing, destination)) build.push({ kind: "set-destination", key, destination });
   }
   for (const [name, destination] of before?.destinations ?? []) {
     if (!wanted.destinations.has(name)) remove.push({ kind: "delete-destination", key, destination });

@@ -45,13 +45,17 @@ export interface OwnChain {
   readonly jump?: { readonly from: string; readonly words: string };
 }
 
+/** The chain that marks locally generated packets for virtual addresses. */
 export const CALL: OwnChain = { table: "mangle", name: "TSWARM-LB-CALL", jump: { from: "OUTPUT", words: "" } };
+/** The chain that marks incoming packets for published ports. */
 export const ARRIVE: OwnChain = {
   table: "mangle",
   name: "TSWARM-LB-ARRIVE",
   jump: { from: "PREROUTING", words: "-m addrtype --dst-type LOCAL" },
 };
+/** The chain that rejects a packet, with a TCP reset or ICMP port unreachable. */
 export const NOW: OwnChain = { table: "filter", name: "TSWARM-LB-NOW" };
+/** The chain that selects the packets to reject: those for a frontend that IPVS did not balance. */
 export const REFUSE: OwnChain = {
   table: "filter",
   name: "TSWARM-LB-REFUSE",
@@ -66,11 +70,11 @@ export const OWN_CHAINS: Readonly<Record<Family, readonly OwnChain[]>> = {
 
 /** Rules of the chain that refuses packets; they never change. */
 export const NOW_RULES: Readonly<Record<Family, readonly string[]>> = {
-  ip: nowRules("icmp", "icmp"),
-  ip6: nowRules("ipv6-icmp", "icmp6"),
+  ip: rejectRules("icmp", "icmp"),
+  ip6: rejectRules("ipv6-icmp", "icmp6"),
 };
 
-function nowRules(icmp: string, answer: string): readonly string[] {
+function rejectRules(icmp: string, answer: string): readonly string[] {
   return [
     `-p ${icmp} -j RETURN`,
     "-p tcp -j REJECT --reject-with tcp-reset",
@@ -80,19 +84,22 @@ function nowRules(icmp: string, answer: string): readonly string[] {
 
 /**
  * Builds the rules of each chain, in the words that `iptables-save` prints after `-A CHAIN`.
- * @param ways the virtual addresses and ports of this one address family
+ * @param frontends the virtual addresses and ports of this one address family
  */
-export function chainRules(ways: Ways, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
+export function chainRules(frontends: Ways, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
   const host = family === "ip6" ? 128 : 32;
   return new Map([
-    [CALL, [...ways.virtualServices].map(([address, mark]) => `-d ${address}/${host} ${markTarget(mark)}`)],
-    [ARRIVE, [...ways.publishedServices].map(([port, mark]) => `${portMatch(portOfKey(port))} ${markTarget(mark)}`)],
+    [CALL, [...frontends.virtualServices].map(([address, mark]) => `-d ${address}/${host} ${markTarget(mark)}`)],
+    [
+      ARRIVE,
+      [...frontends.publishedServices].map(([port, mark]) => `${portMatch(portOfKey(port))} ${markTarget(mark)}`),
+    ],
     [NOW, NOW_RULES[family]],
     [
       REFUSE,
       [
-        ...[...ways.virtualAddresses].map((address) => `-d ${address}/${host} -j ${NOW.name}`),
-        ...[...ways.refusedPorts].map((port) => `${portMatch(portOfKey(port))} -j ${NOW.name}`),
+        ...[...frontends.virtualAddresses].map((address) => `-d ${address}/${host} -j ${NOW.name}`),
+        ...[...frontends.refusedPorts].map((port) => `${portMatch(portOfKey(port))} -j ${NOW.name}`),
       ],
     ],
   ]);

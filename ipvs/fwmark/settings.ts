@@ -30,8 +30,9 @@ export function ipvsSettings(release: string): readonly Sysctl[] {
 }
 
 /**
- * IPVS timeouts in seconds, which apply beside those of connection tracking. Programs leave connections idle for hours, and check
- * after two hours whether the other side still exists; the kernel's default is 15 minutes.
+ * IPVS timeouts in seconds. Established TCP gets the five days of connection tracking, because the IPVS default of 15 minutes ends an
+ * idle connection before its first keepalive, which comes after two hours. A half-closed connection gets an hour for its response. UDP
+ * keeps the default.
  */
 const TIMEOUTS = { tcpS: 5 * 24 * 3600, tcpFinS: 3600, udpS: 300 } as const;
 

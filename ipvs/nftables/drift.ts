@@ -117,18 +117,18 @@ function servicePart({ mark }: VirtualService, slots: number, table: TableState)
 
 function destinationParts(service: VirtualService, slots: readonly string[], found: FamilyObservation): Part[] {
   const actual = found.table.state.services.get(service.mark)?.slots ?? [];
-  const due = countByAddress(slots);
-  const there = countByAddress(actual);
+  const wantedCounts = countByAddress(slots);
+  const actualCounts = countByAddress(actual);
   const parts = service.destinations.map(({ address, weight }): Part => {
     const connections = found.connections(service, address);
-    const [wanted, has] = [due.get(address) ?? 0, there.get(address) ?? 0];
+    const [wanted, has] = [wantedCounts.get(address) ?? 0, actualCounts.get(address) ?? 0];
     if (wanted === has) return { part: address, state: "present", weight, connections };
     const state = has === 0 ? "missing" : "different";
     const text = `${wanted} of ${slots.length} slots`;
     return { part: address, state, wanted: text, found: `${has} slots`, weight, connections };
   });
-  for (const { address } of service.destinations) there.delete(address);
-  for (const [address, count] of there) parts.push({ part: address, state: "extra", found: `${count} slots` });
+  for (const { address } of service.destinations) actualCounts.delete(address);
+  for (const [address, count] of actualCounts) parts.push({ part: address, state: "extra", found: `${count} slots` });
   return parts;
 }
 

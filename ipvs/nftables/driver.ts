@@ -21,7 +21,7 @@ import type { TableChange } from "./table-plan.js";
 import { batchOf } from "./transaction.js";
 
 /** The kernel's known state, which is valid as long as no other program writes to it. */
-interface Known {
+interface CachedState {
   readonly services: readonly VirtualService[];
   /** Generation of the namespace's ruleset at that time. */
   readonly generation: number;
@@ -31,7 +31,7 @@ interface Known {
 export class NftablesLoadBalancer implements LoadBalancer {
   readonly name = "nftables";
   readonly balancesIpv6: boolean;
-  #known: Known | undefined;
+  #known: CachedState | undefined;
 
   constructor({ balancesIpv6 }: Pick<LoadBalancer, "balancesIpv6">) {
     this.balancesIpv6 = balancesIpv6;
@@ -80,11 +80,16 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const routes = readRoutes(kernel.route);
     const removal = { remove: [...routes.keys()], write: [] };
     const flows = flowRulesOfLook([], routes.keys(), found.ip.state.publishedServices.keys());
-    this.#carryOut(kernel, orderedSteps(removal, planClear(found), flows));
+    this.#execute(kernel, orderedSteps(removal, planClear(found), flows));
   }
 
   /** Applies changes to the kernel's known state. */
-  #change(kernel: KernelSockets, known: Known, changes: ServiceChanges, wanted: readonly VirtualService[]): number {
+  #change(
+    kernel: KernelSockets,
+    known: CachedState,
+    changes: ServiceChanges,
+    wanted: readonly VirtualService[],
+  ): number {
     const { before, after } = sidesOf(changes);
     const tables = planChange(changes, known, wanted);
     const routes = planRoutes(wantedRoutes(before), wantedRoutes(after));
@@ -93,7 +98,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const settings = hasIpv6(after) ? setSysctls(familySettings(after)) : 0;
     let changed: number;
     try {
-      changed = this.#carryOut(kernel, steps);
+      changed = this.#execute(kernel, steps);
     } catch (error) {
       // Another program wrote between the reading of the generation and the transaction.
       if (error instanceof LoadBalancerWriteError && error.cause instanceof NftTransactionError) {
@@ -114,7 +119,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const routes = readRoutes(kernel.route);
     const tables = planLook(found, wanted);
     const flows = flowRulesOfLook(wanted, routes.keys(), found.ip.state.publishedServices.keys());
-    const changed = this.#carryOut(kernel, orderedSteps(planRoutes(routes, wantedRoutes(wanted)), tables, flows));
+    const changed = this.#execute(kernel, orderedSteps(planRoutes(routes, wantedRoutes(wanted)), tables, flows));
     this.#remember(kernel.nft, wanted, generation, tables, { ip: found.ip.shards, ip6: found.ip6.shards });
     return settings + changed;
   }
@@ -124,7 +129,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
    * they are not, since the transaction changed nothing.
    * @returns the number of kernel objects written
    */
-  #carryOut(kernel: KernelSockets, steps: readonly Step[]): number {
+  #execute(kernel: KernelSockets, steps: readonly Step[]): number {
     const refusals: string[] = [];
     let ended = 0;
     for (const step of steps) {

@@ -85,7 +85,7 @@ function readServices(
 }
 
 function verdicts(elements: readonly SetElement[]): Map<string, number> {
-  return new Map(elements.map((element) => [keyText(element.key), leadsTo(element)]));
+  return new Map(elements.map((element) => [keyText(element.key), targetMark(element)]));
 }
 
 function keys(elements: readonly SetElement[]): Set<string> {
@@ -105,7 +105,7 @@ function readRule(layout: Layout, mark: number, rules: readonly Rule[]): { id: s
   return { id, modulus: sameExpressions(layout.serviceRule(mark, modulus), rule.expressions) ? modulus : 0 };
 }
 
-function leadsTo({ verdict }: SetElement): number {
+function targetMark({ verdict }: SetElement): number {
   return verdict?.kind === "goto" ? (markOfChain(verdict.chain) ?? NO_SERVICE) : NO_SERVICE;
 }
 
@@ -157,14 +157,14 @@ function chainsIntact(
 ): boolean {
   const found = new Map(chains.map((chain) => [chain.name, chain]));
   const plain = plainChains.every(({ chain, rules: wanted }) => {
-    const there = found.get(chain.name);
+    const existing = found.get(chain.name);
     const has = rules.get(chain.name) ?? [];
     return (
-      there !== undefined &&
-      there.base?.type === chain.base?.type &&
-      there.base?.hook === chain.base?.hook &&
-      there.base?.priority === chain.base?.priority &&
-      (there.base?.policy ?? "accept") === "accept" &&
+      existing !== undefined &&
+      existing.base?.type === chain.base?.type &&
+      existing.base?.hook === chain.base?.hook &&
+      existing.base?.priority === chain.base?.priority &&
+      (existing.base?.policy ?? "accept") === "accept" &&
       has.length === wanted.length &&
       wanted.every((expressions, index) => sameExpressions(expressions, has[index]!.expressions))
     );
@@ -175,12 +175,16 @@ function chainsIntact(
 
 /** Whether the kernel's expressions contain at least the wanted ones. The kernel also reports defaults that were not written. */
 function sameExpressions(wanted: readonly Expression[], found: readonly Expression[]): boolean {
-  return wanted.length === found.length && wanted.every((expression, index) => says(found[index], expression));
+  return (
+    wanted.length === found.length && wanted.every((expression, index) => containsFields(found[index], expression))
+  );
 }
 
-function says(found: unknown, wanted: unknown): boolean {
+function containsFields(found: unknown, wanted: unknown): boolean {
   if (wanted instanceof Uint8Array) return found instanceof Uint8Array && Buffer.compare(wanted, found) === 0;
   if (typeof wanted !== "object" || wanted === null) return found === wanted;
   if (typeof found !== "object" || found === null) return false;
-  return Object.entries(wanted).every(([field, value]) => says((found as Record<string, unknown>)[field], value));
+  return Object.entries(wanted).every(([field, value]) =>
+    containsFields((found as Record<string, unknown>)[field], value),
+  );
 }

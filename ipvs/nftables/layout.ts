@@ -43,9 +43,10 @@ import {
 } from "../../native-bindings/nftables/objects.js";
 import type { Family } from "../family.js";
 
-/** Number of maps that the endpoints of all services are distributed over. */
+/** Number of maps that the endpoints of all services are distributed over, which keeps the kernel's loop check of each map short. */
 export const SHARDS = 64;
 const SHARD_BITS = 6;
+/** Bits of a 32-bit map key that number the slot: what a 24-bit mark leaves after its low 6 bits have selected the map. */
 const SLOT_BITS = 14;
 
 export type PlainSet = "virtual-services" | "published-services" | "virtual-addresses" | "refused-ports";
@@ -146,7 +147,7 @@ function makeLayout(family: Family): Layout {
     family,
     table,
     plainSets: [...addressSets(table, NUMBERS[family]), ...(family === "ip" ? portSets(table) : [])],
-    plainChains: [...addressChains(table, NUMBERS[family]), ...(family === "ip" ? [arriveChain(table)] : [])],
+    plainChains: [...addressChains(table, NUMBERS[family]), ...(family === "ip" ? [preroutingChain(table)] : [])],
     shardSet: (shard) => ({
       ...table,
       name: shardName(shard),
@@ -268,7 +269,7 @@ const REFUSED_PORTS: readonly Expression[] = [
  */
 const KEEP_TRACKING = NEW_CONNECTION;
 
-function arriveChain(table: TableId): PlainChain {
+function preroutingChain(table: TableId): PlainChain {
   return {
     chain: {
       ...table,

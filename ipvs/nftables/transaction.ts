@@ -105,8 +105,8 @@ function inChunks(
   }
 }
 
-function encode({ key, value }: Element, place: number, withValue: boolean): SetElement {
-  const { element, short, long, address6, value: bytes, value6 } = scratch[place]!;
+function encode({ key, value }: Element, scratchIndex: number, withValue: boolean): SetElement {
+  const { element, short, long, address6, value: bytes, value6 } = scratch[scratchIndex]!;
   element.key = encodeKey(key, short, long, address6);
   element.value = undefined;
   element.verdict = undefined;

@@ -21,9 +21,10 @@ import {
 } from "./entry.js";
 import { describeTuple } from "./tuple.js";
 
-/** How often the connections are listed again to find entries that were added while others were deleted. */
-const MATCHING_ROUNDS = 4;
-const DELETIONS_AT_ONCE = 2000;
+/** Limit of the list-and-delete rounds: a few catch entries that were added meanwhile, and steady traffic cannot keep the loop running. */
+const MAX_DELETE_ROUNDS = 4;
+/** Number of deletions that are encoded before they are sent, which keeps the buffer at about 256 kB. */
+const DELETE_BATCH_SIZE = 2000;
 
 export interface BackendEntries {
   /** Address of the backend. */
@@ -104,7 +105,7 @@ export class ConntrackSocket implements Disposable {
     let deleted = 0;
     for (let round = 0; ; round++) {
       const found = this.entries(filter).filter(matches);
-      if (found.length === 0 || round === MATCHING_ROUNDS) return { deleted, left: found.length };
+      if (found.length === 0 || round === MAX_DELETE_ROUNDS) return { deleted, left: found.length };
       deleted += this.#deleteAll(found);
     }
   }
@@ -137,15 +138,15 @@ export class ConntrackSocket implements Disposable {
    */
   #deleteAll(keys: readonly ConntrackKey[]): number {
     let gone = 0;
-    for (let start = 0; start < keys.length; start += DELETIONS_AT_ONCE) {
-      const some = keys.slice(start, start + DELETIONS_AT_ONCE);
-      const writer = new MessageWriter(some.length * 128);
-      for (const key of some) {
+    for (let start = 0; start < keys.length; start += DELETE_BATCH_SIZE) {
+      const batch = keys.slice(start, start + DELETE_BATCH_SIZE);
+      const writer = new MessageWriter(batch.length * 128);
+      for (const key of batch) {
         writer.begin(CT_DELETE, 0);
         writeConntrackKey(writer, key);
         writer.end();
       }
-      const failures = this.#netlink.batch(writer, (index) => `delete ${describeTuple(some[index]!.original)}`);
+      const failures = this.#netlink.batch(writer, (index) => `delete ${describeTuple(batch[index]!.original)}`);
       gone += [...failures.values()].filter(isMissing).length;
     }
     return keys.length - gone;
@@ -153,6 +154,7 @@ export class ConntrackSocket implements Disposable {
 }
 
 /**
+ * Checks that a deletion failed only because the entry no longer exists.
  * @returns true for ENOENT
  * @throws any other error
  */

@@ -1,4 +1,4 @@
-/** Probes what encrypted overlay networks need: IPsec with what keeps packets in the clear apart, or WireGuard. */
+/** Probes the kernel features of encrypted overlay networks: ESP, the devices that isolate clear text, and WireGuard. */
 import { NftBatch } from "../nftables/batch.js";
 import type { Expression } from "../nftables/expression.js";
 import type { ChainBase, Family } from "../nftables/objects.js";

@@ -9,6 +9,7 @@ import { MessageWriter } from "../netlink/message-writer.js";
 import { NetlinkSocket } from "../netlink/socket.js";
 import { scratchProbe } from "./probe.js";
 
+/** Numbers of include/uapi/linux/netfilter/{nfnetlink,nf_tables}.h, netfilter.h and netfilter_ipv4.h. */
 const NFNL_MSG_BATCH_BEGIN = 0x10;
 const NFNL_MSG_BATCH_END = 0x11;
 const NFT_NEWTABLE = 0x0a00;
@@ -76,6 +77,7 @@ export const conntrackFeature = scratchProbe(
   },
 );
 
+/** Numbers of include/uapi/linux/genetlink.h. */
 const GENL_ID_CTRL = 0x10;
 const CTRL_CMD_GETFAMILY = 3;
 const CTRL_ATTR_FAMILY_NAME = 2;

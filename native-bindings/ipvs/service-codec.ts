@@ -49,6 +49,7 @@ const PROTOCOL_NAMES = new Map<number, IpvsProtocol>([
   [132, "sctp"],
 ]);
 const ALL_FLAGS = 0xffffffff;
+/** Size of a scheduler's name with its NUL: IP_VS_SCHEDNAME_MAXLEN of include/uapi/linux/ip_vs.h. */
 const SCHEDULER_BYTES = 16;
 
 /** Writes the whole service, for the commands NEW_SERVICE and SET_SERVICE. */

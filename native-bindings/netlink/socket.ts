@@ -24,6 +24,7 @@ import { type NetlinkMessage, parseAttributes, parseMessages, readString, readU3
 import { MessageWriter } from "./message-writer.js";
 import { type NetlinkTransport, type NetlinkTransportOptions, openKernelTransport } from "./transport.js";
 
+/** Attributes of an extended acknowledgement: `enum nlmsgerr_attrs` of include/uapi/linux/netlink.h. */
 const NLMSGERR_ATTR_MSG = 1;
 const NLMSGERR_ATTR_OFFS = 2;
 /** Limits of one `sendto`: if all its requests fail, their errors must fit into a receive buffer of the default size. */
@@ -31,9 +32,12 @@ const BATCH_MESSAGES = 200;
 const BATCH_BYTES = 128 * 1024;
 /** Size of the receive buffer: dumps arrive in datagrams of up to 32 KiB, and nf_tables may send larger ones. */
 const RECEIVE_BYTES = 512 * 1024;
+/** Timeout of a reply. Replies are normally queued when `sendto` returns, so this only limits how long a lost one blocks the thread. */
 const ANSWER_TIMEOUT_MS = 2000;
+/** Attempts at a dump that concurrent changes interrupt: a burst of changes should be outlasted, but constant churn must not block the thread. */
 const INTERRUPTED_DUMP_TRIES = 16;
-const DRAINED_DATAGRAMS = 10_000;
+/** Limit of the datagrams that are discarded after a failed dump. It covers about 300 MiB, and only guarantees that the loop ends. */
+const MAX_DRAINED_DATAGRAMS = 10_000;
 
 /** A buffer that all sockets of a thread share, because a received datagram is parsed and copied before the next one. */
 const receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
@@ -153,7 +157,7 @@ export class NetlinkSocket implements Disposable {
     try {
       return this.#dumpOnce(operation, bytes);
     } catch (error) {
-      for (let count = 0; count < DRAINED_DATAGRAMS; count++) if (!this.#discard()) break;
+      for (let count = 0; count < MAX_DRAINED_DATAGRAMS; count++) if (!this.#discard()) break;
       throw error;
     }
   }

@@ -57,6 +57,7 @@ export interface NetlinkTransportOptions {
 }
 
 const KERNEL = encodeNetlinkAddress(0, 0);
+/** Size of the socket's send and receive buffers, for large transactions and bursts of notifications. Only queued messages use memory. */
 const SOCKET_BUFFER_BYTES = 8 * 1024 * 1024;
 
 /**

@@ -41,6 +41,7 @@ const REMOVALS: ReadonlySet<number> = new Set([
   nft.NFT_MSG_DELSET,
   nft.NFT_MSG_DELSETELEM,
 ]);
+/** Chain policies: NF_ACCEPT and NF_DROP of include/uapi/linux/netfilter.h. */
 const VERDICT_ACCEPT = 1;
 const VERDICT_DROP = 0;
 

@@ -16,6 +16,7 @@ import { writeValue } from "./expression-writer.js";
 import type { SetElement } from "./objects.js";
 import { NFTA_DATA_VALUE, NFTA_DATA_VERDICT, parseVerdict, writeVerdict } from "./verdict.js";
 
+/** Attribute types of include/uapi/linux/netfilter/nf_tables.h. */
 export const NFTA_SET_ELEM_LIST_ELEMENTS = 3;
 const NFTA_SET_ELEM_KEY = 1;
 const NFTA_SET_ELEM_DATA = 2;

@@ -4,6 +4,7 @@ import type { Expression } from "./expression.js";
 import { EXPRESSION_FIELDS, type Field, NAT_FLAG_PORT } from "./expression-schema.js";
 import { NFTA_DATA_VALUE, writeVerdict } from "./verdict.js";
 
+/** Attribute types of include/uapi/linux/netfilter/nf_tables.h. */
 export const NFTA_LIST_ELEM = 1;
 export const NFTA_EXPR_NAME = 1;
 export const NFTA_EXPR_DATA = 2;

@@ -10,7 +10,7 @@
 
 export const VERDICT_REGISTER = 0;
 
-/** @returns the register number of the 4-byte register 0…15 */
+/** Returns the kernel's number for the 4-byte register with this index, 0…15. */
 export function slot(index: number): number {
   return index % 4 === 0 ? 1 + index / 4 : 8 + index;
 }

@@ -40,7 +40,7 @@ const CHAIN_TYPES: ReadonlySet<string> = new Set(["filter", "nat", "route"]);
 const VERDICT_DROP = 0;
 
 export function parseTable(message: NetlinkMessage): Table {
-  const { family, attributes } = opened(message);
+  const { family, attributes } = parseNftMessage(message);
   return {
     family,
     table: requiredText(attributes, 1, "table name"),
@@ -54,7 +54,7 @@ export function parseTable(message: NetlinkMessage): Table {
  * never writes such chains.
  */
 export function parseChain(message: NetlinkMessage): Chain {
-  const { family, attributes } = opened(message);
+  const { family, attributes } = parseNftMessage(message);
   return {
     family,
     table: requiredText(attributes, 1, "table name"),
@@ -85,7 +85,7 @@ function parseBase(attributes: Attributes, family: Family): ChainBase | undefine
 }
 
 export function parseRule(message: NetlinkMessage): Rule {
-  const { family, attributes } = opened(message);
+  const { family, attributes } = parseNftMessage(message);
   const expressions = attributes.get(4);
   return {
     family,
@@ -99,7 +99,7 @@ export function parseRule(message: NetlinkMessage): Rule {
 }
 
 export function parseSet(message: NetlinkMessage): SetDefinition {
-  const { family, attributes } = opened(message);
+  const { family, attributes } = parseNftMessage(message);
   const description = attributes.get(9);
   const described = description && parseAttributes(description);
   const fields = described?.get(2);
@@ -142,7 +142,7 @@ export function parseElements(
   readonly id?: number;
   readonly elements: SetElement[];
 } {
-  const { family, attributes } = opened(message);
+  const { family, attributes } = parseNftMessage(message);
   const list = attributes.get(NFTA_SET_ELEM_LIST_ELEMENTS);
   return {
     family,
@@ -159,7 +159,7 @@ export function parseGeneration(message: NetlinkMessage): number {
   return required(attributes, 1, "generation", readU32be);
 }
 
-function opened(message: NetlinkMessage): { family: Family; attributes: Attributes } {
+function parseNftMessage(message: NetlinkMessage): { family: Family; attributes: Attributes } {
   const payload = need(message.payload, NFGENMSG_BYTES);
   const family = FAMILY_NAMES.get(payload[0]!);
   if (family === undefined) throw new NetlinkFormatError(`an nf_tables object of family ${payload[0]}`);

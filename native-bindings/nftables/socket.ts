@@ -33,8 +33,11 @@ const KERNEL = encodeNetlinkAddress(0, 0);
 const DEFAULT_BUFFER_BYTES = 8 * 1024 * 1024;
 /** Kernel memory that one queued error uses, rounded up. */
 const QUEUED_ERROR_BYTES = 1024;
+/** Timeout of a commit's acknowledgement. It is normally queued when `sendto` returns, so this only limits how long a lost one blocks the thread. */
 const ANSWER_TIMEOUT_MS = 2000;
+/** Attempts at dumping a set that the kernel is resizing. With the pauses they give the resize at least 100 ms, during which the thread is blocked. */
 const RESIZING_TRIES = 100;
+/** Pause between those attempts: the shortest that poll(2) offers, since it blocks the thread. */
 const RESIZING_PAUSE_MS = 1;
 /** Time after which deleted objects are freed, longer than the kernel's grace period. */
 const GRACE_MS = 50;
@@ -75,7 +78,7 @@ export class NftSocket implements Disposable {
   commit(batch: NftBatch): void {
     if (batch.messageCount === 0) return;
     const writer = batch.finish();
-    this.#makeRoom(writer);
+    this.#growBuffers(writer);
     const bytes = writer.bytes();
     const base = this.#stamp(bytes);
     sendto(this.#netlink.fd, bytes, bytes.length, 0, KERNEL);
@@ -176,7 +179,7 @@ export class NftSocket implements Disposable {
    * Enlarges the socket's buffers where needed. A datagram may be as large as the send buffer, and the answers to all messages
    * must fit into the receive buffer.
    */
-  #makeRoom(writer: MessageWriter): void {
+  #growBuffers(writer: MessageWriter): void {
     const sendBytes = writer.length + 64 * 1024;
     if (sendBytes > this.#sendBufferBytes) {
       setsockoptInt(this.#netlink.fd, SOL_SOCKET, SO_SNDBUFFORCE, sendBytes);

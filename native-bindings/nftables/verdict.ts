@@ -4,6 +4,7 @@ import { parseAttributes, readString, readU32be } from "../netlink/message-reade
 import type { MessageWriter } from "../netlink/message-writer.js";
 import type { Verdict } from "./expression.js";
 
+/** Attribute types of include/uapi/linux/netfilter/nf_tables.h. */
 export const NFTA_DATA_VALUE = 1;
 export const NFTA_DATA_VERDICT = 2;
 const NFTA_VERDICT_CODE = 1;

@@ -32,8 +32,8 @@ export function parseIpv6Settings(attributes: Attributes): Ipv6Settings | undefi
   const array = own && parseAttributes(own).get(rt.IFLA_INET6_CONF);
   if (!array) return undefined;
   const settings: Partial<Record<keyof typeof POSITIONS, number>> = {};
-  for (const [name, place] of ENTRIES) {
-    if (array.length >= (place + 1) * 4) settings[name] = array.readInt32LE(place * 4);
+  for (const [name, position] of ENTRIES) {
+    if (array.length >= (position + 1) * 4) settings[name] = array.readInt32LE(position * 4);
   }
   return settings;
 }

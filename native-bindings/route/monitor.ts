@@ -30,9 +30,10 @@ const GROUPS: Readonly<Record<ChangedObject, readonly number[]>> = {
   neighbour: [rt.RTNLGRP_NEIGH],
 };
 
+/** Size of the receive buffer, ample for a notification, which describes one object. A larger datagram counts as an overrun. */
 const RECEIVE_BYTES = 64 * 1024;
 /** The most datagrams that one `wait` receives, which limits the size of its result. */
-const DATAGRAMS_AT_ONCE = 256;
+const MAX_DATAGRAMS_PER_WAIT = 256;
 
 export class RouteMonitor implements Disposable {
   readonly #transport: NetlinkTransport;
@@ -67,7 +68,7 @@ export class RouteMonitor implements Disposable {
   wait(timeoutMs: number): readonly ChangeNotice[] | "overrun" {
     if (!this.#transport.wait(timeoutMs)) return [];
     const notices: ChangeNotice[] = [];
-    for (let count = 0; count < DATAGRAMS_AT_ONCE; count++) {
+    for (let count = 0; count < MAX_DATAGRAMS_PER_WAIT; count++) {
       const length = this.#receive();
       if (length === undefined) return notices;
       if (length > this.#buffer.length) return "overrun";

@@ -18,7 +18,7 @@ import { parseRoute, type Route, type RouteFilter, type RouteQuery, writeRouteDu
 import { parseRule, type Rule, writeRuleDump } from "./rule.js";
 
 /** Number of operations that are encoded before they are sent, which limits the memory that a large list needs. */
-const OPERATIONS_AT_ONCE = 2000;
+const BATCH_SIZE = 2000;
 
 /**
  * An rtnetlink socket. Every method throws NetlinkError when the kernel refuses the request, and NetlinkTransportError when it
@@ -63,8 +63,8 @@ export class RouteSocket implements Disposable {
    */
   executeAll(operations: readonly RouteOperation[]): Map<number, NetlinkError> {
     const failures = new Map<number, NetlinkError>();
-    for (let start = 0; start < operations.length; start += OPERATIONS_AT_ONCE) {
-      const end = Math.min(start + OPERATIONS_AT_ONCE, operations.length);
+    for (let start = 0; start < operations.length; start += BATCH_SIZE) {
+      const end = Math.min(start + BATCH_SIZE, operations.length);
       this.#writer.reset();
       for (let index = start; index < end; index++) operations[index]!.write(this.#writer);
       const refused = this.#netlink.batch(this.#writer, (index) => operations[start + index]!.describe());
@@ -118,7 +118,7 @@ export class RouteSocket implements Disposable {
     return this.#dump("list addresses", rt.RTM_GETADDR, (writer) => writeAddressDump(writer, filter), parseAddress);
   }
 
-  /** A table that does not exist has no routes. */
+  /** Lists routes. The list is empty when the filter names a table that does not exist. */
   routes(filter?: RouteFilter): Route[] {
     try {
       return this.#dump("list routes", rt.RTM_GETROUTE, (writer) => writeRouteDump(writer, filter), parseRoute);

@@ -36,18 +36,19 @@ import type {
   WireguardPeerReport,
 } from "./device.js";
 
+/** Sizes of struct sockaddr_in, struct sockaddr_in6 and struct __kernel_timespec. */
 const SOCKADDR_IN_BYTES = 16;
 const SOCKADDR_IN6_BYTES = 28;
 const TIMESPEC_BYTES = 16;
-/** A nested attribute has 64 KiB at most; a peer with an address of each family takes some 200 bytes. */
-const PEERS_IN_MESSAGE = 256;
+/** Limit of the peers in one message: a nested attribute holds 64 KiB, and a peer with an address of each family takes some 200 bytes. */
+const MAX_PEERS_PER_MESSAGE = 256;
 
 /** Splits a change so that each part fits into one message. The kernel has to get the parts in their order. */
 export function splitChange(change: WireguardChange): readonly WireguardChange[] {
   const { peers = [], ...device } = change;
-  const parts: WireguardChange[] = [{ ...device, peers: peers.slice(0, PEERS_IN_MESSAGE) }];
-  for (let at = PEERS_IN_MESSAGE; at < peers.length; at += PEERS_IN_MESSAGE) {
-    parts.push({ peers: peers.slice(at, at + PEERS_IN_MESSAGE) });
+  const parts: WireguardChange[] = [{ ...device, peers: peers.slice(0, MAX_PEERS_PER_MESSAGE) }];
+  for (let at = MAX_PEERS_PER_MESSAGE; at < peers.length; at += MAX_PEERS_PER_MESSAGE) {
+    parts.push({ peers: peers.slice(at, at + MAX_PEERS_PER_MESSAGE) });
   }
   return parts;
 }

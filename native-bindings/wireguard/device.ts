@@ -8,9 +8,9 @@ export interface WireguardEndpoint {
 
 export interface WireguardPeer {
   readonly publicKey: string;
-  /** Absent for a peer that has not been heard of and was given none. */
+  /** The peer's endpoint; absent when none was configured and no packet has arrived from the peer. */
   readonly endpoint?: WireguardEndpoint;
-  /** Seconds between packets that are sent without need, so that firewalls on the way keep the path open; 0 means none. */
+  /** The persistent keepalive interval in seconds, which keeps the state of firewalls and NAT on the path alive; 0 turns it off. */
   readonly keepaliveSeconds: number;
   /** Prefixes such as "192.0.2.1/32": packets to them go to this peer, and packets from them are accepted from no other one. */
   readonly allowedAddresses: readonly string[];
@@ -28,7 +28,7 @@ export interface WireguardPeerReport extends WireguardPeer {
 export interface WireguardDevice {
   readonly linkIndex: number;
   readonly name: string;
-  /** Absent while the device has no private key. */
+  /** The device's public key; absent while it has no private key. */
   readonly publicKey?: string;
   /** UDP port of the device, which it uses while it is up. */
   readonly listenPort: number;

@@ -30,7 +30,7 @@ export interface AeadAlgorithm {
 }
 
 export interface Association extends AssociationId {
-  /** XFRM_MODE_*. */
+  /** The encapsulation mode, one of XFRM_MODE_*. */
   readonly mode: number;
   /** Number by which policies refer to their associations. */
   readonly requestId: number;
@@ -38,11 +38,11 @@ export interface Association extends AssociationId {
   readonly mark?: Mark;
   /** Interface id of the xfrm device by which decrypted packets arrive; absent where they arrive by the link that received them. */
   readonly interfaceId?: number;
-  /** Absent where the association has algorithms of another kind. */
+  /** The AEAD algorithm with its key; absent where the association has algorithms of another kind. */
   readonly aead?: AeadAlgorithm;
 }
 
-/** What the kernel says of an association. */
+/** A security association as the kernel reports it, with its counters. */
 export interface ObservedAssociation extends Association {
   readonly usage: AssociationUsage;
 }
@@ -58,6 +58,7 @@ export interface AssociationUsage {
   readonly integrityFailures: number;
 }
 
+/** Byte offsets in struct xfrm_usersa_info and struct xfrm_algo_aead of include/uapi/linux/xfrm.h. */
 const ID_AT = xfrm.SELECTOR_BYTES;
 const SPI_AT = ID_AT + 16;
 const SOURCE_AT = ID_AT + 24;
@@ -90,7 +91,10 @@ export function writeAssociationId(writer: MessageWriter, id: AssociationId & { 
   writer.nestEnd(source);
 }
 
-/** @throws NetlinkFormatError */
+/**
+ * Parses the payload of XFRM_MSG_NEWSA.
+ * @throws NetlinkFormatError
+ */
 export function parseAssociation(payload: Buffer): ObservedAssociation {
   need(payload, xfrm.SA_INFO_BYTES);
   const family = payload.readUInt16LE(REQUEST_ID_AT + 4);

@@ -24,7 +24,7 @@ export interface Selector {
   readonly destinationPrefixLength: number;
   /** IP protocol; 0 for all. */
   readonly protocol: number;
-  /** 0 for all. */
+  /** The source port; 0 matches every port. */
   readonly sourcePort: number;
   readonly destinationPort: number;
 }
@@ -32,7 +32,7 @@ export interface Selector {
 /** The association that a policy asks for. Its SPI is 0 where any association with the request id will do. */
 export interface Template extends AssociationId {
   readonly requestId: number;
-  /** XFRM_MODE_*. */
+  /** The encapsulation mode, one of XFRM_MODE_*. */
   readonly mode: number;
 }
 
@@ -45,15 +45,16 @@ export interface PolicyId {
 }
 
 export interface Policy extends PolicyId {
-  /** XFRM_POLICY_ALLOW or _BLOCK. */
+  /** The policy's action, XFRM_POLICY_ALLOW or XFRM_POLICY_BLOCK. */
   readonly action: number;
-  /** The lowest comes first. */
+  /** The policy's priority; among matching policies, the one with the lowest number applies. */
   readonly priority: number;
   readonly templates: readonly Template[];
 }
 
 const ALL_PORTS = 0;
 const ONE_PORT = 0xffff;
+/** Byte offsets in struct xfrm_userpolicy_info of include/uapi/linux/xfrm.h. */
 const PORTS_AT = 32;
 const FAMILY_AT = 40;
 const PRIORITY_AT = xfrm.SELECTOR_BYTES + xfrm.LIFETIME_LIMITS_BYTES + 32;
@@ -74,7 +75,10 @@ export function writePolicyId(writer: MessageWriter, { selector, direction, mark
   writeMark(writer, mark);
 }
 
-/** @throws NetlinkFormatError */
+/**
+ * Parses the payload of XFRM_MSG_NEWPOLICY.
+ * @throws NetlinkFormatError
+ */
 export function parsePolicy(payload: Buffer): Policy {
   need(payload, xfrm.POLICY_INFO_BYTES);
   const attributes = parseAttributes(payload, xfrm.POLICY_INFO_BYTES);

@@ -9,7 +9,7 @@ import type { XfrmOperation } from "./operations.js";
 import { type Policy, parsePolicy } from "./policy.js";
 
 /** Number of operations that are encoded before they are sent, which limits the memory that a large list needs. */
-const OPERATIONS_AT_ONCE = 1000;
+const BATCH_SIZE = 1000;
 
 /**
  * A socket of the kernel's IPsec. Every method throws NetlinkError when the kernel refuses the request, and
@@ -51,11 +51,11 @@ export class XfrmSocket implements Disposable {
    */
   executeAll(operations: readonly XfrmOperation[]): Map<number, NetlinkError> {
     const failures = new Map<number, NetlinkError>();
-    for (let start = 0; start < operations.length; start += OPERATIONS_AT_ONCE) {
-      const some = operations.slice(start, start + OPERATIONS_AT_ONCE);
+    for (let start = 0; start < operations.length; start += BATCH_SIZE) {
+      const batch = operations.slice(start, start + BATCH_SIZE);
       this.#writer.reset();
-      for (const operation of some) operation.write(this.#writer);
-      const refused = this.#netlink.batch(this.#writer, (index) => some[index]!.describe());
+      for (const operation of batch) operation.write(this.#writer);
+      const refused = this.#netlink.batch(this.#writer, (index) => batch[index]!.describe());
       for (const [index, error] of refused) failures.set(start + index, error);
     }
     return failures;
@@ -74,7 +74,7 @@ export class XfrmSocket implements Disposable {
   }
 }
 
-/** The filter without an address selects everything. */
+/** Writes a dump request for all associations; its empty address filter matches every one. */
 export function writeAssociationDump(writer: MessageWriter): void {
   writer.begin(xfrm.XFRM_MSG_GETSA, 0);
   writer.attrBytes(xfrm.XFRMA_ADDRESS_FILTER, Buffer.alloc(xfrm.ADDRESS_FILTER_BYTES)).end();

@@ -45,7 +45,7 @@ type Rules = readonly (readonly string[])[];
  * what these refuse stays refused. But such rules often let answers return early, before our jump, so FORWARD has a jump as well,
  * right after the one to DOCKER-USER.
  */
-const JUMP_PLACES: readonly { readonly chain: string; readonly place: (others: Rules) => number }[] = [
+const JUMP_POSITIONS: readonly { readonly chain: string; readonly place: (others: Rules) => number }[] = [
   { chain: DOCKER_USER, place: (others) => indexOrEnd(others, "-j RETURN") },
   { chain: "FORWARD", place: (others) => Math.min(indexOrEnd(others, `-j ${DOCKER_USER}`) + 1, others.length) },
 ];
@@ -70,7 +70,7 @@ export function compareDockerUser(table: SavedTable, wanted: BridgeTraffic | und
     chain: ACCEPT_CHAIN,
     text: text(ACCEPT_CHAIN, words),
   }));
-  const jumps = JUMP_PLACES.flatMap(({ chain, place }): RuleDrift[] => {
+  const jumps = JUMP_POSITIONS.flatMap(({ chain, place }): RuleDrift[] => {
     const rules = table.chains.get(chain) ?? [];
     const key = `docker-user/jump/${chain.toLowerCase()}`;
     const found = rules
@@ -82,7 +82,7 @@ export function compareDockerUser(table: SavedTable, wanted: BridgeTraffic | und
     return [{ key, state: found === line ? "present" : "different", wanted: line, found }];
   });
   const emptyChain: RuleDrift[] =
-    !wanted && foundRules.length === 0 && table.chains.has(ACCEPT_CHAIN) && !isHeld(table)
+    !wanted && foundRules.length === 0 && table.chains.has(ACCEPT_CHAIN) && !isReferencedByOthers(table)
       ? [{ key: `chain:filter:${ACCEPT_CHAIN}`, state: "extra", found: "no rules" }]
       : [];
   return [...compareByKey(wantedRules, foundRules), ...jumps, ...emptyChain];
@@ -94,14 +94,14 @@ export function compareDockerUser(table: SavedTable, wanted: BridgeTraffic | und
  */
 export function dockerUserInput(table: SavedTable, wanted: BridgeTraffic | undefined): string {
   const lines = ["*filter", `:${ACCEPT_CHAIN} - [0:0]`];
-  for (const { chain, place } of JUMP_PLACES) {
+  for (const { chain, place } of JUMP_POSITIONS) {
     const rules = table.chains.get(chain) ?? [];
     for (const words of rules) if (isJump(words)) lines.push(`-D ${chain} ${words.map(quoted).join(" ")}`);
     if (wanted) lines.push(jumpLine(chain, place, rules));
   }
   if (wanted)
     for (const { words } of chainRules(wanted)) lines.push(`-A ${ACCEPT_CHAIN} ${words.map(quoted).join(" ")}`);
-  else if (!isHeld(table)) lines.push(`-X ${ACCEPT_CHAIN}`);
+  else if (!isReferencedByOthers(table)) lines.push(`-X ${ACCEPT_CHAIN}`);
   return `${[...lines, "COMMIT"].join("\n")}\n`;
 }
 
@@ -111,7 +111,7 @@ export function withDockerUserRules(table: SavedTable, wanted: BridgeTraffic): S
     ACCEPT_CHAIN,
     chainRules(wanted).map(({ words }) => words),
   );
-  for (const { chain, place } of JUMP_PLACES) {
+  for (const { chain, place } of JUMP_POSITIONS) {
     const others = withoutJumps(table.chains.get(chain));
     chains.set(chain, others.toSpliced(place(others), 0, ["-j", ACCEPT_CHAIN]));
   }
@@ -131,8 +131,8 @@ function isJump(words: readonly string[]): boolean {
 }
 
 /** Whether another program's chain jumps to ours, so that the kernel does not delete it. */
-function isHeld({ chains }: SavedTable): boolean {
-  const ours = new Set(JUMP_PLACES.map(({ chain }) => chain));
+function isReferencedByOthers({ chains }: SavedTable): boolean {
+  const ours = new Set(JUMP_POSITIONS.map(({ chain }) => chain));
   return [...chains].some(
     ([name, rules]) =>
       !ours.has(name) && rules.some((words) => isJump(words) || wordBehind(words, "-g") === ACCEPT_CHAIN),

@@ -47,7 +47,7 @@ export interface BlockingRule {
   readonly rule?: string;
 }
 
-/** The kernel refuses jumps that are nested deeper than this. */
+/** Limit of nested jumps; nf_tables refuses deeper ones (NFT_JUMP_STACK_SIZE). */
 const MAX_DEPTH = 16;
 
 /**

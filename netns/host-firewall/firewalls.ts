@@ -42,8 +42,8 @@ export function firewallsAt(hook: Hook, bridge: string): readonly FoundFirewall[
 }
 
 /**
- * Returns nothing where the flavour's programs are not installed; the rules of the nft flavour are then read as those of
- * nf_tables.
+ * Reads the firewalls of one iptables flavour. The list is empty where its programs are not installed; the rules of the nft flavour
+ * are then read as those of nf_tables.
  */
 function iptablesFirewalls(
   flavour: IptablesFlavour,
@@ -79,13 +79,13 @@ function nftFirewalls(hook: Hook, isSeen: (table: TableId, chain: string) => boo
       ({ name, base }) => base?.hook === hook && base.type === "filter" && !isSeen(table, name),
     );
     if (bases.length === 0) return [];
-    const surroundings: RulesetContext = { set: setReader(table), linkIndex: (name) => linkIndexes.get(name) };
+    const context: RulesetContext = { set: setReader(table), linkIndex: (name) => linkIndexes.get(name) };
     const rules = new Map<string, FirewallRule[]>(chains.map(({ name }) => [name, []]));
     for (const { chain, expressions } of socket.rules(table)) {
       const inChain = rules.get(chain);
       inChain?.push({
         text: `rule ${inChain.length + 1} of chain ${chain}`,
-        evaluate: (packet) => evaluateExpressions(expressions, packet, surroundings),
+        evaluate: (packet) => evaluateExpressions(expressions, packet, context),
       });
     }
     return bases.map(({ name, base }) => ({

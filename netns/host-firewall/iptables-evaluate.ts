@@ -7,7 +7,7 @@ import type { Decidable, Firewall, FirewallRule, ProbePacket } from "./evaluate.
 /** Match modules whose conditions are all known here, or that have none. */
 const KNOWN_MODULES: ReadonlySet<string> = new Set(["tcp", "udp", "state", "conntrack", "multiport", "comment"]);
 /** Targets that do not decide about the packet, so that the next rule is tried. */
-const PASSING_TARGETS: ReadonlySet<string> = new Set(
+const NON_TERMINATING_TARGETS: ReadonlySet<string> = new Set(
   "LOG NFLOG ULOG MARK CONNMARK CLASSIFY TCPMSS TTL DSCP TOS SET AUDIT TRACE CT CHECKSUM".split(" "),
 );
 
@@ -50,7 +50,7 @@ function verdictOf(option: string, target: string, { chains }: SavedTable): Verd
   if (target === "ACCEPT") return { kind: "accept" };
   if (target === "DROP" || target === "REJECT") return { kind: "drop" };
   if (target === "RETURN") return { kind: "return" };
-  return PASSING_TARGETS.has(target) ? CONTINUE : undefined;
+  return NON_TERMINATING_TARGETS.has(target) ? CONTINUE : undefined;
 }
 
 function matches(conditions: readonly string[], packet: ProbePacket): Decidable {

@@ -25,7 +25,15 @@ export interface RulesetContext {
 }
 
 /** Expressions that the kernel has and the codec does not know, but after which the evaluation continues in any case. */
-const PASSING: ReadonlySet<string> = new Set(["log", "last", "objref", "dynset", "dup", "flow_offload"]);
+const NON_TERMINAL_EXPRESSIONS: ReadonlySet<string> = new Set([
+  "log",
+  "last",
+  "objref",
+  "dynset",
+  "dup",
+  "flow_offload",
+]);
+/** Numbers of include/uapi/linux/{netfilter,if_ether,if,in}.h and netfilter/nf_conntrack_common.h. */
 const NFPROTO_IPV4 = 2;
 const ETH_P_IP = 0x0800;
 const IPS_DST_NAT = 0x20;
@@ -37,12 +45,12 @@ const PROTOCOLS = { tcp: nft.IPPROTO_TCP, udp: nft.IPPROTO_UDP, esp: IPPROTO_ESP
 export function evaluateExpressions(
   expressions: readonly Expression[],
   packet: ProbePacket,
-  surroundings: RulesetContext,
+  context: RulesetContext,
 ): RuleResult {
   const registers = new Registers();
   let applies: Decidable = true;
   for (const expression of expressions) {
-    const step = take(expression, registers, packet, surroundings);
+    const step = evaluateExpression(expression, registers, packet, context);
     if (typeof step === "object") {
       if (step.kind !== "continue") return { applies, verdict: step };
     } else if (step === false) return { applies: false, verdict: CONTINUE };
@@ -57,20 +65,18 @@ const CONTINUE: Verdict = { kind: "continue" };
  * Evaluates one expression.
  * @returns the verdict, or whether the evaluation of the rule continues
  */
-function take(
+function evaluateExpression(
   expression: Expression,
   registers: Registers,
   packet: ProbePacket,
-  surroundings: RulesetContext,
+  context: RulesetContext,
 ): Verdict | Decidable {
   switch (expression.kind) {
     case "meta":
     case "ct":
       if (expression.destination !== undefined) {
         const value =
-          expression.kind === "meta"
-            ? metaValue(expression, packet, surroundings)
-            : connectionValue(expression, packet);
+          expression.kind === "meta" ? metaValue(expression, packet, context) : connectionValue(expression, packet);
         registers.load(expression.destination, value);
       }
       return true;
@@ -101,7 +107,7 @@ function take(
         expression.value,
       );
     case "lookup":
-      return lookUp(expression, registers, surroundings);
+      return lookUp(expression, registers, context);
     case "verdict":
       return expression.verdict;
     case "reject":
@@ -110,7 +116,7 @@ function take(
     case "notrack":
       return true;
     case "unknown":
-      return PASSING.has(expression.name) ? true : undefined;
+      return NON_TERMINAL_EXPRESSIONS.has(expression.name) ? true : undefined;
     default:
       return { kind: "accept" };
   }

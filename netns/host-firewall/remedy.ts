@@ -22,7 +22,7 @@ export function remedy(
   return `${program}${table === "filter" ? "" : ` -t ${table}`} -I ${chain} ${words.iptables} -j ACCEPT`;
 }
 
-/** Returns how each tool is told of the packets. */
+/** Returns the command-line arguments that match the packets, for each firewall tool. */
 function wordsFor(opening: Opening): Readonly<Record<"firewalld" | "ufw" | "nft" | "iptables", string>> {
   if ("link" in opening) {
     const { direction, link } = opening;

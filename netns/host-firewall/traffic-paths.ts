@@ -48,7 +48,7 @@ interface ProbePath {
   readonly packets: (outer: string) => readonly Packet[];
 }
 
-function waysOf({ bridge, vxlanPort, managerPort, esp, wireguardPort }: NodeTraffic): readonly ProbePath[] {
+function probePaths({ bridge, vxlanPort, managerPort, esp, wireguardPort }: NodeTraffic): readonly ProbePath[] {
   return [
     {
       name: "to tasks",
@@ -70,22 +70,22 @@ function waysOf({ bridge, vxlanPort, managerPort, esp, wireguardPort }: NodeTraf
         { inInterface: bridge, outInterface: outer, protocol: "tcp", state: "established", translated: true },
       ],
     },
-    portWay("tunnels", "VXLAN of other nodes", "udp", vxlanPort),
-    ...(esp ? [espWay()] : []),
+    portPath("tunnels", "VXLAN of other nodes", "udp", vxlanPort),
+    ...(esp ? [espPath()] : []),
     ...(wireguardPort === undefined
       ? []
-      : [portWay("WireGuard", "networks that WireGuard encrypts", "udp", wireguardPort)]),
-    ...(managerPort === undefined ? [] : [portWay("manager", "nodes that turn to this manager", "tcp", managerPort)]),
+      : [portPath("WireGuard", "networks that WireGuard encrypts", "udp", wireguardPort)]),
+    ...(managerPort === undefined ? [] : [portPath("manager", "nodes that turn to this manager", "tcp", managerPort)]),
   ];
 }
 
-function portWay(name: TrafficPathName, describe: string, protocol: "tcp" | "udp", port: number): ProbePath {
+function portPath(name: TrafficPathName, describe: string, protocol: "tcp" | "udp", port: number): ProbePath {
   const packet = { protocol, destinationPort: port, state: "new", translated: false } as const;
   const packets = (inInterface: string) => [{ ...packet, inInterface }];
   return { name, describe, hook: "input", opening: { protocol, port }, packets };
 }
 
-function espWay(): ProbePath {
+function espPath(): ProbePath {
   const packet = { protocol: "esp", state: "new", translated: false } as const;
   return {
     name: "IPsec",
@@ -101,22 +101,22 @@ function espWay(): ProbePath {
  * @throws PacketFilterError, NetlinkError
  */
 export function checkTrafficPaths(traffic: NodeTraffic): readonly TrafficPath[] {
-  const outer = outerLinks(traffic.bridge);
+  const outer = uplinks(traffic.bridge);
   const firewalls = { input: firewallsAt("input", traffic.bridge), forward: firewallsAt("forward", traffic.bridge) };
-  return waysOf(traffic).map(({ name, describe, hook, opening, packets }) => ({
+  return probePaths(traffic).map(({ name, describe, hook, opening, packets }) => ({
     name,
     describe,
     obstacles: firewalls[hook].flatMap((firewall) => {
-      const stops = outer.map((link) => firstStop(firewall, hook, packets(link)));
+      const stops = outer.map((link) => firstBlockingRule(firewall, hook, packets(link)));
       const [stop] = stops;
       // When the firewall lets the packets pass on only some links, its owner has chosen those, so nothing is reported.
       if (!stop || stops.includes(undefined)) return [];
-      return [{ found: describeStop(firewall, stop), remedy: remedy(opening, firewall, stop) }];
+      return [{ found: describeBlockingRule(firewall, stop), remedy: remedy(opening, firewall, stop) }];
     }),
   }));
 }
 
-function firstStop(
+function firstBlockingRule(
   firewall: FoundFirewall,
   hook: ProbePacket["hook"],
   packets: readonly Packet[],
@@ -124,12 +124,12 @@ function firstStop(
   return packets.map((packet) => findBlockingRule(firewall, { ...packet, hook })).find((stop) => stop !== undefined);
 }
 
-function describeStop({ program, table }: FoundFirewall, { chain, rule }: BlockingRule): string {
+function describeBlockingRule({ program, table }: FoundFirewall, { chain, rule }: BlockingRule): string {
   return `${program} ${table}: ${rule ?? `policy of chain ${chain}`}`;
 }
 
 /** Names of the links through which other hosts are reached. */
-function outerLinks(bridge: string): readonly string[] {
+function uplinks(bridge: string): readonly string[] {
   using socket = RouteSocket.open();
   const links = socket.links();
   const inner = new Set([bridge, "lo", ...guestBridges(links, socket.routes())]);

@@ -31,7 +31,7 @@ const PREFERENCE: readonly PacketFilterName[] = ["nftables", "iptables-nft", "ip
 const PROBE_NAME = "tswarm-probe";
 const PROBE_CHAIN_PREFIX = "TSWARM-P";
 /** Addresses that no packet has, so that the probe's rules affect none. */
-const NOBODY = { source: "127.255.255.254", destination: "127.255.255.253" } as const;
+const UNUSED_ADDRESSES = { source: "127.255.255.254", destination: "127.255.255.253" } as const;
 
 /** Rules that use every feature of a back-end that a kernel may lack. */
 const PROBE_RULES: PacketRules = (
@@ -55,7 +55,7 @@ const PROBE_RULES: PacketRules = (
     { key: "masquerade", hook: "postrouting", match: {}, action: { kind: "masquerade" } },
     { key: "reject", hook: "input", match: { inInterface: "lo" }, action: { kind: "reject" } },
   ] as const
-).map((rule) => ({ ...rule, match: { ...rule.match, ...NOBODY } }));
+).map((rule) => ({ ...rule, match: { ...rule.match, ...UNUSED_ADDRESSES } }));
 
 /**
  * Chooses the first back-end that works: nf_tables over netlink, then the iptables flavours. Each is tested by writing rules that
@@ -65,7 +65,7 @@ const PROBE_RULES: PacketRules = (
 export function choosePacketFilter(options: PacketFilterChoiceOptions = {}): PacketFilterChoice {
   const refused: { name: PacketFilterName; reason: string }[] = [];
   for (const name of options.only ? [options.only] : PREFERENCE) {
-    const filter = attempt(name, options);
+    const filter = probeBackend(name, options);
     if (typeof filter !== "string") return { filter, refused };
     refused.push({ name, reason: filter });
   }
@@ -73,8 +73,11 @@ export function choosePacketFilter(options: PacketFilterChoiceOptions = {}): Pac
   throw new PacketFilterError(`no packet filter works here: ${reasons}`);
 }
 
-/** @returns the back-end, or the reason why it cannot be used */
-function attempt(name: PacketFilterName, options: PacketFilterChoiceOptions): PacketFilter | string {
+/**
+ * Probes one back-end by writing test rules and removing them.
+ * @returns the back-end, or the reason why it cannot be used
+ */
+function probeBackend(name: PacketFilterName, options: PacketFilterChoiceOptions): PacketFilter | string {
   try {
     if (name === "nftables") {
       probeNftables(PROBE_RULES);
@@ -102,7 +105,7 @@ function attempt(name: PacketFilterName, options: PacketFilterChoiceOptions): Pa
  */
 function hasZones(): boolean {
   try {
-    probeNftables([{ key: "zone", hook: "prerouting", match: NOBODY, action: { kind: "zone" } }]);
+    probeNftables([{ key: "zone", hook: "prerouting", match: UNUSED_ADDRESSES, action: { kind: "zone" } }]);
     return true;
   } catch (error) {
     if (error instanceof Error) return false;

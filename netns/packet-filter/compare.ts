@@ -25,12 +25,12 @@ export function compareByKey(wanted: readonly KeyedText[], found: readonly Keyed
   const displaced = displacedKeys(wanted, found, equal);
   const drift: RuleDrift[] = [];
   for (const [key, text] of wantedTexts) {
-    const there = foundTexts.get(key);
-    if (there === undefined) drift.push({ key, state: "missing", wanted: text });
-    else if (there !== text) drift.push({ key, state: "different", wanted: text, found: there });
+    const foundText = foundTexts.get(key);
+    if (foundText === undefined) drift.push({ key, state: "missing", wanted: text });
+    else if (foundText !== text) drift.push({ key, state: "different", wanted: text, found: foundText });
     else if (displaced.has(key))
-      drift.push({ key, state: "different", wanted: text, found: `${there} (out of order)` });
-    else drift.push({ key, state: "present", wanted: text, found: there });
+      drift.push({ key, state: "different", wanted: text, found: `${foundText} (out of order)` });
+    else drift.push({ key, state: "present", wanted: text, found: foundText });
   }
   for (const [key, text] of foundTexts) {
     if (!wantedTexts.has(key)) drift.push({ key, state: "extra", found: text });

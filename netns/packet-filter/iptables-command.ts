@@ -13,11 +13,16 @@ export interface IptablesCommands {
   readonly restore: Readonly<Record<"ip" | "ip6", string>>;
 }
 
+/** Timeout of an iptables program: it leaves time for a large ruleset after the longest wait for the lock, yet frees the thread from a hung one. */
 const COMMAND_TIMEOUT_MS = 30_000;
-/** How long to wait for the lock of the legacy flavour, which another writer may hold. */
+/**
+ * How long to wait for the lock of the legacy flavour, which another writer may hold. It is well below the program's timeout, so that
+ * iptables itself reports the contention.
+ */
 const LOCK_WAIT_SECONDS = 10;
 /** Length at which error messages are truncated: the nft flavour repeats one error for every line that follows from it. */
 const MAX_MESSAGE_CHARACTERS = 300;
+/** Limit of a program's output. `iptables-save` prints the rules of every program on the host, which can far exceed Node's default of 1 MiB. */
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;
 
 /**
@@ -86,21 +91,21 @@ function run(file: string, args: readonly string[], input?: string): string {
     throw new PacketFilterError(`${command}: ${result.error.message}`, { cause: result.error });
   if (result.status !== 0) {
     const outcome = result.status === null ? `ended by ${result.signal}` : `exit status ${result.status}`;
-    const said = result.stderr.trim();
-    throw new PacketFilterError(`${command}: ${outcome}: ${inOneLine(said)}${refusedLine(said, input)}`);
+    const stderr = result.stderr.trim();
+    throw new PacketFilterError(`${command}: ${outcome}: ${inOneLine(stderr)}${refusedLine(stderr, input)}`);
   }
   return result.stdout;
 }
 
-function inOneLine(said: string): string {
-  if (said === "") return "no message";
-  const line = said.replaceAll(/\s+/g, " ");
+function inOneLine(stderr: string): string {
+  if (stderr === "") return "no message";
+  const line = stderr.replaceAll(/\s+/g, " ");
   return line.length > MAX_MESSAGE_CHARACTERS ? `${line.slice(0, MAX_MESSAGE_CHARACTERS)}…` : line;
 }
 
 /** Quotes the refused line, because `iptables-restore: line 7 failed` says little without it. */
-function refusedLine(said: string, input: string | undefined): string {
-  const number = /line:? (\d+)/.exec(said)?.[1];
+function refusedLine(stderr: string, input: string | undefined): string {
+  const number = /line:? (\d+)/.exec(stderr)?.[1];
   const line = number === undefined ? undefined : input?.split("\n")[Number(number) - 1];
   return line ? ` (${line})` : "";
 }

@@ -10,13 +10,14 @@ export type IptablesTable = StagePlace["iptablesTable"];
 
 export interface IptablesRule {
   readonly key: string;
+  /** The stage and hook whose chain contains the rule. */
   readonly place: StagePlace;
   /** The words after `-A CHAIN`. */
   readonly words: readonly string[];
 }
 
 /** The number of ports that one `multiport` match can have; a range counts as two. */
-const MULTIPORT_PLACES = 15;
+const MAX_MULTIPORT_PORTS = 15;
 const ALL_BITS = 0xffff_ffff;
 
 /** The name of the chain for a stage and hook. */
@@ -31,7 +32,7 @@ export function builtInChain(hook: PacketHook): string {
 /**
  * Compiles the rules of one address family.
  * @param rules validated rules of one address family
- * @returns the rules grouped by their place, and within it in the order in which they are evaluated
+ * @returns the rules grouped by their chain, and within it in the order in which they are evaluated
  */
 export function compileIptables(rules: PacketRules): IptablesRule[] {
   const compiled = rules.flatMap((rule) => [...compileRule(rule)]);
@@ -181,17 +182,17 @@ function portWords(match: PacketMatch): string[][] {
  */
 export function multiportChunks(ports: readonly number[]): string[] {
   const chunks: string[] = [];
-  let places = 0;
+  let portCount = 0;
   let items: string[] = [];
   for (const [first, last] of runsOf(ports)) {
     // Two adjacent ports count the same separately as in a range.
     const needed = first === last ? 1 : 2;
-    if (places + needed > MULTIPORT_PLACES) {
+    if (portCount + needed > MAX_MULTIPORT_PORTS) {
       chunks.push(items.join(","));
-      places = 0;
+      portCount = 0;
       items = [];
     }
-    places += needed;
+    portCount += needed;
     items.push(first === last ? String(first) : `${first}:${last}`);
   }
   if (items.length > 0) chunks.push(items.join(","));

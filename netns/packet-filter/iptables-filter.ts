@@ -24,6 +24,7 @@ export const DEFAULT_CHAIN_PREFIX = "TSWARM";
 const PREFIX = /^TSWARM(-[A-Z0-9]{1,2})?$/;
 /** Number of attempts: what was read may be out of date when the change is written, since other programs write too. */
 const TRIES = 3;
+/** Size at which the caches of written lines are cleared. It bounds their memory, at the price of writing some unchanged rules again. */
 const MAX_REMEMBERED_LINES = 100_000;
 const FAMILIES = ["ip", "ip6"] as const;
 type IpFamily = (typeof FAMILIES)[number];

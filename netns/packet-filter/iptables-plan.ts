@@ -15,7 +15,7 @@ const FAMILY_PREFIX = "TSWARM-";
 export interface IptablesState {
   /** Prefix of our chains' names. */
   readonly prefix: string;
-  /** The wanted rules, in the order of {@link STAGE_PLACES} and, within a place, in the order of evaluation. */
+  /** The wanted rules, in the order of {@link STAGE_PLACES} and, within a chain, in the order of evaluation. */
   readonly wanted: readonly IptablesRule[];
   readonly found: SavedTables;
   /** How `iptables-save` prints the lines that it does not print as expected. */
@@ -24,9 +24,9 @@ export interface IptablesState {
 
 export function compareIptables(state: IptablesState): RuleDrift[] {
   const wanted = wantedTexts(state);
-  const placeOfKey = new Map(state.wanted.map(({ key, place }) => [key, place]));
+  const stageOfKey = new Map(state.wanted.map(({ key, place }) => [key, place]));
   const rules = compareByKey(wanted, foundTexts(state)).map((drift) => {
-    const place = placeOfKey.get(drift.key);
+    const place = stageOfKey.get(drift.key);
     const fault = place && drift.state === "present" ? jumpFault(state, place) : undefined;
     return fault === undefined ? drift : { ...drift, state: "different" as const, found: fault };
   });
@@ -58,7 +58,7 @@ function lineOf(chain: string, words: readonly string[]): string {
 }
 
 /**
- * Says why the chain of a place is not evaluated as it should be: before all other rules except for our own jumps, once, and
+ * Says why the chain of a stage is not evaluated as it should be: before all other rules except for our own jumps, once, and
  * without conditions.
  */
 function jumpFault(state: IptablesState, place: StagePlace): string | undefined {
@@ -73,7 +73,7 @@ function jumpFault(state: IptablesState, place: StagePlace): string | undefined 
   const foreign = rules.findIndex((words) => !(wordBehind(words, "-j") ?? "").startsWith(FAMILY_PREFIX));
   const at = rules.indexOf(jumps[0]!);
   if (foreign >= 0 && foreign < at) return `${builtIn} tries other rules before ${chain}`;
-  const ourOrder = wantedPlaces(state)
+  const ourOrder = wantedStages(state)
     .filter((other) => other.iptablesTable === place.iptablesTable && other.hook === place.hook)
     .map((other) => iptablesChain(prefix, other));
   const theirOrder = rules.map((words) => wordBehind(words, "-j")).filter((target) => ourOrder.includes(target ?? ""));
@@ -82,19 +82,19 @@ function jumpFault(state: IptablesState, place: StagePlace): string | undefined 
     : `${builtIn} jumps to ${theirOrder.join(", ")} in this order`;
 }
 
-function wantedPlaces({ wanted }: IptablesState): StagePlace[] {
+function wantedStages({ wanted }: IptablesState): StagePlace[] {
   return STAGE_PLACES.filter((place) => wanted.some((rule) => rule.place === place));
 }
 
 /** Finds our chains that no wanted rule needs. An empty one that another program's chain still refers to is ignored. */
 function extraChains(state: IptablesState): RuleDrift[] {
-  const needed = new Set(wantedPlaces(state));
+  const needed = new Set(wantedStages(state));
   return STAGE_PLACES.flatMap((place) => {
     const chain = iptablesChain(state.prefix, place);
     const table = state.found.get(place.iptablesTable);
     const rules = table?.chains.get(chain);
     if (!table || !rules || needed.has(place)) return [];
-    const removable = !heldByOthers(table, chain, place);
+    const removable = !isReferencedByOthers(table, chain, place);
     if (!removable && rules.length === 0 && jumpsTo(table, chain, place) === 0) return [];
     return [{ key: `chain:${place.iptablesTable}:${chain}`, state: "extra" as const, found: `${rules.length} rules` }];
   });
@@ -105,7 +105,7 @@ function jumpsTo(table: SavedTable, chain: string, place: StagePlace): number {
 }
 
 /** Whether a chain other than the built-in one that jumps to ours refers to this chain. */
-function heldByOthers(table: SavedTable, chain: string, place: StagePlace): boolean {
+function isReferencedByOthers(table: SavedTable, chain: string, place: StagePlace): boolean {
   return [...table.chains].some(
     ([name, rules]) =>
       name !== builtInChain(place.hook) &&
@@ -124,7 +124,7 @@ export function restoreInput(state: IptablesState): string {
 function tableInput(state: IptablesState, table: IptablesTable): string {
   if (isTableAsWanted(state, table)) return "";
   const saved = state.found.get(table);
-  const needed = new Set(wantedPlaces(state));
+  const needed = new Set(wantedStages(state));
   const declared: string[] = [];
   const removals: string[] = [];
   const jumps: string[] = [];
@@ -140,7 +140,7 @@ function tableInput(state: IptablesState, table: IptablesTable): string {
     }
     // Each jump is inserted at the front, so the last one is inserted first.
     if (needed.has(place)) jumps.unshift(`-I ${builtIn} 1 -j ${chain}`);
-    else if (saved && !heldByOthers(saved, chain, place)) deletions.push(`-X ${chain}`);
+    else if (saved && !isReferencedByOthers(saved, chain, place)) deletions.push(`-X ${chain}`);
   }
   const rules = state.wanted
     .filter(({ place }) => place.iptablesTable === table)

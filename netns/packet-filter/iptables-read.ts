@@ -1,4 +1,4 @@
-/** Reads what a flavour of iptables has in the network namespace that the calling thread is in. */
+/** Reads the iptables tables and the nf_tables generation of the network namespace that the calling thread is in. */
 import { readFileSync } from "node:fs";
 import { NftSocket } from "../../native-bindings/nftables/socket.js";
 import { type IptablesCommands, type IptablesFlavour, saveTables } from "./iptables-command.js";
@@ -10,8 +10,8 @@ import { parseIptablesSave, type SavedTables } from "./iptables-save.js";
  * @throws PacketFilterError
  */
 export function readIptables(commands: IptablesCommands, family: "ip" | "ip6", tables: readonly string[]): SavedTables {
-  const there = tableNames(commands.flavour, family);
-  if (!tables.some((table) => there.has(table))) return new Map();
+  const existing = tableNames(commands.flavour, family);
+  if (!tables.some((table) => existing.has(table))) return new Map();
   return parseIptablesSave(saveTables(commands, family, tables.length === 1 ? tables[0] : undefined));
 }
 

@@ -35,6 +35,7 @@ export interface CompiledTable {
 const SECOND_REGISTER = 2;
 /** Offset of the last two bytes of a frame's source address. For an overlay endpoint they follow from its IP address. */
 const MAC_END_OFFSET = 10;
+/** A connection's original direction: IP_CT_DIR_ORIGINAL of include/uapi/linux/netfilter/nf_conntrack_tuple_common.h. */
 const ORIGINAL = 0;
 
 /**
@@ -51,7 +52,7 @@ export function compileRules(rules: PacketRules): CompiledTable[] {
 
 function compileTable(family: "ip" | "ip6", rules: PacketRules): CompiledTable {
   const inner = innerChainNames();
-  const compiled = rules.map((rule) => ({ place: placeOf(rule), rules: [...compileRule(rule, inner)] }));
+  const compiled = rules.map((rule) => ({ place: requireHookStage(rule), rules: [...compileRule(rule, inner)] }));
   const chains = new Map<string, ChainBase | undefined>();
   for (const place of STAGE_PLACES) {
     if (compiled.some((rule) => rule.place === place)) chains.set(baseChainName(place), baseOf(place));
@@ -61,7 +62,7 @@ function compileTable(family: "ip" | "ip6", rules: PacketRules): CompiledTable {
   return { family, chains, rules: flat };
 }
 
-function placeOf(rule: PacketRule): StagePlace {
+function requireHookStage(rule: PacketRule): StagePlace {
   const place = stagePlaceOf(rule);
   if (!place) throw new Error(`rule ${rule.key} was not validated`);
   return place;
@@ -77,7 +78,7 @@ function baseOf(place: StagePlace): ChainBase {
 
 function* compileRule(rule: PacketRule, innerChains: Iterator<string, never>): Generator<CompiledRule> {
   const { key, match, action } = rule;
-  const chain = baseChainName(placeOf(rule));
+  const chain = baseChainName(requireHookStage(rule));
   const { expressions, portSet } = compileMatch(match);
   const base = { key, chain, ...(portSet ? { portSet } : {}) };
   if (action.kind === "reject") {

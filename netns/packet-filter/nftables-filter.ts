@@ -18,7 +18,9 @@ import { validateRules } from "./validate.js";
 
 export const DEFAULT_TABLE = "tswarm";
 
+/** Number of attempts: a conflict with another writer is worth a retry, but an error that keeps coming back has another cause. */
 const TRIES = 3;
+/** Error codes that mean that the ruleset may have changed since it was read. */
 const OUTDATED: ReadonlySet<string> = new Set(["ENOENT", "EEXIST", "EBUSY"]);
 
 export interface NftablesFilterOptions {

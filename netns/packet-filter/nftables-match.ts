@@ -24,8 +24,10 @@ const STATE_BITS = {
   related: nft.CT_STATE_RELATED,
   invalid: nft.CT_STATE_INVALID,
 } as const;
+/** Offsets of the addresses in the IPv4 header (RFC 791). */
 const IPV4_SOURCE_OFFSET = 12;
 const IPV4_DESTINATION_OFFSET = 16;
+/** The hardware type of Ethernet in include/uapi/linux/if_arp.h. */
 const ARPHRD_ETHER = 1;
 
 /**

@@ -26,8 +26,8 @@ export function writeTables(
   let setId = 0;
   for (const table of tables) {
     const id = { family: table.family, table: name };
-    const there = found.find(({ family }) => family === table.family);
-    prepareChains(batch, id, table, there);
+    const existing = found.find(({ family }) => family === table.family);
+    prepareChains(batch, id, table, existing);
     for (const { key, chain, expressions, portSet } of table.rules) {
       const userdata = keyUserdata(key);
       if (!portSet) {
@@ -43,12 +43,12 @@ export function writeTables(
 }
 
 /** Prepares the wanted chains at their hooks, without rules. */
-function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, there: FoundTable | undefined): void {
-  const usable = there && !there.dormant;
+function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, existing: FoundTable | undefined): void {
+  const usable = existing && !existing.dormant;
   if (usable) batch.flushTable(id);
   else removeTable(batch, id);
   batch.addTable(id);
-  const kept = new Map((usable ? there.chains : []).map((chain) => [chain.name, chain]));
+  const kept = new Map((usable ? existing.chains : []).map((chain) => [chain.name, chain]));
   for (const [name, chain] of kept) {
     if (wanted.chains.has(name) && describeHook(wanted.chains.get(name)) === describeHook(chain.base)) continue;
     batch.deleteChain({ ...id, name });

@@ -1,5 +1,5 @@
 /**
- * Decides at which place each rule is evaluated. The rules of one hook are evaluated in stages, whatever their order in the list;
+ * Decides in which chain each rule is evaluated. The rules of one hook are evaluated in stages, whatever their order in the list;
  * within a stage the order of the list holds. The stages are: rules that control connection tracking (before it), marks (after
  * connection tracking, and before any address is rewritten), address translation, and filtering. In prerouting and postrouting,
  * filtering comes right after the marks, because no later place exists there in both back-ends.
@@ -8,6 +8,7 @@ import type { PacketAction, PacketHook, PacketRule } from "./rules.js";
 
 export type Stage = "raw" | "mark" | "nat" | "filter";
 
+/** One stage at one netfilter hook. Each has a chain of its own. */
 export interface StagePlace {
   readonly stage: Stage;
   readonly hook: PacketHook;
@@ -21,9 +22,10 @@ export interface StagePlace {
 
 /** A priority before connection tracking, which has -200. */
 const RAW = -300;
+/** Priority of the mangle table: NF_IP_PRI_MANGLE of include/uapi/linux/netfilter_ipv4.h. */
 const MANGLE = -150;
 
-function place(
+function hookStage(
   stage: Stage,
   hook: PacketHook,
   priority: number,
@@ -33,21 +35,21 @@ function place(
   return { stage, hook, priority, chainType, iptablesTable };
 }
 
-/** All places, in the order in which a packet meets them at its hook. */
+/** The stages of all hooks, in the order in which a packet meets them at its hook. */
 export const STAGE_PLACES: readonly StagePlace[] = [
-  place("raw", "prerouting", RAW, "filter", "mangle"),
-  place("raw", "output", RAW, "filter", "mangle"),
-  place("mark", "prerouting", MANGLE, "filter", "mangle"),
-  place("mark", "input", MANGLE, "filter", "mangle"),
-  place("mark", "output", MANGLE, "route", "mangle"),
-  place("filter", "prerouting", MANGLE + 1, "filter", "mangle"),
-  place("filter", "postrouting", MANGLE + 1, "filter", "mangle"),
-  place("nat", "prerouting", -100, "nat", "nat"),
-  place("nat", "output", -100, "nat", "nat"),
-  place("nat", "postrouting", 100, "nat", "nat"),
-  place("filter", "input", 0, "filter", "filter"),
-  place("filter", "forward", 0, "filter", "filter"),
-  place("filter", "output", 0, "filter", "filter"),
+  hookStage("raw", "prerouting", RAW, "filter", "mangle"),
+  hookStage("raw", "output", RAW, "filter", "mangle"),
+  hookStage("mark", "prerouting", MANGLE, "filter", "mangle"),
+  hookStage("mark", "input", MANGLE, "filter", "mangle"),
+  hookStage("mark", "output", MANGLE, "route", "mangle"),
+  hookStage("filter", "prerouting", MANGLE + 1, "filter", "mangle"),
+  hookStage("filter", "postrouting", MANGLE + 1, "filter", "mangle"),
+  hookStage("nat", "prerouting", -100, "nat", "nat"),
+  hookStage("nat", "output", -100, "nat", "nat"),
+  hookStage("nat", "postrouting", 100, "nat", "nat"),
+  hookStage("filter", "input", 0, "filter", "filter"),
+  hookStage("filter", "forward", 0, "filter", "filter"),
+  hookStage("filter", "output", 0, "filter", "filter"),
 ];
 
 const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
@@ -65,7 +67,7 @@ const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
   accept: "filter",
 };
 
-/** The place of a rule; undefined when its hook has none for its action. */
+/** Returns the stage in which a rule is evaluated; undefined when its hook has none for its action. */
 export function stagePlaceOf(rule: PacketRule): StagePlace | undefined {
   const stage = STAGES[rule.action.kind];
   return STAGE_PLACES.find((candidate) => candidate.stage === stage && candidate.hook === rule.hook);

@@ -25,7 +25,7 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   accept: ["prerouting", "input", "forward", "output", "postrouting"],
 };
 const INCOMING: readonly PacketHook[] = ["prerouting", "input", "forward"];
-const LEAVING: readonly PacketHook[] = ["forward", "output", "postrouting"];
+const OUTGOING: readonly PacketHook[] = ["forward", "output", "postrouting"];
 const IP6_ACTIONS: ReadonlySet<string> = new Set(["reject", "drop", "accept"]);
 
 /**
@@ -142,7 +142,7 @@ function* contradictions(match: PacketMatch): Generator<string> {
 function* interfaceFaults(match: PacketMatch, hook: PacketHook): Generator<string> {
   const sides = [
     [["inInterface", "notInInterface"], INCOMING],
-    [["outInterface", "notOutInterface"], LEAVING],
+    [["outInterface", "notOutInterface"], OUTGOING],
   ] as const;
   for (const [fields, hooks] of sides) {
     for (const field of fields) {
