@@ -50,6 +50,7 @@ export interface Connection {
   close(): void;
 }
 
+/** A bidirectional streaming call. */
 export interface Exchange<Request, Response> {
   readonly responses: AsyncIterable<Response>;
   /** Resolves when more can be sent, and also when the stream has ended. */
@@ -91,6 +92,7 @@ export type ExplainUnreachable = () => Promise<ClientError | "now" | undefined>;
 export interface ConnectionOptions {
   /** The time limit of calls that have none of their own. */
   readonly timeoutMs: number;
+  /** Called when nothing listens at the address, to replace the generic connection error with its cause. */
   readonly whyAway?: ExplainUnreachable;
   readonly tls?: TlsSettings | undefined;
   /** What a person can do about a failure, appended to its message. */
@@ -106,6 +108,7 @@ export interface Batches {
   over(channel: Channel): Pick<Channel, "call">;
 }
 
+/** Advice that is appended to connection errors, in terms of the calling program's flags. */
 export interface Hints {
   /** How to set another time limit. */
   readonly timeout: string;
@@ -137,25 +140,25 @@ export function openConnection(
   const batched = batches?.over(channel);
   const where = formatSocketAddress(absolute);
   const explained = async (error: unknown): Promise<ClientError | "now" | undefined> => {
-    const isAway = error instanceof ConnectError && (error.code === "ENOENT" || error.code === "ECONNREFUSED");
-    return isAway ? whyAway?.() : undefined;
+    const isNotListening = error instanceof ConnectError && (error.code === "ENOENT" || error.code === "ECONNREFUSED");
+    return isNotListening ? whyAway?.() : undefined;
   };
   const failed = async (error: unknown, path: string, timeoutMs: number): Promise<unknown> => {
-    if (error instanceof CallFailure) return refusal(error, path, { where, timeoutMs, hints });
+    if (error instanceof CallFailure) return rpcError(error, path, { where, timeoutMs, hints });
     if (!(error instanceof ConnectError)) return error;
     const reason = await explained(error);
     return reason === undefined || reason === "now" ? unreachable(error, { where, timeoutMs, hints }) : reason;
   };
   /** Makes a call, and retries it once when the server has started in the meantime: the first attempt sent nothing. */
   const callChannel = async (path: string, request: Buffer, timeoutMs: number) => {
-    const way = batched && batches?.includes(path) ? batched : channel;
+    const transport = batched && batches?.includes(path) ? batched : channel;
     try {
-      return await way.call(path, request, timeoutMs);
+      return await transport.call(path, request, timeoutMs);
     } catch (error) {
       const reason = await explained(error);
       if (reason === undefined) throw error;
       if (reason !== "now") throw reason;
-      return way.call(path, request, timeoutMs);
+      return transport.call(path, request, timeoutMs);
     }
   };
   let staleMs = 0;
@@ -226,13 +229,13 @@ function isBroken(error: unknown): boolean {
 /** The messages of gRPC servers for a call that they do not support. */
 const UNKNOWN_CALL = /^unknown (method|service)|does not implement the method/i;
 
-function refusal({ code, details }: CallFailure, path: string, server: Server): ClientError {
+function rpcError({ code, details }: CallFailure, path: string, server: Server): ClientError {
   const { where } = server;
   switch (code) {
     case Status.UNAVAILABLE:
       return new RpcError(details || "the cluster is not available", code);
     case Status.DEADLINE_EXCEEDED:
-      return late(server);
+      return timeoutError(server);
     case Status.UNIMPLEMENTED:
       // A server may also use this code for a request that it does not support; that has a reason of its own.
       if (details !== "" && !UNKNOWN_CALL.test(details)) return new RpcError(details, code);
@@ -242,7 +245,7 @@ function refusal({ code, details }: CallFailure, path: string, server: Server): 
   }
 }
 
-function late({ where, timeoutMs, hints }: Server): TimeoutError {
+function timeoutError({ where, timeoutMs, hints }: Server): TimeoutError {
   return new TimeoutError(`tswarmd at ${where} has not answered within ${humanDuration(timeoutMs)}${hints.timeout}`);
 }
 
@@ -264,7 +267,7 @@ function unreachable({ code, message, stage }: ConnectError, server: Server): Un
         `Cannot connect to the tswarm daemon at ${where}: this file is not a socket${hints.address}`,
       );
     case "ETIMEDOUT":
-      return late(server);
+      return timeoutError(server);
     default:
       return new UnreachableError(`Cannot connect to the tswarm daemon at ${where}: ${code}${hints.address}`);
   }

@@ -1,3 +1,4 @@
+/** Lists and finds the cluster's objects, formats their names, and reads the status of the manager that answers. */
 import {
   type ListClustersRequest_Filters as ClusterFilters,
   ControlService,

@@ -8,13 +8,13 @@ export interface PollOptions {
   readonly now: () => number;
   /** Ends the waiting; its reason is thrown. */
   readonly signal: AbortSignal;
-  /** The longest time to wait; undefined for no limit. */
+  /** The timeout of the whole wait; undefined for none. */
   readonly patienceMs?: number | undefined;
 }
 
-/** The shortest pause between two attempts. It grows with the time that an attempt takes. */
+/** The minimum poll interval, below the delay that a user notices. The interval grows with the time that an attempt takes. */
 const POLL_MS = 50;
-/** The largest share of the time that is spent on requests. */
+/** The maximum ratio of an attempt's duration to the pause after it, so that a slow manager is polled less often. */
 const MAX_LOAD = 0.25;
 
 /**
@@ -29,13 +29,13 @@ export async function poll<T>(
   attempt: () => Promise<T | undefined>,
   dueMs: () => number = () => Number.POSITIVE_INFINITY,
 ): Promise<T | undefined> {
-  const giveUpAtMs = now() + patienceMs;
+  const deadlineMs = now() + patienceMs;
   for (;;) {
     signal.throwIfAborted();
     const beganMs = now();
     const result = await abortable(attempt(), signal);
     if (result !== undefined) return result;
-    if (now() >= giveUpAtMs) return undefined;
+    if (now() >= deadlineMs) return undefined;
     const pauseMs = Math.min(Math.max(POLL_MS, (now() - beganMs) / MAX_LOAD), dueMs());
     await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
   }
@@ -43,16 +43,16 @@ export async function poll<T>(
 
 /**
  * Polls until a result is there, as {@link poll} does.
- * @param late returns the error message; its argument is the time limit as text, "30 s"
+ * @param timeoutMessage returns the error message; its argument is the time limit as text, "30 s"
  * @throws ClientError when it took too long; the signal's reason when it was aborted
  */
 export async function pollOrFail<T>(
-  patience: PollOptions,
+  options: PollOptions,
   attempt: () => Promise<T | undefined>,
-  late: (time: string) => string,
+  timeoutMessage: (time: string) => string,
 ): Promise<T> {
-  const result = await poll(patience, attempt);
-  if (result === undefined) throw new ClientError(late(`${(patience.patienceMs ?? 0) / 1000} s`));
+  const result = await poll(options, attempt);
+  if (result === undefined) throw new ClientError(timeoutMessage(`${(options.patienceMs ?? 0) / 1000} s`));
   return result;
 }
 

@@ -7,6 +7,7 @@ export interface Candidate {
   readonly name: string;
 }
 
+/** How many matches of an ambiguous argument are listed, so that the error stays short. */
 const MAX_SHOWN = 5;
 
 /**

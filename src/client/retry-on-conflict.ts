@@ -1,7 +1,7 @@
 import { RpcError } from "./connection.js";
 import { ClientError } from "./failure.js";
 
-/** The limit on tries: another client may change an object between the read and the write, and then it is read again. */
+/** The limit on attempts after version conflicts: enough for a few concurrent writers, while constant contention ends in an error. */
 const MAX_TRIES = 10;
 /** The cluster's message for an outdated version: its code is UNKNOWN, so clients match the text. */
 const STALE = /update out of sequence/;

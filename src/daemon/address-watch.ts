@@ -6,30 +6,32 @@ import type { HostAddresses } from "./host-facts.js";
 export interface AddressWatchOptions {
   /** Returns the current addresses of the host. @throws Error when no address fits */
   readonly find: () => Promise<HostAddresses>;
-  readonly onMoved: (place: HostAddresses) => void;
+  /** Called when the host's addresses or MTU have changed. */
+  readonly onMoved: (addresses: HostAddresses) => void;
   readonly log: Log;
   readonly pollIntervalMs?: number;
 }
 
+/** The poll interval. A change must be seen twice, so it takes effect within four seconds, and a shorter flap than one interval is ignored. */
 const POLL_INTERVAL_MS = 2000;
 
 export class AddressWatch {
   readonly #options: AddressWatchOptions;
-  #present: HostAddresses;
+  #current: HostAddresses;
   /** Addresses that were seen only once. They have to be seen twice, so that an address which is lost for just a moment changes nothing. */
   #candidate: HostAddresses | undefined;
   #problem = "";
   #timer: NodeJS.Timeout | undefined;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(present: HostAddresses, options: AddressWatchOptions) {
-    this.#present = present;
+    this.#current = present;
     this.#options = options;
     this.#schedule();
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     clearTimeout(this.#timer);
   }
 
@@ -48,11 +50,11 @@ export class AddressWatch {
       if (problem !== this.#problem) log(`other nodes may not reach this one: ${problem}`, "warning");
       this.#problem = problem;
     }
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     const isSteady = found !== undefined && isDeepStrictEqual(found, this.#candidate);
     this.#candidate = found;
-    if (found && isSteady && !isDeepStrictEqual(found, this.#present)) {
-      this.#present = found;
+    if (found && isSteady && !isDeepStrictEqual(found, this.#current)) {
+      this.#current = found;
       onMoved(found);
     }
     this.#schedule();

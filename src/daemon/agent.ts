@@ -70,7 +70,8 @@ import type { ContainerSettings } from "./options.js";
 import { sshPorts } from "./ssh-ports.js";
 import { startThread } from "./v8-settings.js";
 
-const POLL_INTERVAL_MS = 4000;
+/** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
+const RESYNC_INTERVAL_MS = 4000;
 /** The managers' name for the keys of encrypted networks. */
 const IPSEC_KEYS = "networking:ipsec";
 
@@ -137,7 +138,7 @@ export class Agent {
   /** Starts the agent. @throws Error with a message of one line when the kernel lacks what a node needs */
   static async start(options: AgentOptions): Promise<Agent> {
     const { settings, underlay, nodeId, log } = options;
-    const underlayMtu = carriedMtu(underlay);
+    const underlayMtu = effectiveMtu(underlay);
     const { client, facts } = await startThread(() =>
       DataPlaneClient.start(
         {
@@ -149,7 +150,7 @@ export class Agent {
           bridgeName: GATEWAY_BRIDGE,
           loadBalancer: settings.loadBalancer,
           packetFilter: settings.packetFilter,
-          lookIntervalMs: POLL_INTERVAL_MS,
+          lookIntervalMs: RESYNC_INTERVAL_MS,
         },
         log,
         options.onFailure,
@@ -174,7 +175,7 @@ export class Agent {
     const owner = {
       nodeId,
       tunnelAddress: underlay.address,
-      pathMtu: carriedMtu(underlay),
+      pathMtu: effectiveMtu(underlay),
       ...(facts.wireguardKey && { wireguardKey: Buffer.from(facts.wireguardKey, "base64") }),
     };
     this.#directory = new RelayDirectory({ ...owner, hostname: settings.hostname }, async (request) => {
@@ -306,6 +307,7 @@ export class Agent {
     return peers;
   }
 
+  /** Whether the node is attached to at least one network of the cluster. */
   get isNetworked(): boolean {
     return this.#network.networks.size > 0;
   }
@@ -467,10 +469,10 @@ export class Agent {
 }
 
 /** MTUs are calculated for tunnels over IPv4; the header of IPv6 is this much longer. */
-const LONGER_HEADER_BYTES = 20;
+const IPV6_EXTRA_HEADER_BYTES = 20;
 
-function carriedMtu({ address, mtu }: Underlay): number {
-  return address.includes(":") ? mtu - LONGER_HEADER_BYTES : mtu;
+function effectiveMtu({ address, mtu }: Underlay): number {
+  return address.includes(":") ? mtu - IPV6_EXTRA_HEADER_BYTES : mtu;
 }
 
 function isContainer(task: Task): boolean {

@@ -44,7 +44,7 @@ export async function clearHost(stateDir: string, nodeId: string, log: Log): Pro
 }
 
 /** How long to wait for the Docker Engine. One that its supervisor restarts is back by then. */
-const ENGINE_PATIENCE_MS = 10_000;
+const ENGINE_TIMEOUT_MS = 10_000;
 
 async function clearContainers(stateDir: string, nodeId: string, log: Log): Promise<void> {
   const socketPath = rememberedEngine(stateDir);
@@ -54,7 +54,7 @@ async function clearContainers(stateDir: string, nodeId: string, log: Log): Prom
   const containers = new DockerExecutor({ socketPath, nodeId, stateDir, runDir, allowed: [], volumes, log: () => {} });
   containers.start();
   try {
-    await containers.clear(ENGINE_PATIENCE_MS);
+    await containers.clear(ENGINE_TIMEOUT_MS);
     await volumes.releaseAll();
   } catch (error) {
     log((error as Error).message, "warning");

@@ -3,9 +3,10 @@ import { statfsSync } from "node:fs";
 
 /** With less free space than this a task that starts would fail, and running tasks with it. */
 const MIN_BYTES = 64 << 20;
+/** The minimum number of free inodes, which leaves a margin for several tasks that create their files at once. */
 const MIN_FILES = 1000;
 /** A node under disk pressure recovers only at this multiple of the limits; otherwise new tasks would fill it again at once. */
-const RECOVERED = 2;
+const RECOVERY_FACTOR = 2;
 
 export interface FreeRoom {
   readonly bytes: number;
@@ -14,17 +15,17 @@ export interface FreeRoom {
 }
 
 export class DiskPressure {
-  readonly #room: () => FreeRoom;
+  readonly #freeSpace: () => FreeRoom;
   #isFull = false;
 
-  constructor(path: string, room: () => FreeRoom = () => freeRoom(path)) {
-    this.#room = room;
+  constructor(path: string, freeSpace: () => FreeRoom = () => readFreeSpace(path)) {
+    this.#freeSpace = freeSpace;
   }
 
-  /** Returns what is short, in words that are shown to people and stay the same while the pressure lasts; undefined when there is room. */
+  /** Returns a message that names the exhausted resource and is stable while the pressure lasts; undefined without disk pressure. */
   check(): string | undefined {
-    const { bytes, files } = this.#room();
-    const factor = this.#isFull ? RECOVERED : 1;
+    const { bytes, files } = this.#freeSpace();
+    const factor = this.#isFull ? RECOVERY_FACTOR : 1;
     const isFull = bytes < MIN_BYTES * factor || files < MIN_FILES * factor;
     this.#isFull = isFull;
     if (!isFull) return undefined;
@@ -32,7 +33,7 @@ export class DiskPressure {
   }
 }
 
-function freeRoom(path: string): FreeRoom {
+function readFreeSpace(path: string): FreeRoom {
   const { bavail, bsize, files, ffree } = statfsSync(path);
   return { bytes: bavail * bsize, files: files === 0 ? Number.POSITIVE_INFINITY : ffree };
 }

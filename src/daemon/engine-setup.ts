@@ -36,7 +36,7 @@ export async function setUpEngine(stateDir: string, { configFile, pidFile, isRem
   // A configuration that is empty without this runtime existed only for it, unless somebody keeps it elsewhere.
   const isEmpty = Object.keys(parse(after, configFile)).length === 0;
   if (isRemoval && isEmpty && !lstatSync(configFile).isSymbolicLink()) rmSync(configFile);
-  else writeWhole(configFile, after);
+  else writeConfig(configFile, after);
   const done = `${configFile}: the runtime ${OCI_RUNTIME} was ${isRemoval ? "removed" : "added"}`;
   const pid = enginePid(pidFile);
   if (pid === undefined) return `${done}; no Docker Engine runs now, it will read this when it starts`;
@@ -84,13 +84,13 @@ function indentOf(text: string): string {
 }
 
 /** Replaces the file atomically, since a half-written configuration would keep the engine from starting. A link to it stays a link. */
-function writeWhole(file: string, text: string): void {
+function writeConfig(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
   if (existsSync(file)) replaceFileSync(realpathSync(file), text, { mode: statSync(file).mode & 0o777 });
   else replaceFileSync(file, text, { mode: 0o644 });
 }
 
-/** @returns undefined when no engine runs; the pid in a stale file may belong to another program by now */
+/** Returns the pid of the running Docker Engine. @returns undefined when no engine runs; the pid in a stale file may belong to another program by now */
 function enginePid(pidFile: string): number | undefined {
   if (!existsSync(pidFile)) return undefined;
   const pid = Number(readFileSync(pidFile, "utf8").trim());

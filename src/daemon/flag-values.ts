@@ -13,7 +13,7 @@ export function managerAddresses(text: string): readonly string[] {
   return [...new Set(addresses as readonly string[])];
 }
 
-/** @returns "HOST:PORT"; undefined for a text that is not an address */
+/** Parses a manager's address, and adds the default port if it has none. @returns "HOST:PORT"; undefined for a text that is not an address */
 export function managerAddress(text: string): string | undefined {
   const parsed = parseHostPort(text);
   return parsed && formatHostPort(parsed.host, parsed.port ?? DEFAULT_PORT);
@@ -33,11 +33,11 @@ export function addressAndPort(text: string): { readonly host: string; readonly 
 }
 
 /** Returns a parser for whole numbers within limits. */
-export function whole(least: number, most: number): (text: string) => number {
+export function whole(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = Number(text);
-    if (!/^\d+$/.test(text) || value < least || value > most)
-      throw new InvalidArgumentError(`A whole number from ${least} to ${most} is due.`);
+    if (!/^\d+$/.test(text) || value < min || value > max)
+      throw new InvalidArgumentError(`A whole number from ${min} to ${max} is due.`);
     return value;
   };
 }

@@ -1,4 +1,4 @@
-/** Finds the host's place in the cluster: the address at which other nodes reach it, and the address and link that carry the overlays. */
+/** Finds the host's addresses in the cluster: the address at which other nodes reach it, and the address and link that carry the overlays. */
 import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
 import { NetlinkError, RouteSocket } from "../../native-bindings/index.js";
@@ -32,14 +32,14 @@ export class HostFactsError extends Error {
 }
 
 export interface AddressQuery {
-  /** Default: those that the host has now. */
+  /** The interfaces to choose from; by default those that the host has now. */
   readonly interfaces?: readonly HostInterface[];
   readonly settings: AddressSettings;
   /** Managers on other hosts, "HOST:PORT" each. */
   readonly managerAddresses: readonly string[];
   /** The tunnel addresses of other nodes. */
   readonly peers?: Iterable<string>;
-  /** The place that was found before. It is kept for as long as the host has its addresses. */
+  /** The addresses that were chosen before. They are kept for as long as the host has them. */
   readonly present?: HostAddresses;
 }
 
@@ -47,16 +47,16 @@ export interface AddressQuery {
  * Chooses the addresses that this host uses in the cluster.
  * @throws HostFactsError or AddressError when no address fits, or more than one does
  */
-export async function findPlace(question: AddressQuery): Promise<HostAddresses> {
-  const { present, interfaces = hostInterfaces() } = question;
-  const told = followInterfaces(question.settings, interfaces);
-  const { listenAddress = DEFAULT_LISTEN } = told;
+export async function findPlace(query: AddressQuery): Promise<HostAddresses> {
+  const { present, interfaces = hostInterfaces() } = query;
+  const configured = followInterfaces(query.settings, interfaces);
+  const { listenAddress = DEFAULT_LISTEN } = configured;
   const own = (address: string) => linkWith(interfaces, address) !== undefined;
-  const manager = await resolveFirst(question.managerAddresses.map(hostOf));
+  const manager = await resolveFirst(query.managerAddresses.map(hostOf));
   const towards = manager && sourceTowards(manager);
   const kept = present && own(hostOf(present.advertiseAddress)) ? present.advertiseAddress : undefined;
   const advertiseAddress =
-    told.advertiseAddress ??
+    configured.advertiseAddress ??
     kept ??
     formatHostPort(towards ?? systemAddress(interfaces), parseHostPort(listenAddress)!.port!);
   const listened = hostOf(listenAddress);
@@ -68,13 +68,13 @@ export async function findPlace(question: AddressQuery): Promise<HostAddresses> 
     (one) => one !== "" && !isUnspecified(one) && own(one),
   );
   const address =
-    told.dataPathAddress ?? chooseFamily(candidates, interfaces) ?? systemAddress(interfaces, "--data-path-addr");
+    configured.dataPathAddress ?? chooseFamily(candidates, interfaces) ?? systemAddress(interfaces, "--data-path-addr");
   const underlay = underlayAt(interfaces, address, [
     ...(manager === undefined ? [] : [manager]),
-    ...sample(question.peers),
+    ...sample(query.peers),
   ]);
   const mtu = present ? steadyMtu(underlay, present.underlay) : underlay.mtu;
-  return { told, advertiseAddress, underlay: { ...underlay, mtu } };
+  return { told: configured, advertiseAddress, underlay: { ...underlay, mtu } };
 }
 
 /** Prefers IPv4, since all nodes need the same family: IPv6 carries overlays only between hosts that have nothing else. */
@@ -93,7 +93,7 @@ function steadyMtu(underlay: Underlay, before: Underlay): number {
   return isSameLink ? Math.min(underlay.mtu, before.mtu) : underlay.mtu;
 }
 
-/** Describes what differs between two places, in words that are shown to people. */
+/** Describes a change of the host's addresses or MTU for the log. */
 export function describeMove(before: HostAddresses, now: HostAddresses): string {
   const changes = [
     ["advertised address", before.advertiseAddress, now.advertiseAddress],
@@ -111,7 +111,7 @@ function sample(peers: Iterable<string> = []): readonly string[] {
   return [...peers].sort().slice(0, MAX_PATHS);
 }
 
-/** Anybody may have sent what the kernel has learned of a path's MTU, so it is not trusted below this value. */
+/** The lowest path MTU that is trusted, which is IPv6's minimum. The kernel learns path MTUs from ICMP messages, which can be forged. */
 const MIN_LEARNED_MTU = 1280;
 
 function pathMtu(peer: string): number | undefined {
@@ -127,9 +127,9 @@ function outwardAddress(peer: string): string | undefined {
 }
 
 /** Returns undefined when no route leads to the address at present. */
-function ifReachable<T>(look: () => T): T | undefined {
+function ifReachable<T>(lookup: () => T): T | undefined {
   try {
-    return look();
+    return lookup();
   } catch (error) {
     if (error instanceof NetlinkError) return undefined;
     throw error;
@@ -159,10 +159,7 @@ function list(interfaces: readonly HostInterface[]): string {
   return all.join(", ") || "none";
 }
 
-/**
- * @returns the source address towards the manager; undefined when the manager is on this host @throws HostFactsError when no route leads to
- * it
- */
+/** Returns the source address of the route to the manager; undefined for a loopback address. @throws HostFactsError when there is no route */
 function sourceTowards(manager: string): string | undefined {
   using socket = RouteSocket.open();
   try {

@@ -7,6 +7,7 @@ export const ALREADY_MEMBER =
   'This node is already part of a swarm. Use "tsctl leave" to leave this swarm and join another one.';
 
 /**
+ * Decides whether a manager may leave without `--force`, as far as its own node can tell.
  * @param status the status of the node's manager; undefined while it does not answer
  * @param hasOthers whether the cluster has other managers, as far as the node knows
  * @returns why it may not leave; undefined when it may, or when the managers have to decide: only the leader hears from all of them

@@ -5,6 +5,7 @@ import { canEnter, canWriteIn, giveFolder, type ManagerUser, ManagerUserError } 
 
 /** The folder for the socket, beside the link. No state folder uses this name. */
 const FOLDER = "manager-socket";
+/** The mode of the socket's folder, which only the manager's user and group may enter. */
 const MODE = 0o750;
 
 /**
@@ -15,11 +16,11 @@ const MODE = 0o750;
 export function linkedSocket(path: string, user: ManagerUser | undefined): string {
   const folder = dirname(path);
   mkdirSync(folder, { recursive: true });
-  const there = lstatSync(path, { throwIfNoEntry: false });
+  const existing = lstatSync(path, { throwIfNoEntry: false });
   const target = join(FOLDER, basename(path));
   if (canWriteIn(folder, user)) {
     // An earlier start as another user may have left its link, which would be in the way of the new socket.
-    if (there?.isSymbolicLink() && readlinkSync(path) === target) rmSync(path);
+    if (existing?.isSymbolicLink() && readlinkSync(path) === target) rmSync(path);
     return path;
   }
   if (!canEnter(folder, user)) {
@@ -29,7 +30,7 @@ export function linkedSocket(path: string, user: ManagerUser | undefined): strin
   }
   const own = join(folder, FOLDER);
   giveFolder(own, user, MODE);
-  if (there && !there.isSymbolicLink() && !there.isSocket()) {
+  if (existing && !existing.isSymbolicLink() && !existing.isSocket()) {
     throw new ManagerUserError(`--listen-control-api: ${path} is a file and no socket: name another place`);
   }
   rmSync(path, { force: true });

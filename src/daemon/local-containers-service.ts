@@ -19,7 +19,10 @@ import { failedPrecondition, invalidArgument, unavailable } from "../api/status-
 import { bareAddress } from "../model/address.js";
 import type { LocalService } from "./local-server.js";
 
-/** @param attachments returns undefined while the node is in no cluster, or has no engine */
+/**
+ * Returns the gRPC service that lists standalone containers and sets their networks.
+ * @param attachments returns undefined while the node is in no cluster, or has no engine
+ */
 export function localContainersService(attachments: () => ContainerAttachments | undefined, log: Log): LocalService {
   const handlers = {
     setNetworks: unary(async ({ containerId, networkMode: mode, networks }: SetNetworksRequest) => {

@@ -28,7 +28,7 @@ import { StartRefusedError } from "./start-plan.js";
 /** The node behind the service. It handles requests that change it one after the other. */
 export interface LocalNodeHost {
   info(): Promise<NodeInfoResponse>;
-  /** @throws StatusError, or an Error with a message of one line */
+  /** Initializes a cluster with this node as its first manager. @throws StatusError, or an Error with a message of one line */
   init(request: InitClusterRequest): Promise<InitClusterResponse>;
   join(request: JoinRequest): Promise<JoinResponse>;
   leave(isForced: boolean): Promise<void>;
@@ -42,15 +42,15 @@ export function localNodeService(host: LocalNodeHost, log: Log) {
     {
       info: unary(() => host.info(), log),
       probeHost: unary(async () => ({ checks: await probeHost() }), log),
-      init: unary((request: InitClusterRequest) => said(host.init(request)), log),
-      join: unary((request: JoinRequest) => said(host.join(request)), log),
+      init: unary((request: InitClusterRequest) => withStatusErrors(host.init(request)), log),
+      join: unary((request: JoinRequest) => withStatusErrors(host.join(request)), log),
       leave: unary(async ({ force }: LeaveClusterRequest) => {
-        await said(host.leave(force));
+        await withStatusErrors(host.leave(force));
         return {};
       }, log),
       stopTask: unary(async ({ taskId, kill }: StopTaskRequest) => {
         if (!host.tasks) throw notFound(`task ${taskId} is not on this node`);
-        await said(host.tasks.stop(taskId, kill));
+        await withStatusErrors(host.tasks.stop(taskId, kill));
         return {};
       }, log),
     },
@@ -65,22 +65,23 @@ export function localInfoService(host: Pick<LocalNodeHost, "info">, log: Log) {
   return { definition: LocalNodeService, implementation };
 }
 
-/** Gives the caller the reason itself, whatever kind of error it came as. */
-async function said<T>(work: Promise<T>): Promise<T> {
+/** Converts any error to a gRPC status that keeps its message. */
+async function withStatusErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
     if (error instanceof StatusError) throw error;
     const { message } = error as Error;
-    const isAsked = [AddressError, JoinTokenError, HostFactsError].some((kind) => error instanceof kind);
-    if (isAsked) throw invalidArgument(message);
+    const isInvalid = [AddressError, JoinTokenError, HostFactsError].some((kind) => error instanceof kind);
+    if (isInvalid) throw invalidArgument(message);
     const isRefused = [ForeignClusterError, StartRefusedError].some((kind) => error instanceof kind);
     throw isRefused ? failedPrecondition(message) : unavailable(message);
   }
 }
 
 const PROGRAM = fileURLToPath(new URL("../host/main.js", import.meta.url));
-const TIMEOUT_MS = 30_000;
+/** The timeout of the host checks. It is generous, because they create namespaces and may make the kernel load modules. */
+const PROBE_TIMEOUT_MS = 30_000;
 
 let running: Promise<readonly HostCheck[]> | undefined;
 
@@ -93,6 +94,6 @@ function probeHost(): Promise<readonly HostCheck[]> {
 }
 
 async function probe(): Promise<readonly HostCheck[]> {
-  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM], { timeout: TIMEOUT_MS });
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM], { timeout: PROBE_TIMEOUT_MS });
   return JSON.parse(stdout) as readonly HostCheck[];
 }

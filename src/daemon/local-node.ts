@@ -44,11 +44,13 @@ import { randomId } from "./state-directory.js";
 
 /** Docker waits this long until a node that has joined has established its session. */
 const READY_TIMEOUT_MS = 20_000;
-/** The node's address on the ingress network arrives a moment after its session is established. */
+/** How long a join waits for the node's ingress attachment. It is short, because the wait only serves to warn of subnet conflicts. */
 const NETWORKED_TIMEOUT_MS = 2000;
 const READY_TEXT =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "tsctl info" command to see the current swarm state of your node.';
+/** The timeout for leaving the Raft group, which may need a leadership transfer before the membership change commits. */
 const LEAVE_MANAGERS_TIMEOUT_MS = 10_000;
+/** The timeout for leaving the Raft group with `--force`. It is short, because the node leaves whatever the answer is. */
 const FORCED_LEAVE_TIMEOUT_MS = 3000;
 
 export class LocalNode implements LocalNodeHost {
@@ -65,7 +67,7 @@ export class LocalNode implements LocalNodeHost {
   });
   #onStarted: (started: Promise<unknown>) => void = () => {};
   /** The last request that changes the node; the next one waits for it, and the first one for the start, which may resume a cluster. */
-  #turn: Promise<unknown> = new Promise((resolve) => {
+  #lastRequest: Promise<unknown> = new Promise((resolve) => {
     this.#onStarted = resolve;
   });
 
@@ -95,7 +97,7 @@ export class LocalNode implements LocalNodeHost {
   async #start(): Promise<void> {
     const { state, flags } = this.#context;
     const membership = readMembership(state.path);
-    if (isMarkedJoining(state.path)) this.#clearUp(membership);
+    if (isMarkedJoining(state.path)) this.#cleanUp(membership);
     const plan = planStart(flags.start, { path: state.path, membership, hasManagerLog: state.hasManagerLog });
     this.#onPlanned();
     if (plan.kind === "wait") return;
@@ -118,11 +120,11 @@ export class LocalNode implements LocalNodeHost {
   }
 
   init(request: InitClusterRequest): Promise<InitClusterResponse> {
-    return this.#inTurn(() => this.#ready(this.#init(request)));
+    return this.#serialize(() => this.#ready(this.#init(request)));
   }
 
   join(request: JoinRequest): Promise<JoinResponse> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const joined = await this.#ready(this.#join(request));
       await this.#node!.untilNetworked(NETWORKED_TIMEOUT_MS);
       return { ...joined, networkProblems: [...this.#node!.networkProblems] };
@@ -130,7 +132,7 @@ export class LocalNode implements LocalNodeHost {
   }
 
   leave(isForced: boolean): Promise<void> {
-    return this.#inTurn(() => this.#leave(isForced));
+    return this.#serialize(() => this.#leave(isForced));
   }
 
   async #init(request: InitClusterRequest): Promise<InitClusterResponse> {
@@ -146,7 +148,7 @@ export class LocalNode implements LocalNodeHost {
       ? [`networks get addresses of ${pool}, since this host has routes to others of ${DEFAULT_ADDRESS_POOL}`]
       : [];
     for (const note of notes) this.#context.log(note);
-    await this.#become(
+    await this.#enterCluster(
       newMembership(randomId(), "manager", {
         ...settings,
         ...addressSettings(addresses),
@@ -208,8 +210,10 @@ export class LocalNode implements LocalNodeHost {
         log,
       });
       const known = { joinAddresses: addresses as readonly string[], managers };
-      const is = role === NodeRole.MANAGER ? "manager" : "worker";
-      await this.#become({ ...newMembership(nodeId, is, settings), ...known }, (node) => node.enter(certificate));
+      const roleName = role === NodeRole.MANAGER ? "manager" : "worker";
+      await this.#enterCluster({ ...newMembership(nodeId, roleName, settings), ...known }, (node) =>
+        node.enter(certificate),
+      );
       return { nodeId, role };
     } finally {
       this.#isPending = false;
@@ -222,7 +226,7 @@ export class LocalNode implements LocalNodeHost {
   }
 
   /** Enters a cluster as a new node. When that fails, everything that it has left is removed. */
-  async #become(membership: Membership, enter: (node: ClusterNode) => Promise<void>): Promise<void> {
+  async #enterCluster(membership: Membership, enter: (node: ClusterNode) => Promise<void>): Promise<void> {
     const { state, log } = this.#context;
     const node = new ClusterNode(this.#context, membership);
     this.#isPending = true;
@@ -244,7 +248,7 @@ export class LocalNode implements LocalNodeHost {
   }
 
   /** Removes what is left of an init or a join that a crash has interrupted. */
-  #clearUp(membership: Membership | undefined): void {
+  #cleanUp(membership: Membership | undefined): void {
     if (membership === undefined) {
       this.#context.log("an init or a join did not come to its end: what it left is removed", "warning");
       forget(this.#context.state);
@@ -269,9 +273,9 @@ export class LocalNode implements LocalNodeHost {
   async #ready<T>(entering: Promise<T>): Promise<T> {
     const answer = await entering;
     const timeout = new Timeout(READY_TIMEOUT_MS);
-    const late = timeout.expired.then(() => Promise.reject(unavailable(READY_TEXT)));
+    const timedOut = timeout.expired.then(() => Promise.reject(unavailable(READY_TEXT)));
     try {
-      await Promise.race([this.#node!.registered, late]);
+      await Promise.race([this.#node!.registered, timedOut]);
     } finally {
       timeout.cancel();
     }
@@ -339,9 +343,9 @@ export class LocalNode implements LocalNodeHost {
     return JoinRequests.fromPartial({ remoteAddrs: [...addresses], joinToken: readToken(tokenFile) });
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work, work);
-    this.#turn = done.catch(() => undefined);
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#lastRequest.then(work, work);
+    this.#lastRequest = done.catch(() => undefined);
     return done;
   }
 }
@@ -359,7 +363,7 @@ function addressSettings({ listen, advertise, dataPath, interfaces }: NodeAddres
   });
 }
 
-/** @throws Error whose message quotes nothing from the file */
+/** Reads the join token from a file. @throws Error whose message quotes nothing from the file */
 function readToken(path: string): string {
   try {
     return readFileSync(path, "utf8").trim();

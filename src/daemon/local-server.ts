@@ -13,8 +13,10 @@ import type { ManagerUser } from "./manager-user.js";
 
 /** Only the socket's owner may open it, from the moment it is created. */
 const PRIVATE_UMASK = 0o177;
+/** The mode of a socket that a group may use; connecting needs write permission. */
 const GROUP_MODE = 0o660;
-const CLOSE_LIMIT_MS = 1000;
+/** The grace period for calls in progress at shutdown. It is short, because a stream that follows logs never ends by itself. */
+const CLOSE_TIMEOUT_MS = 1000;
 
 /** Thrown when another daemon listens on the socket or when it cannot be created, with a message of one line. */
 class LocalServerError extends Error {
@@ -108,7 +110,7 @@ export async function removeStale(path: string): Promise<void> {
 
 function close(server: Server): Promise<void> {
   return new Promise((resolve) => {
-    const force = setTimeout(() => server.forceShutdown(), CLOSE_LIMIT_MS);
+    const force = setTimeout(() => server.forceShutdown(), CLOSE_TIMEOUT_MS);
     server.tryShutdown(() => {
       clearTimeout(force);
       resolve();

@@ -1,7 +1,4 @@
-/**
- * Serves the tasks of this node on the daemon's own socket, by the same calls by which a manager serves those of the cluster: whoever can read
- * the one can read the other.
- */
+/** Serves this node's tasks on the daemon's own socket. It uses the RPCs of a manager's control and log APIs, so the same clients work with both. */
 import type { LocalTasks } from "../agent/access/local-tasks.js";
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { SubscribeLogsMessage, SubscribeLogsRequest } from "../api/generated/docker/swarmkit/v1/logbroker.js";
@@ -14,7 +11,7 @@ import type { LocalService } from "./local-server.js";
 
 type Tasks = () => LocalTasks | undefined;
 
-/** @param tasks returns undefined while the node runs none */
+/** Returns the gRPC services that list this node's tasks and stream their logs. @param tasks returns undefined while the node runs none */
 export function localTasksServices(tasks: Tasks, log: Log): readonly LocalService[] {
   const list = () => tasks()?.list() ?? [];
   const control = {
@@ -40,22 +37,22 @@ async function sendLogs(
   { selector, options }: SubscribeLogsRequest,
   stream: ResponseStream<SubscribeLogsMessage>,
 ): Promise<void> {
-  const gone = new AbortController();
-  let goOn = () => {};
+  const disconnect = new AbortController();
+  let resume = () => {};
   stream.onClose(() => {
-    gone.abort();
-    goOn();
+    disconnect.abort();
+    resume();
   });
-  stream.onDrain(() => goOn());
+  stream.onDrain(() => resume());
   await tasks?.readLogs({
     taskIds: selector?.taskIds ?? [],
     options,
-    signal: gone.signal,
+    signal: disconnect.signal,
     send: async (messages) => {
       if (messages.length > 0) stream.send({ messages });
       if (!stream.blocked || !stream.open) return;
       await new Promise<void>((resolve) => {
-        goOn = resolve;
+        resume = resolve;
       });
     },
   });

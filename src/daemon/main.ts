@@ -19,7 +19,8 @@ import { restore } from "./restore.js";
 import { StateDirectory } from "./state-directory.js";
 import { optimizeFor } from "./v8-settings.js";
 
-const STOP_LIMIT_MS = 10_000;
+/** The shutdown timeout: longer than the manager's grace period of 5 s, and shorter than the systemd unit's TimeoutStopSec of 30 s. */
+const STOP_TIMEOUT_MS = 10_000;
 const journal = isJournal(process.stderr.fd);
 const { log, end: endLog } = logTo(process.stderr, { part: "tswarmd", isJournal: journal });
 const managerLog = logTo(process.stderr, { part: "manager", isJournal: journal });
@@ -46,7 +47,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
     stopping = true;
     systemd.stopping();
     // A part that hangs must not keep the node from being restarted.
-    setTimeout(() => process.exit(1), STOP_LIMIT_MS).unref();
+    setTimeout(() => process.exit(1), STOP_TIMEOUT_MS).unref();
     await endServers();
     await node.stop();
     state.unlock();

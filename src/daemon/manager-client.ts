@@ -13,14 +13,16 @@ import {
 import { formatUnlockKey } from "../security/at-rest/unlock-key.js";
 import { grpcTarget, trustingCredentials } from "../security/transport.js";
 
+/** The timeout of calls that the manager answers locally. It tolerates a busy host, and bounds how long `tsctl info` waits for a hung manager. */
 const STATUS_TIMEOUT_MS = 5000;
-/** Clients of the Docker API ask for the manager's state several times within a second. */
-const KEPT_MS = 5000;
+/** How long an idle connection is kept for reuse, which covers the bursts of status requests from clients of the Docker API. */
+const IDLE_TIMEOUT_MS = 5000;
+/** The timeout of calls that may need the leader, long enough to span an election. */
 const CALL_TIMEOUT_MS = 10_000;
 
 /**
- * The manager's state as a status call finds it. A "locked" manager serves too: it can be called to be unlocked. A "silent" one does not
- * answer in time: it is there, but its host is busy and nothing else is known of it.
+ * The result of a status probe of the manager. "away" means unreachable or not serving, and "silent" that the probe timed out, so the state is unknown.
+ * A "locked" manager counts as serving, since it accepts the unlock call.
  */
 export type ManagerCondition = "away" | "silent" | "starting" | "locked" | "running";
 
@@ -32,11 +34,11 @@ const CONDITIONS: Readonly<Partial<Record<ManagerState, ManagerCondition>>> = {
 
 export class ManagerClient {
   /** The connection of an earlier call, for the next one: to open one takes longer than most answers. */
-  #kept: { readonly client: Client; readonly expiry: NodeJS.Timeout } | undefined;
+  #cached: { readonly client: Client; readonly expiry: NodeJS.Timeout } | undefined;
 
   constructor(readonly socket: string) {}
 
-  /** @returns undefined while no manager answers */
+  /** Returns the manager's status. @returns undefined while no manager answers */
   async status(timeoutMs = STATUS_TIMEOUT_MS): Promise<ManagerStatusResponse | undefined> {
     try {
       return await this.#call(LocalManagerService.status, {}, timeoutMs);
@@ -91,10 +93,10 @@ export class ManagerClient {
     request: Request,
     timeoutMs: number,
   ): Promise<Response> {
-    const client = this.#takeKept() ?? openChannel(grpcTarget(this.socket), trustingCredentials(), true);
+    const client = this.#takeCached() ?? openChannel(grpcTarget(this.socket), trustingCredentials(), true);
     try {
       const response = await callUnary(client, method, request, { timeoutMs });
-      this.#keep(client);
+      this.#cache(client);
       return response;
     } catch (error) {
       client.close();
@@ -102,20 +104,20 @@ export class ManagerClient {
     }
   }
 
-  /** @returns undefined unless there is a connection that still stands, because a channel without one waits before it tries again */
-  #takeKept(): Client | undefined {
-    if (!this.#kept) return undefined;
-    const { client, expiry } = this.#kept;
-    this.#kept = undefined;
+  /** Takes the cached channel if it is still connected. A disconnected one is closed, because its reconnect backoff would delay the call. */
+  #takeCached(): Client | undefined {
+    if (!this.#cached) return undefined;
+    const { client, expiry } = this.#cached;
+    this.#cached = undefined;
     clearTimeout(expiry);
     if (client.getChannel().getConnectivityState(false) === connectivityState.READY) return client;
     client.close();
     return undefined;
   }
 
-  #keep(client: Client): void {
-    this.#takeKept()?.close();
-    this.#kept = { client, expiry: setTimeout(() => this.#takeKept()?.close(), KEPT_MS).unref() };
+  #cache(client: Client): void {
+    this.#takeCached()?.close();
+    this.#cached = { client, expiry: setTimeout(() => this.#takeCached()?.close(), IDLE_TIMEOUT_MS).unref() };
   }
 }
 

@@ -3,6 +3,7 @@ import type { LocalSockets } from "../api/local-sockets.js";
 import type { ElectionFlags } from "./options.js";
 import type { ManagerStart } from "./start-plan.js";
 
+/** The settings of the manager's process that come from its node. */
 export interface ManagerPlace {
   readonly nodeId: string;
   /** The folder of the manager's own state. */
@@ -19,18 +20,19 @@ export interface ManagerPlace {
   readonly enabledFile?: string;
 }
 
-export function managerFlags(place: ManagerPlace, start: ManagerStart): readonly string[] {
-  const { tickMs, electionTicks, heartbeatTicks } = place.election;
+/** Builds the command line of the manager's process. */
+export function managerFlags(settings: ManagerPlace, start: ManagerStart): readonly string[] {
+  const { tickMs, electionTicks, heartbeatTicks } = settings.election;
   return [
-    ...["--state-dir", place.stateDir],
-    ...["--node-id", place.nodeId],
-    ...["--listen-control-api", place.sockets.control],
-    ...["--support-socket", place.sockets.support],
-    ...["--listen-remote-api", place.listenAddress],
-    ...["--advertise-remote-api", place.advertiseAddress],
-    ...["--heartbeat-period-ms", String(place.heartbeatPeriodMs)],
-    ...["--data-path-port", String(place.dataPathPort)],
-    ...optional("--while-exists", place.enabledFile),
+    ...["--state-dir", settings.stateDir],
+    ...["--node-id", settings.nodeId],
+    ...["--listen-control-api", settings.sockets.control],
+    ...["--support-socket", settings.sockets.support],
+    ...["--listen-remote-api", settings.listenAddress],
+    ...["--advertise-remote-api", settings.advertiseAddress],
+    ...["--heartbeat-period-ms", String(settings.heartbeatPeriodMs)],
+    ...["--data-path-port", String(settings.dataPathPort)],
+    ...optional("--while-exists", settings.enabledFile),
     ...optional("--bootstrap", start.bootstrap),
     ...(start.join.length > 0 ? ["--join", start.join.join(",")] : []),
     ...(start.forceNewCluster ? ["--force-new-cluster"] : []),

@@ -23,9 +23,10 @@ export const MANAGER_PROGRAM = fileURLToPath(new URL("../manager/main.js", impor
 export const MANAGER_NODE_OPTIONS: readonly string[] = ["--max-semi-space-size=4", "--v8-pool-size=1"];
 const READY = /^ready control=(\S+)(?: remote=(\S+))?(?: state=(\w+))?/;
 /** The prefix of the line in which the manager says why it exits. */
-const OWN_WORDS = "tswarm-manager: ";
+const EXIT_REASON_PREFIX = "tswarm-manager: ";
+/** The exit status with which the manager reports that it was removed from the Raft group. */
 const REMOVED_STATUS = 3;
-/** The time between SIGTERM and SIGKILL. */
+/** The time between SIGTERM and SIGKILL. It is half of the daemon's shutdown timeout, which leaves time for the other parts. */
 const STOP_GRACE_MS = 5000;
 
 /** How a run of the manager ended. */
@@ -46,7 +47,7 @@ export interface ManagerReady {
 /** The manager's nice value, the same as in its systemd unit: a heartbeat that waits for the CPU behind a task costs an election. */
 export const MANAGER_PRIORITY = -10;
 
-function prefer(pid: number): void {
+function raisePriority(pid: number): void {
   try {
     setPriority(pid, MANAGER_PRIORITY);
   } catch {
@@ -66,10 +67,10 @@ export class ManagerProcess {
     const env = managerEnvironment(process.env);
     const child = spawn(command!, words, { stdio: ["pipe", "pipe", "pipe"], env, cwd: "/" });
     this.#child = child;
-    if (child.pid !== undefined) prefer(child.pid);
-    let ownWords = "";
+    if (child.pid !== undefined) raisePriority(child.pid);
+    let exitReason = "";
     createInterface({ input: child.stderr! }).on("line", (line) => {
-      if (line.startsWith(OWN_WORDS)) ownWords = line.slice(OWN_WORDS.length);
+      if (line.startsWith(EXIT_REASON_PREFIX)) exitReason = line.slice(EXIT_REASON_PREFIX.length);
       log(line);
     });
     // The process may have exited when the pipe is closed.
@@ -87,7 +88,7 @@ export class ManagerProcess {
         resolve({
           removed: code === REMOVED_STATUS,
           stopped: this.#stopping,
-          reason: signal ? `ended by ${signal}` : ownWords || `ended with status ${code}, its log says more`,
+          reason: signal ? `ended by ${signal}` : exitReason || `ended with status ${code}, its log says more`,
         }),
       );
     });

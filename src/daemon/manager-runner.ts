@@ -1,3 +1,4 @@
+/** What the two manager runners, child process and systemd unit, have in common: their interface and the manager's command line. */
 import type { ManagerStart } from "./start-plan.js";
 
 /** Starts the manager's program and keeps it running while this node is a manager. */
@@ -5,8 +6,8 @@ export interface ManagerRunner {
   /** Whether the manager runs or is meant to run. */
   readonly isKept: boolean;
   /**
-   * Starts the manager for the first time in this daemon's life, and keeps it running from then on.
-   * @throws Error with the manager's own line when it does not come up
+   * Starts the manager for the first time since the daemon started, and keeps it running from then on.
+   * @throws Error with the manager's own error message when it does not come up
    */
   begin(start: ManagerStart): Promise<void>;
   /** Starts the manager on a node that becomes one while it runs. Failures are retried. */

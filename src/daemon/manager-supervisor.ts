@@ -17,7 +17,7 @@ export interface ManagerSupervisorOptions {
   readonly user?: ManagerUser;
   /** Returns the manager's flags for a start. */
   readonly flags: (start: ManagerStart) => readonly string[];
-  /** Returns how to restart the manager. What its first start was told to do is done by then. */
+  /** Returns the options for a restart, without one-time actions such as bootstrapping. */
   readonly restart: () => ManagerStart;
   /** Called when the manager begins or ceases to serve. */
   readonly onServing: (serving: boolean) => void;
@@ -30,13 +30,16 @@ export interface ManagerSupervisorOptions {
   readonly pauses?: { readonly firstMs: number; readonly lastMs: number; readonly goodRunMs: number };
 }
 
-/** The backoff between restarts. A run that has served for `goodRunMs` resets it to its first value. */
-const PAUSES = { firstMs: 500, lastMs: 10_000, goodRunMs: 5000 };
+/**
+ * The backoff between restarts. A run that has served for `goodRunMs` resets it to its first value. A single crash is repaired quickly, and a crash loop
+ * costs little.
+ */
+const RESTART_BACKOFF = { firstMs: 500, lastMs: 10_000, goodRunMs: 5000 };
 
 export class ManagerSupervisor implements ManagerRunner {
   readonly #options: ManagerSupervisorOptions;
   #process: ManagerProcess | undefined;
-  #kept: Promise<void> = Promise.resolve();
+  #supervision: Promise<void> = Promise.resolve();
   #end = new AbortController();
 
   constructor(options: ManagerSupervisorOptions) {
@@ -50,8 +53,8 @@ export class ManagerSupervisor implements ManagerRunner {
   }
 
   /**
-   * Starts the manager for the first time in this daemon's life, and keeps it running from then on.
-   * @throws Error with the manager's own line when it does not come up
+   * Starts the manager for the first time since the daemon started, and keeps it running from then on.
+   * @throws Error with the manager's own error message when it does not come up
    */
   async begin(start: ManagerStart): Promise<void> {
     const end = this.#renew();
@@ -61,17 +64,17 @@ export class ManagerSupervisor implements ManagerRunner {
       end.abort();
       throw new Error(exit.reason);
     }
-    this.#kept = this.#keep(first, end);
+    this.#supervision = this.#supervise(first, end);
     // A manager that was removed while it was down exits at once.
-    if (exit) await this.#kept;
+    if (exit) await this.#supervision;
   }
 
   /** Starts the manager on a node that becomes one while it runs. Failures are retried. */
   promote(start: ManagerStart): void {
     if (this.isKept) return;
     const end = this.#renew();
-    const before = this.#kept;
-    this.#kept = before.then(() => (end.signal.aborted ? undefined : this.#keep(this.#spawn(start), end)));
+    const before = this.#supervision;
+    this.#supervision = before.then(() => (end.signal.aborted ? undefined : this.#supervise(this.#spawn(start), end)));
   }
 
   /** Does nothing, since the flags are read at each start. */
@@ -81,7 +84,7 @@ export class ManagerSupervisor implements ManagerRunner {
   async stop(): Promise<void> {
     this.#end.abort();
     // The manager may be started again meanwhile; that run is not waited for.
-    const kept = this.#kept;
+    const kept = this.#supervision;
     await this.#process?.stop();
     await kept;
   }
@@ -107,9 +110,9 @@ export class ManagerSupervisor implements ManagerRunner {
     return run;
   }
 
-  async #keep(first: ManagerProcess, end: AbortController): Promise<void> {
+  async #supervise(first: ManagerProcess, end: AbortController): Promise<void> {
     const { onServing, onRemoved, restart, log } = this.#options;
-    const { firstMs, lastMs, goodRunMs } = this.#options.pauses ?? PAUSES;
+    const { firstMs, lastMs, goodRunMs } = this.#options.pauses ?? RESTART_BACKOFF;
     let failures = 0;
     for (let run = first; ; run = this.#spawn(restart())) {
       const exit = await this.#watch(
@@ -135,10 +138,10 @@ export class ManagerSupervisor implements ManagerRunner {
     }
   }
 
-  async #watch(run: ManagerProcess, onGood: () => void, goodRunMs: number): Promise<ManagerExit> {
+  async #watch(run: ManagerProcess, onStable: () => void, goodRunMs: number): Promise<ManagerExit> {
     let timer: NodeJS.Timeout | undefined;
     void run.ready.then(() => {
-      timer = setTimeout(onGood, goodRunMs);
+      timer = setTimeout(onStable, goodRunMs);
     });
     const exit = await run.ended;
     clearTimeout(timer);

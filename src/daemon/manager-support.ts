@@ -14,7 +14,10 @@ import { unary } from "../api/server-call.js";
 import { invalidArgument } from "../api/status-error.js";
 import { CsrError, readCsr } from "../security/pki/csr.js";
 
-/** @param issue asks the cluster in the agent's name; throws StatusError or ServiceError */
+/**
+ * Returns the gRPC service through which the local manager obtains its certificate.
+ * @param issue asks the cluster in the agent's name; throws StatusError or ServiceError
+ */
 export function managerSupportService(issue: (csr: Buffer) => Promise<IssueManagerCertificateResponse>, log: Log) {
   const issueManagerCertificate = unary(({ csr }: IssueManagerCertificateRequest) => {
     checkCsr(csr);

@@ -19,10 +19,15 @@ export const ENABLED_FILE = "enabled";
 /** An environment file in the manager's folder, with one variable. */
 const FLAGS_FILE = "flags";
 const FLAGS_VARIABLE = "TSWARM_MANAGER_FLAGS";
+/** The mode of the unit's files, which only the manager's user and group may read. */
 const FLAGS_MODE = 0o640;
+/** The interval of status probes. It trades how soon the daemon notices a start or exit of the manager against calls on an idle node. */
 const POLL_INTERVAL_MS = 500;
-/** A manager may take this long to start: it may have to read a long log, or to wait until the other managers admit it. */
-const START_LIMIT_MS = 100_000;
+/**
+ * A manager may take this long to start: it may have to read a long log, or to wait until the other managers admit it. It is below the units'
+ * TimeoutStartSec of 120 s.
+ */
+const START_TIMEOUT_MS = 100_000;
 
 export interface ManagerUnitOptions {
   /** The name of the unit, such as "tswarm-manager.service". */
@@ -61,12 +66,12 @@ export class ManagerUnit implements ManagerRunner {
     const { unit, folder, look: condition } = this.#options;
     const end = this.#begin();
     // A manager that kept running while the daemon was down has already done what its first start was told to do.
-    const runsOn =
+    const isAlreadyRunning =
       !start.bootstrap &&
       !start.forceNewCluster &&
       existsSync(join(folder, ENABLED_FILE)) &&
       (await condition()) !== "away";
-    if (!runsOn) {
+    if (!isAlreadyRunning) {
       if (existsSync(join(folder, ENABLED_FILE))) await this.#stopUnit();
       this.#enable(start);
       const reason = await this.#untilServing(end);
@@ -144,15 +149,15 @@ export class ManagerUnit implements ManagerRunner {
     await this.#systemctl("stop", unit);
   }
 
-  /** @returns why the unit has ended or does not serve in time; undefined once it serves */
+  /** Waits until the manager serves. @returns why the unit has ended or does not serve in time; undefined once it serves */
   async #untilServing(end: AbortController): Promise<string | undefined> {
     const { unit, look: condition, lookMs: pollIntervalMs = POLL_INTERVAL_MS } = this.#options;
-    const giveUpAt = performance.now() + START_LIMIT_MS;
+    const deadline = performance.now() + START_TIMEOUT_MS;
     while (!serves(await condition())) {
       const state = await this.#systemctl("show", "--value", "--property=Result", unit);
       if (state.trim() !== "" && state.trim() !== "success")
         return `${state.trim()}; "journalctl -u ${unit}" says more`;
-      if (performance.now() > giveUpAt) return `it has not begun to serve; "journalctl -u ${unit}" says more`;
+      if (performance.now() > deadline) return `it has not begun to serve; "journalctl -u ${unit}" says more`;
       await systemClock.pause(pollIntervalMs, end.signal);
       if (end.signal.aborted) return "the daemon is stopping";
     }

@@ -20,6 +20,7 @@ export interface ManagerUser {
 
 export const DEFAULT_MANAGER_USER = "tswarm-manager";
 const PASSWD = "/etc/passwd";
+/** The mode of parent folders that are created, which the manager's user must be able to traverse. */
 const PARENT_MODE = 0o755;
 
 export class ManagerUserError extends Error {
@@ -63,13 +64,13 @@ export function giveFolder(path: string, user: ManagerUser | undefined, mode: nu
   mkdirSync(path, { recursive: true, mode });
   chmodSync(path, mode);
   if (!user || statSync(path).uid === user.uid) return;
-  for (const entry of readdirSync(path)) giveEntry(join(path, entry), user);
+  for (const entry of readdirSync(path)) chownTree(join(path, entry), user);
   chownSync(path, user.uid, user.gid);
 }
 
-function giveEntry(path: string, user: ManagerUser): void {
+function chownTree(path: string, user: ManagerUser): void {
   const stat = lstatSync(path);
-  if (stat.isDirectory()) for (const entry of readdirSync(path)) giveEntry(join(path, entry), user);
+  if (stat.isDirectory()) for (const entry of readdirSync(path)) chownTree(join(path, entry), user);
   else if (stat.nlink > 1) return;
   lchownSync(path, user.uid, user.gid);
 }
@@ -83,23 +84,23 @@ export function letThrough(path: string, user: ManagerUser | undefined): void {
 
 /** Whether the user may create a socket in a folder, by the folder's own mode. */
 export function canWriteIn(path: string, user: ManagerUser | undefined): boolean {
-  return !user || (rightsIn(path, user) & 0o3) === 0o3;
+  return !user || (permissionsOf(path, user) & 0o3) === 0o3;
 }
 
 export function canEnter(path: string, user: ManagerUser | undefined): boolean {
-  return !user || (rightsIn(path, user) & 0o1) !== 0;
+  return !user || (permissionsOf(path, user) & 0o1) !== 0;
 }
 
-/** @returns the first folder on the way to a file that the user may not enter; undefined when the file can be reached */
+/** Returns the first ancestor folder of a file for which the user lacks search permission; undefined when there is none. */
 export function closedFolderOf(path: string, user: ManagerUser | undefined): string | undefined {
   if (!user) return undefined;
   const folders = [dirname(realpathSync(path))];
   while (folders[0] !== "/") folders.unshift(dirname(folders[0]!));
-  return folders.find((folder) => (rightsIn(folder, user) & 0o1) === 0);
+  return folders.find((folder) => (permissionsOf(folder, user) & 0o1) === 0);
 }
 
 /** Returns the user's permission bits for a folder: read 4, write 2, enter 1. */
-function rightsIn(path: string, user: ManagerUser): number {
+function permissionsOf(path: string, user: ManagerUser): number {
   const { uid, gid, mode } = statSync(path);
   return (uid === user.uid ? mode >> 6 : gid === user.gid ? mode >> 3 : mode) & 0o7;
 }

@@ -54,7 +54,11 @@ const MEMBERSHIP_FILE = "membership.json";
  */
 const MARK_FILE = "joining";
 
-/** @returns undefined for a node that is in no cluster yet. @throws MembershipError when the file cannot be used */
+/**
+ * Reads the membership file in the state folder.
+ * @returns undefined for a node that is in no cluster yet.
+ * @throws MembershipError when the file cannot be used
+ */
 export function readMembership(stateDir: string): Membership | undefined {
   const [path] = membershipFiles(stateDir);
   let text: string;

@@ -19,16 +19,18 @@ export interface MetricsSources {
   };
 }
 
+/** The limit on connections: ample for scrapers, and it keeps unauthenticated clients from exhausting the daemon's descriptors. */
 const MAX_CONNECTIONS = 64;
+/** The time in which a request must arrive. It is ample for a scraper, and frees the connections of stalled clients. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-/** @throws Error with a message of one line when the server cannot listen on the address */
+/** Starts the HTTP server for `/metrics`. @throws Error with a message of one line when the server cannot listen on the address */
 export async function serveMetrics(
   { host, port }: { readonly host: string; readonly port: number },
   sources: MetricsSources,
 ): Promise<LocalServer> {
-  const figures = new Figures(sources);
-  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, answering(figures));
+  const metrics = new MetricsCollector(sources);
+  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, metricsHandler(metrics));
   server.maxConnections = MAX_CONNECTIONS;
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
@@ -50,21 +52,21 @@ const REASONS: Readonly<Record<string, string>> = {
   EADDRNOTAVAIL: "this host has no such address",
 };
 
-function answering(figures: Figures): RequestListener {
+function metricsHandler(metrics: MetricsCollector): RequestListener {
   return (request, response) => {
     const path = request.url?.split("?")[0];
     if (path !== "/metrics" || (request.method !== "GET" && request.method !== "HEAD")) {
       response.writeHead(path === "/metrics" ? 405 : 404, { "content-type": "text/plain" }).end("see /metrics\n");
       return;
     }
-    figures.text().then(
-      (text) => response.writeHead(200, { "content-type": figures.contentType }).end(text),
+    metrics.text().then(
+      (text) => response.writeHead(200, { "content-type": metrics.contentType }).end(text),
       (error: Error) => response.writeHead(500, { "content-type": "text/plain" }).end(`${error.message}\n`),
     );
   };
 }
 
-class Figures {
+class MetricsCollector {
   readonly #registry = new Registry();
   readonly #sources: MetricsSources;
   /** The collection in progress, which concurrent requests share. */

@@ -6,6 +6,7 @@ import type { ManagerUser } from "./manager-user.js";
 import type { RunFlags } from "./options.js";
 import type { StateDirectory } from "./state-directory.js";
 
+/** The parts of the daemon that a node and its manager are created with, whichever cluster the node enters. */
 export interface NodeContext {
   readonly state: StateDirectory;
   readonly flags: RunFlags;

@@ -22,7 +22,7 @@ export interface NodeManagerOptions extends NodeContext {
   readonly listenAddress: () => string;
   readonly advertiseAddress: () => string;
   readonly dataPathPort: () => number;
-  /** Returns how to restart the manager. What its first start was told to do is done by then. */
+  /** Returns the options for a restart, without one-time actions such as bootstrapping. */
   readonly restart: () => ManagerStart;
   /** Requests a manager's certificate for this node, with the agent's identity. @throws StatusError */
   readonly issue: (csr: Buffer) => Promise<IssuedCertificate>;
@@ -32,9 +32,12 @@ export interface NodeManagerOptions extends NodeContext {
   readonly onRemoved: () => void;
 }
 
+/** The mode of the manager's state folder, which holds keys and so is private to its user. */
 const STATE_MODE = 0o700;
+/** The mode of the control socket's folder, which the manager's group may enter too. */
 const RUNTIME_MODE = 0o750;
 const BOOTSTRAP_FILE = "bootstrap";
+/** The poll interval while the manager is locked: short enough that the agent follows an unlock without a noticeable delay. */
 const UNLOCKED_POLL_MS = 300;
 
 export class NodeManager {
@@ -43,7 +46,7 @@ export class NodeManager {
   readonly #runner: ManagerRunner;
   #support: LocalServer | undefined;
   #serving = new AbortController();
-  #hasSaidUser = false;
+  #hasWarnedOfRoot = false;
   /** The path of the control socket on which the manager listens. */
   #controlSocket: string;
 
@@ -81,6 +84,7 @@ export class NodeManager {
     return !this.#serving.signal.aborted;
   }
 
+  /** Whether the manager runs or is meant to run. */
   get isKept(): boolean {
     return this.#runner.isKept;
   }
@@ -105,10 +109,10 @@ export class NodeManager {
   /**
    * Starts the manager.
    * @param bootstrap describes the cluster that the manager is to initialize
-   * @throws Error with the manager's own line when it does not come up
+   * @throws Error with the manager's own error message when it does not come up
    */
   async begin(start: ManagerStart, bootstrap?: InitClusterRequest): Promise<void> {
-    this.#giveState();
+    this.#prepareStateFolder();
     if (!bootstrap) return this.#runner.begin(start);
     const file = this.#writeBootstrap(bootstrap);
     try {
@@ -120,14 +124,14 @@ export class NodeManager {
 
   /** Starts the manager on a node that becomes one while it runs. Failures are retried. */
   promote(start: ManagerStart): void {
-    this.#giveState();
+    this.#prepareStateFolder();
     this.#runner.promote(start);
   }
 
   /** Tells the manager that this node is reached at another address from now on. */
   async addressChanged(): Promise<void> {
     this.#runner.flagsChanged();
-    if (this.isServing) await this.#tellAddress();
+    if (this.isServing) await this.#sendAddress();
   }
 
   /** Stops the manager. Resolves when it has exited and will not be restarted. */
@@ -148,10 +152,10 @@ export class NodeManager {
     this.#options.state.dropManager();
   }
 
-  #giveState(): void {
+  #prepareStateFolder(): void {
     const { state, managerUser, log } = this.#options;
-    if (!managerUser && !this.#hasSaidUser) {
-      this.#hasSaidUser = true;
+    if (!managerUser && !this.#hasWarnedOfRoot) {
+      this.#hasWarnedOfRoot = true;
       log(
         `the manager runs as root: with a user ${DEFAULT_MANAGER_USER}, or another (--manager-user), it has no rights`,
       );
@@ -200,10 +204,10 @@ export class NodeManager {
       return;
     }
     this.#serving = new AbortController();
-    void this.#untilOpen(this.#serving.signal);
+    void this.#untilUnlocked(this.#serving.signal);
   }
 
-  async #tellAddress(): Promise<void> {
+  async #sendAddress(): Promise<void> {
     const { advertiseAddress, log } = this.#options;
     try {
       await this.client.setAddress(advertiseAddress());
@@ -213,13 +217,13 @@ export class NodeManager {
   }
 
   /** Waits until the manager is unlocked, since a locked manager does not listen for nodes. */
-  async #untilOpen(signal: AbortSignal): Promise<void> {
+  async #untilUnlocked(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const look = await this.client.condition();
+      const condition = await this.client.condition();
       if (signal.aborted) return;
-      if (look === "running") {
+      if (condition === "running") {
         // The manager may have been started before the address changed.
-        await this.#tellAddress();
+        await this.#sendAddress();
         if (!signal.aborted) this.#options.onOpen(true);
         return;
       }

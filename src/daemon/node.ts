@@ -35,6 +35,7 @@ import type { ManagerStart, ResumePlan } from "./start-plan.js";
 const REMOVED_TEXT = /was removed from swarm/;
 const REMOVED = 'the cluster has removed this node: "tsctl leave" ends its tasks, and it may join again with a token';
 
+/** The poll interval of the wait for the first network. It is short, because a user waits for the join and the check only reads memory. */
 const NETWORKED_POLL_MS = 20;
 
 export class ClusterNode {
@@ -43,7 +44,7 @@ export class ClusterNode {
   readonly #managers: ManagerList;
   readonly #store: CertificateStore;
   #membership: Membership;
-  #place: HostAddresses | undefined;
+  #addresses: HostAddresses | undefined;
   #watch: AddressWatch | undefined;
   #interfaces: FollowedInterfaces | undefined;
   #identity: AgentIdentity | undefined;
@@ -55,9 +56,9 @@ export class ClusterNode {
   /** Whether the manager on this node serves other nodes. */
   #isManaging = false;
   #isStopping = false;
-  #broken: string | undefined;
+  #sessionError: string | undefined;
   #onRegistered: () => void = () => {};
-  /** Resolves when a dispatcher has registered the node for the first time in this daemon's life. */
+  /** Resolves when a dispatcher has registered the node for the first time since the daemon started. */
   readonly registered: Promise<void>;
 
   constructor(context: NodeContext, membership: Membership) {
@@ -82,7 +83,7 @@ export class ClusterNode {
       onOpen: (isOpen) => this.#onManager(isOpen),
       onRemoved: () => {
         this.manager.dropState();
-        this.#remember(onExpelled(this.#membership));
+        this.#saveMembership(onExpelled(this.#membership));
       },
     });
   }
@@ -97,7 +98,7 @@ export class ClusterNode {
 
   /** The "HOST:PORT" that is advertised to other nodes. */
   get advertiseAddress(): string {
-    return this.#place?.advertiseAddress ?? this.#membership.settings.advertiseAddress ?? "";
+    return this.#addresses?.advertiseAddress ?? this.#membership.settings.advertiseAddress ?? "";
   }
 
   get hostname(): string {
@@ -109,7 +110,7 @@ export class ClusterNode {
    * @throws Error with a message of one line; what was already started has to be ended by {@link stop}
    */
   async beginCluster(request: InitClusterRequest): Promise<void> {
-    await this.#findPlace();
+    await this.#initAddresses();
     await this.manager.prepare();
     await this.manager.begin({ join: [], forceNewCluster: false }, request);
     const { nodeId } = this.#membership;
@@ -118,7 +119,7 @@ export class ClusterNode {
 
   /** Starts the node with the certificate that a cluster has just given to it. @throws as {@link beginCluster} */
   async enter(certificate: NodeCertificate): Promise<void> {
-    await this.#findPlace();
+    await this.#initAddresses();
     await this.manager.prepare();
     await this.#enter(certificate, () =>
       this.#membership.role === "manager" ? this.manager.begin(this.#managerStart()) : undefined,
@@ -134,9 +135,9 @@ export class ClusterNode {
         `${state.certificatesPath} holds no certificate: put back a copy of it, or leave ("tswarmd leave") and join again`,
       );
     }
-    await this.#findPlace();
+    await this.#initAddresses();
     await this.manager.prepare();
-    this.#become(certificate);
+    this.#createIdentity(certificate);
     if (plan.dropsManagerState) this.manager.dropState();
     if (plan.manager?.forceNewCluster) await this.manager.begin(plan.manager);
     writeMembership(state.path, this.#membership);
@@ -181,14 +182,14 @@ export class ClusterNode {
     // From here on the node is a member, and a start after a crash continues from this state.
     writeMembership(state.path, this.#membership);
     unmarkJoining(state.path);
-    this.#become(certificate);
+    this.#createIdentity(certificate);
     this.#identity!.start();
     const parts = await Promise.allSettled([more(), this.#startAgent()]);
     for (const part of parts) if (part.status === "rejected") throw part.reason;
     log(`node ${this.#membership.nodeId} (${this.hostname}) runs as a ${this.#membership.role}`);
   }
 
-  #become(certificate: NodeCertificate): void {
+  #createIdentity(certificate: NodeCertificate): void {
     this.#identity = new AgentIdentity(certificate, {
       store: this.#store,
       localManager: () => (this.manager.isServing ? this.#context.sockets.control : undefined),
@@ -198,16 +199,16 @@ export class ClusterNode {
       log: this.#context.log,
     });
     this.#identity.tls.onChange(() => this.#agent?.describeAnew());
-    this.#nameManagers();
+    this.#updateManagerList();
   }
 
   async #startAgent(): Promise<void> {
     const { log, onFailure } = this.#context;
     this.#interfaces ??= new FollowedInterfaces();
     const interfaces = this.#interfaces;
-    this.#watch ??= new AddressWatch(this.#place!, {
-      find: () => this.#presentPlace(interfaces.read()),
-      onMoved: (place) => this.#moved(place),
+    this.#watch ??= new AddressWatch(this.#addresses!, {
+      find: () => this.#currentAddresses(interfaces.read()),
+      onMoved: (addresses) => this.#onAddressChange(addresses),
       log,
     });
     this.#agent = await Agent.start({
@@ -216,17 +217,17 @@ export class ClusterNode {
       tlsInfo: () => tlsInfoOfNode(this.#identity!.certificate, this.managerCertificate),
       runDir: openRunFolder(this.#membership.nodeId, log),
       settings: this.#agentSettings,
-      underlay: this.#place!.underlay,
+      underlay: this.#addresses!.underlay,
       managers: this.#managers,
       onNode: (node) => this.#onNode(node),
       onManagers: (managers) => this.#onManagers(managers),
       onRoots: (rootPem) => this.#identity?.onRoots(rootPem),
       onRegistered: (isRegistered) => {
         if (!isRegistered) return;
-        this.#broken = undefined;
+        this.#sessionError = undefined;
         this.#onRegistered();
       },
-      onBroken: (reason) => this.#onBroken(reason),
+      onBroken: (reason) => this.#onSessionError(reason),
       version: version(),
       log,
       onFailure: (error) => onFailure(`the data plane ended: ${error.message}`),
@@ -265,18 +266,18 @@ export class ClusterNode {
 
   /** What keeps this node from working with its cluster, in words that are shown to people; undefined when nothing does. */
   get problem(): string | undefined {
-    return this.#identity?.problem ?? this.#broken;
+    return this.#identity?.problem ?? this.#sessionError;
   }
 
   /** Whether the cluster has removed this node. A removed node can only join again as a new one. */
   get isRemoved(): boolean {
-    return this.#broken === REMOVED;
+    return this.#sessionError === REMOVED;
   }
 
-  #onBroken(reason: string): void {
+  #onSessionError(reason: string): void {
     const isRemoved = REMOVED_TEXT.test(reason);
     if (isRemoved && !this.isRemoved) this.#context.log(REMOVED);
-    this.#broken = isRemoved ? REMOVED : reason;
+    this.#sessionError = isRemoved ? REMOVED : reason;
   }
 
   /** The certificate of this node's manager; undefined while the node has none. */
@@ -285,34 +286,34 @@ export class ClusterNode {
     return readManagerCertificate(this.#context.state.managerCertificatesPath);
   }
 
-  async #findPlace(): Promise<void> {
-    this.#settle(await this.#presentPlace(hostInterfaces()));
+  async #initAddresses(): Promise<void> {
+    this.#setAddresses(await this.#currentAddresses(hostInterfaces()));
   }
 
-  #presentPlace(interfaces: readonly HostInterface[]): Promise<HostAddresses> {
+  #currentAddresses(interfaces: readonly HostInterface[]): Promise<HostAddresses> {
     return findPlace({
       interfaces,
       settings: this.#membership.settings,
       managerAddresses: otherManagers(this.#membership),
       peers: this.#agent?.tunnelPeers ?? [],
-      ...(this.#place ? { present: this.#place } : {}),
+      ...(this.#addresses ? { present: this.#addresses } : {}),
     });
   }
 
-  #settle(place: HostAddresses): void {
-    this.#place = place;
-    this.#membership = { ...this.#membership, settings: { ...this.#membership.settings, ...place.told } };
+  #setAddresses(addresses: HostAddresses): void {
+    this.#addresses = addresses;
+    this.#membership = { ...this.#membership, settings: { ...this.#membership.settings, ...addresses.told } };
   }
 
   /** Applies a change of address or MTU: the agent restarts with the new values and other nodes learn of them, while tasks keep running. */
-  #moved(place: HostAddresses): void {
+  #onAddressChange(addresses: HostAddresses): void {
     const { log, state } = this.#context;
-    log(`this node's way to the others has changed: ${describeMove(this.#place!, place)}`);
+    log(`this node's way to the others has changed: ${describeMove(this.#addresses!, addresses)}`);
     const listenedAt = this.#listenAddress;
-    this.#settle(place);
-    this.#nameLocalManager();
+    this.#setAddresses(addresses);
+    this.#updateLocalManager();
     writeMembership(state.path, this.#membership);
-    this.#inTurn(async () => {
+    this.#serialize(async () => {
       await this.#agent?.stop();
       if (this.#isStopping) return;
       if (this.#membership.role === "manager") {
@@ -350,23 +351,23 @@ export class ClusterNode {
 
   #onManager(isOpen: boolean): void {
     this.#isManaging = isOpen;
-    this.#nameLocalManager();
+    this.#updateLocalManager();
     if (isOpen)
       this.#context.log(
         `managing the cluster: control API at ${this.#context.sockets.control}, nodes join at ${this.advertiseAddress}`,
       );
   }
 
-  #nameLocalManager(): void {
+  #updateLocalManager(): void {
     const { host, port } = parseHostPort(this.#listenAddress)!;
-    const own = formatHostPort(isUnspecified(host) ? this.#place!.underlay.address : host, port!);
+    const own = formatHostPort(isUnspecified(host) ? this.#addresses!.underlay.address : host, port!);
     this.#managers.setLocal(this.#isManaging ? own : undefined);
   }
 
   #onManagers(peers: readonly WeightedPeer[]): void {
     const managers = peers.flatMap(({ peer }) => (peer ? [{ nodeId: peer.nodeId, address: peer.addr }] : []));
     managers.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
-    this.#remember({ ...this.#membership, managers });
+    this.#saveMembership({ ...this.#membership, managers });
   }
 
   #onNode(node: Node): void {
@@ -375,7 +376,7 @@ export class ClusterNode {
     this.#nodeVersion = nodeVersion;
     this.#identity?.onNode(node);
     const [step, membership] = onRole(this.#membership, node.role === NodeRole.MANAGER ? "manager" : "worker");
-    this.#remember(membership);
+    this.#saveMembership(membership);
     if (step === "promote") this.#promote();
     if (step === "demote") this.#demote();
     if (node.VXLANUDPPort && node.VXLANUDPPort !== this.dataPathPort) this.#moveDataPath(node.VXLANUDPPort);
@@ -383,14 +384,14 @@ export class ClusterNode {
 
   #promote(): void {
     this.#context.log("this node is a manager from now on");
-    this.#inTurn(async () => {
+    this.#serialize(async () => {
       if (this.#membership.role === "manager") this.manager.promote(this.#managerStart());
     });
   }
 
   #demote(): void {
     this.#context.log("this node is no manager from now on; its tasks go on");
-    this.#inTurn(async () => {
+    this.#serialize(async () => {
       await this.manager.stop();
       if (this.#membership.role === "worker") this.manager.dropState();
     });
@@ -399,15 +400,15 @@ export class ClusterNode {
   /** Moves the overlays to the UDP port that the whole cluster uses, which a node learns after it has joined. */
   #moveDataPath(dataPathPort: number): void {
     const { settings } = this.#membership;
-    this.#remember({ ...this.#membership, settings: { ...settings, dataPathPort } });
+    this.#saveMembership({ ...this.#membership, settings: { ...settings, dataPathPort } });
     this.#context.log(`the cluster's overlays are carried by UDP port ${dataPathPort}`);
-    this.#inTurn(async () => {
+    this.#serialize(async () => {
       await this.#agent?.stop();
       if (!this.#isStopping) await this.#startAgent();
     });
   }
 
-  #inTurn(change: () => Promise<void>): void {
+  #serialize(change: () => Promise<void>): void {
     this.#changes = this.#changes
       .then(() => (this.#isStopping ? undefined : change()))
       .catch((error: unknown) => this.#context.onFailure((error as Error).message));
@@ -417,15 +418,15 @@ export class ClusterNode {
     return { join: otherManagers(this.#membership), forceNewCluster: false };
   }
 
-  #remember(membership: Membership): void {
+  #saveMembership(membership: Membership): void {
     const before = this.#membership;
     this.#membership = membership;
-    this.#nameManagers();
+    this.#updateManagerList();
     if (JSON.stringify(before) !== JSON.stringify(membership)) writeMembership(this.#context.state.path, membership);
   }
 
   /** Updates the list of the other managers. The local manager has an address of its own in it. */
-  #nameManagers(): void {
+  #updateManagerList(): void {
     this.#managers.setKnown(otherManagers({ ...this.#membership, joinAddresses: [] }));
   }
 }

@@ -54,7 +54,7 @@ export async function restore(stateDir: string, { backup, keyFile }: Restoring):
   }
 }
 
-/** @throws Error whose message quotes nothing of what was read */
+/** Reads the key of a backup from a file or from standard input. @throws Error whose message quotes nothing of what was read */
 function readKey(path: string): Buffer {
   let text: string;
   try {

@@ -4,6 +4,7 @@ import type { Membership } from "./membership.js";
 export type RoleStep = "promote" | "demote" | "none";
 
 /**
+ * Decides whether to promote or demote the node when the cluster reports its role.
  * @param role the role in the node object
  * @returns what has to be done, and the membership after that
  */

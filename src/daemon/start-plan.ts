@@ -49,7 +49,7 @@ export class StartRefusedError extends Error {
   override readonly name = "StartRefusedError";
 }
 
-/** @throws StartRefusedError */
+/** Decides whether the daemon initializes, joins or resumes a cluster, or waits for a request. @throws StartRefusedError */
 export function planStart(flags: StartFlags, folder: StateFolder): StartPlan {
   const { membership } = folder;
   if (flags.init && flags.joinAddresses.length > 0)
@@ -121,7 +121,7 @@ function nextStart(flags: StartFlags, { path, hasManagerLog }: StateFolder, know
 }
 
 /** Whether the flags name managers of the cluster that the node is in: those from its first start, or any that are known since. */
-function fits(joinAddresses: readonly string[], { managers, joinAddresses: told }: Membership): boolean {
-  const known = new Set([...told, ...managers.map(({ address }) => address)]);
+function fits(joinAddresses: readonly string[], { managers, joinAddresses: configured }: Membership): boolean {
+  const known = new Set([...configured, ...managers.map(({ address }) => address)]);
   return joinAddresses.length === 0 || joinAddresses.some((address) => known.has(address));
 }

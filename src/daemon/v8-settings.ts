@@ -14,7 +14,7 @@ const THRESHOLDS: Readonly<Record<string, number>> =
  * The factor for these thresholds while V8 saves memory. Most of a daemon's code runs rarely, and during a burst of new tasks compiling it in the
  * background costs more than it gains.
  */
-const LATE = 15;
+const THRESHOLD_FACTOR = 15;
 
 /** The option with which V8 collects garbage early to keep the heap small. The first line of the daemon's program sets it. */
 const SMALL_HEAP = "--optimize-for-size";
@@ -24,7 +24,7 @@ const DEFAULT_HEAP = ["--no-optimize-for-size", "--max-semi-space-size=0"];
 export function optimizeFor(what: "memory" | "speed"): void {
   const savesMemory = what === "memory";
   for (const [flag, threshold] of Object.entries(THRESHOLDS)) {
-    setFlagsFromString(`${flag}=${threshold * (savesMemory ? LATE : 1)}`);
+    setFlagsFromString(`${flag}=${threshold * (savesMemory ? THRESHOLD_FACTOR : 1)}`);
   }
   if (process.execArgv.includes(SMALL_HEAP)) setFlagsFromString(savesMemory ? SMALL_HEAP : "--no-optimize-for-size");
 }

@@ -11,6 +11,7 @@ export const TASK_CONTROLLERS = ["cpu", "memory", "pids", "freezer"] as const;
 export type TaskController = (typeof TASK_CONTROLLERS)[number];
 
 /**
+ * Finds the mounted cgroup hierarchies in which tasks can be placed.
  * @param mountinfo the text of /proc/self/mountinfo, see proc(5)
  * @param unifiedControllers returns the words in cgroup.controllers of a version 2 mount
  * @returns the first mount of each hierarchy that is useful to a task, with version 2 last

@@ -93,7 +93,7 @@ function cgroupChecks(): Check[] {
   const hierarchies = findHierarchies(readFileSync("/proc/self/mountinfo", "utf8"), (mountPoint) =>
     readFileSync(join(mountPoint, "cgroup.controllers"), "utf8").split(/\s+/).filter(Boolean),
   );
-  const closed = hierarchies.find(({ mountPoint }) => !isAllowed(mountPoint, constants.W_OK));
+  const readOnly = hierarchies.find(({ mountPoint }) => !isAllowed(mountPoint, constants.W_OK));
   const groups = {
     name: "cgroups",
     need: "process tasks",
@@ -104,24 +104,26 @@ function cgroupChecks(): Check[] {
     const reason = "none are mounted";
     return [{ ...groups, state: "no", reason, remedy: "mount -t cgroup2 none /sys/fs/cgroup" }];
   }
-  if (closed) {
+  if (readOnly) {
     const isRoot = process.getuid?.() === 0;
-    const remedy = isRoot ? `mount -o remount,rw ${closed.mountPoint}` : "";
-    return [{ ...groups, state: isRoot ? "no" : "unknown", reason: `${closed.mountPoint} cannot be written`, remedy }];
+    const remedy = isRoot ? `mount -o remount,rw ${readOnly.mountPoint}` : "";
+    return [
+      { ...groups, state: isRoot ? "no" : "unknown", reason: `${readOnly.mountPoint} cannot be written`, remedy },
+    ];
   }
-  const places = hierarchies.map(({ mountPoint, version }) => `${mountPoint} (version ${version})`).join(", ");
+  const mounts = hierarchies.map(({ mountPoint, version }) => `${mountPoint} (version ${version})`).join(", ");
   return [
-    { ...groups, state: "yes", reason: places, remedy: "" },
+    { ...groups, state: "yes", reason: mounts, remedy: "" },
     ...LIMITS.map((name): Check => {
-      const home = hierarchies.find(({ controllers }) => controllers.has(name));
+      const hierarchy = hierarchies.find(({ controllers }) => controllers.has(name));
       return {
         name: `cgroup ${name}`,
         need: "limits",
-        state: home ? "yes" : "no",
+        state: hierarchy ? "yes" : "no",
         describe: `limits the ${name === "cpu" ? "CPU time" : name === "pids" ? "processes" : "memory"} of a task`,
         minimumKernel: "",
-        reason: home ? home.mountPoint : "no hierarchy has this controller",
-        remedy: home ? "" : `boot with cgroup_enable=${name} on the kernel's command line`,
+        reason: hierarchy ? hierarchy.mountPoint : "no hierarchy has this controller",
+        remedy: hierarchy ? "" : `boot with cgroup_enable=${name} on the kernel's command line`,
       };
     }),
   ];

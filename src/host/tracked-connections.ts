@@ -6,7 +6,7 @@ export interface TrackedConnections {
   readonly limit: number;
 }
 
-/** @returns undefined where the kernel does not track connections */
+/** Returns the number of conntrack entries and their limit. @returns undefined where the kernel does not track connections */
 export function trackedConnections(): TrackedConnections | undefined {
   const read = (name: string) => Number(readFileSync(`/proc/sys/net/netfilter/nf_conntrack_${name}`, "utf8"));
   try {

@@ -67,7 +67,7 @@ const ENCRYPTION = [
   { name: "WireGuard", features: ["wireguard"] },
 ];
 
-/** What is missing for these keeps no host from being a node. */
+/** The categories whose failed checks do not prevent a host from being a node. */
 const DISPENSABLE: readonly Need[] = ["optional", "encrypted networks"];
 
 /** The needs for which one of several features is enough. */

@@ -1,4 +1,4 @@
-/** Writes what several Compose files say together as one file, which can be deployed as it is. */
+/** Merges several Compose files into one that can be deployed as it is. */
 import { stringify } from "yaml";
 import type { Field } from "./compose/field.js";
 import { Notes } from "./compose/notes.js";

@@ -44,8 +44,8 @@ function slotProgress(key: string, inSlot: readonly Task[]): SlotProgress {
   const newestFirst = [...inSlot].sort((a, b) => createdMs(b) - createdMs(a));
   const current = newestFirst.find(isComplete) ?? newestFirst[0]!;
   const before = newestFirst.find((task) => task !== current && task.status?.err);
-  const isWell = isComplete(current) || current.status?.state === TaskState.RUNNING;
-  const reason = before && !isWell ? `${ATTEMPT_BEFORE}${before.status!.err}` : "";
+  const isHealthy = isComplete(current) || current.status?.state === TaskState.RUNNING;
+  const reason = before && !isHealthy ? `${ATTEMPT_BEFORE}${before.status!.err}` : "";
   return {
     key,
     slot: current.slot,

@@ -6,6 +6,7 @@ import { assessJob } from "./assess-job.js";
 import { permanentFailure } from "./permanent-failure.js";
 import { ATTEMPT_BEFORE, type Progress, type ServiceView, type SlotProgress, slotKey, stoppingTasks } from "./view.js";
 
+/** Determines how far a service has converged to its specification. */
 export function assess(view: ServiceView): Progress {
   const { service, tasks, upToDate, readyNodes, rollbackWanted } = view;
   if (service.spec !== undefined && isJob(service.spec)) return assessJob(view);
@@ -25,7 +26,7 @@ export function assess(view: ServiceView): Progress {
     wanted,
     stopping,
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
-    failure: failureOf(service, rollbackWanted) ?? (busy ? undefined : inVain(view)),
+    failure: failureOf(service, rollbackWanted) ?? (busy ? undefined : convergenceFailure(view)),
   };
 }
 
@@ -52,7 +53,7 @@ function failureOf(service: Service, rollbackWanted: boolean): string | undefine
 /**
  * Returns the reason why the service will not converge. It is undefined while an update is in progress, because the cluster decides how that ends.
  */
-function inVain(view: ServiceView): string | undefined {
+function convergenceFailure(view: ServiceView): string | undefined {
   const reason = permanentFailure(view);
   return reason && `service ${serviceName(view.service)} does not come to run: ${reason}`;
 }

@@ -8,11 +8,11 @@ import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
 
 /** The prefix of the orchestrator's message on a task that is not replaced. */
-const GIVEN_UP = "not restarted: ";
-/** When nodes have rejected this many tasks in a row for the same reason, the reason is not the node's. */
-const REFUSALS = 3;
+const NOT_RESTARTED_PREFIX = "not restarted: ";
+/** How many rejections with the same error make a slot count as failed. One or two may be transient; each further one delays the report. */
+const MAX_REJECTIONS = 3;
 /** Matches the scheduler's message for a task that no node of the cluster, busy or not, could ever run. */
-const NOWHERE = /no node (?:runs|allows) /;
+const UNSCHEDULABLE = /no node (?:runs|allows) /;
 
 /** Looks for a slot that cannot run. @returns why a slot will not run, or not complete; undefined while it may */
 export function permanentFailure({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): string | undefined {
@@ -34,15 +34,17 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
   const [newest] = tasks;
   const { state = TaskState.NEW, message = "", err = "" } = newest?.status ?? {};
   if (!newest) return undefined;
-  if (message.startsWith(GIVEN_UP)) return `task ${taskName(newest)} ended (${err || "no reason"}) and is ${message}`;
+  if (message.startsWith(NOT_RESTARTED_PREFIX))
+    return `task ${taskName(newest)} ended (${err || "no reason"}) and is ${message}`;
   // A task of a job is meant to complete.
   if (state === TaskState.COMPLETE && newest.desiredState > TaskState.COMPLETE && !newest.jobIteration) {
     return `task ${taskName(newest)} has come to its end, and is not restarted: what ends by itself is a job (mode replicated-job)`;
   }
-  if (state === TaskState.PENDING && NOWHERE.test(err)) return err;
-  const refused = tasks.filter(({ status }) => status?.state === TaskState.REJECTED).slice(0, REFUSALS);
-  const [first] = refused;
-  const isAlways = refused.length === REFUSALS && refused.every(({ status }) => status?.err === first!.status?.err);
-  if (!isAlways || tasks.some(({ status }) => status?.state === TaskState.RUNNING)) return undefined;
-  return `task ${taskName(first!)} was refused ${REFUSALS} times: ${first!.status!.err}; the cluster goes on trying`;
+  if (state === TaskState.PENDING && UNSCHEDULABLE.test(err)) return err;
+  const rejected = tasks.filter(({ status }) => status?.state === TaskState.REJECTED).slice(0, MAX_REJECTIONS);
+  const [first] = rejected;
+  const isPersistent =
+    rejected.length === MAX_REJECTIONS && rejected.every(({ status }) => status?.err === first!.status?.err);
+  if (!isPersistent || tasks.some(({ status }) => status?.state === TaskState.RUNNING)) return undefined;
+  return `task ${taskName(first!)} was refused ${MAX_REJECTIONS} times: ${first!.status!.err}; the cluster goes on trying`;
 }

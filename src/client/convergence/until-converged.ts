@@ -15,6 +15,7 @@ export interface Awaited {
   readonly rollbackWanted?: boolean;
 }
 
+/** The options of a wait for convergence. */
 export interface Wait extends PollOptions {
   /** The time for which the service must stay converged. */
   readonly verifyMs: number;
@@ -31,20 +32,20 @@ export interface Wait extends PollOptions {
 export async function untilConverged(
   connection: Connection,
   awaited: Awaited,
-  { verifyMs, nodeNames = new Map(), onProgress, ...patience }: Wait,
+  { verifyMs, nodeNames = new Map(), onProgress, ...polling }: Wait,
 ): Promise<Progress | undefined> {
   let convergedAtMs: number | undefined;
   const leftMs = () =>
-    convergedAtMs === undefined ? Number.POSITIVE_INFINITY : convergedAtMs + verifyMs - patience.now();
+    convergedAtMs === undefined ? Number.POSITIVE_INFINITY : convergedAtMs + verifyMs - polling.now();
   const attempt = async () => {
     const progress = assess(await view(connection, awaited, nodeNames));
     if (progress.failure !== undefined) throw new ClientError(progress.failure);
-    if (patience.signal.aborted) return undefined;
+    if (polling.signal.aborted) return undefined;
     onProgress?.(progress);
-    convergedAtMs = progress.converged ? (convergedAtMs ?? patience.now()) : undefined;
+    convergedAtMs = progress.converged ? (convergedAtMs ?? polling.now()) : undefined;
     return leftMs() <= 0 ? progress : undefined;
   };
-  return poll(patience, attempt, leftMs);
+  return poll(polling, attempt, leftMs);
 }
 
 /** Reads a service and everything that its progress depends on. */

@@ -1,7 +1,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 
-/** The place of one task in a service: a replica's number, or a node. */
+/** The progress of one slot: a replica of a service, or a node of a global service. */
 export interface SlotProgress {
   /** The key of the slot, which stays the same in every progress report. */
   readonly key: string;

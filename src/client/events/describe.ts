@@ -26,7 +26,7 @@ export interface ClusterEvent {
   readonly timeMs: number;
 }
 
-type Known = NonNullable<WatchedObject["Object"]>;
+type EventObject = NonNullable<WatchedObject["Object"]>;
 /** The facts about an object whose change is worth an event. */
 type Facts = Readonly<Record<string, string>>;
 
@@ -36,8 +36,8 @@ const ACTIONS: Readonly<Record<number, string>> = {
   [WatchActionKind.WATCH_ACTION_REMOVE]: "remove",
 };
 
-/** The task states that people wait for, or should be told of. */
-const TOLD_STATES: ReadonlySet<TaskState> = new Set([
+/** The task states that produce an event: running, and the terminal states. */
+const REPORTED_STATES: ReadonlySet<TaskState> = new Set([
   ...[TaskState.RUNNING, TaskState.COMPLETE, TaskState.SHUTDOWN],
   ...[TaskState.FAILED, TaskState.REJECTED, TaskState.ORPHANED],
 ]);
@@ -74,7 +74,7 @@ export function describeEvent(
 
 function taskEvent(task: Task, before: Task | undefined): Pick<ClusterEvent, "action" | "attributes"> | undefined {
   const state = task.status?.state ?? TaskState.NEW;
-  if (state === before?.status?.state || !TOLD_STATES.has(state)) return undefined;
+  if (state === before?.status?.state || !REPORTED_STATES.has(state)) return undefined;
   const error = task.status?.err ?? "";
   return {
     action: enumWord(TaskState, state),
@@ -87,7 +87,7 @@ function taskEvent(task: Task, before: Task | undefined): Pick<ClusterEvent, "ac
   };
 }
 
-function factsOf(object: Known): Facts {
+function factsOf(object: EventObject): Facts {
   if (object.$case === "node") return nodeFacts(object.value);
   return object.$case === "service" ? serviceFacts(object.value) : {};
 }
@@ -111,11 +111,11 @@ function serviceFacts({ spec, updateStatus }: Service): Facts {
   };
 }
 
-function nameOf(object: Known): string {
+function nameOf(object: EventObject): string {
   if (object.$case === "node") return nodeName(object.value);
   return (object.value as { spec?: { annotations?: Annotations } }).spec?.annotations?.name ?? "";
 }
 
-function specOf(object: Known): string {
+function specOf(object: EventObject): string {
   return JSON.stringify((object.value as { spec?: unknown }).spec);
 }

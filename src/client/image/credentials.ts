@@ -29,6 +29,7 @@ interface DockerConfig {
 const DOCKER_HUB = "docker.io";
 /** The key of Docker Hub's credentials, which is the address of its first API. */
 const DOCKER_HUB_KEY = "https://index.docker.io/v1/";
+/** The timeout of a credential helper. It is generous, because a helper may call a cloud API or prompt for a passphrase. */
 const HELPER_TIMEOUT_MS = 30_000;
 /** The user name by which a helper says that its secret is an identity token. */
 const TOKEN_USER = "<token>";

@@ -23,6 +23,7 @@ export interface HttpAnswer {
 
 /** The limit on the size of an answer, which is that of the manifests that registries accept. */
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
+/** The limit on redirects: enough for a registry that refers to its blob storage, and it ends a redirect loop early. */
 const MAX_REDIRECTS = 5;
 /** The system's root certificates, which Docker uses, too. They include those that an administrator has added. */
 const SYSTEM_ROOTS = "/etc/ssl/certs/ca-certificates.crt";

@@ -58,11 +58,11 @@ async function askEngine(
     if (NO_ENGINE.has((error as NodeJS.ErrnoException).code ?? "")) return undefined;
     throw error;
   }
-  const said = JSON.parse(answer.body.toString("utf8")) as {
+  const parsed = JSON.parse(answer.body.toString("utf8")) as {
     readonly message?: string;
     readonly Descriptor?: { readonly digest?: string };
     readonly Platforms?: readonly ImagePlatform[] | null;
   };
-  if (answer.status !== 200 || !said.Descriptor?.digest) throw new Error(said.message || `status ${answer.status}`);
-  return { digest: said.Descriptor.digest, platforms: knownPlatforms(said.Platforms ?? []) };
+  if (answer.status !== 200 || !parsed.Descriptor?.digest) throw new Error(parsed.message || `status ${answer.status}`);
+  return { digest: parsed.Descriptor.digest, platforms: knownPlatforms(parsed.Platforms ?? []) };
 }

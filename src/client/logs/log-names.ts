@@ -16,8 +16,8 @@ export interface LineOrigin {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The shortest time between two requests for the same task, for tasks that are not found any more. */
-const ASK_AGAIN_MS = 2000;
+/** The minimum interval between lookups of the same task, so that the lines of a deleted task do not cause a request each. */
+const MIN_LOOKUP_INTERVAL_MS = 2000;
 
 export class LogNames {
   readonly #connection: Connection;
@@ -26,9 +26,9 @@ export class LogNames {
   readonly #tasks = new Map<string, Task>();
   #nodes = new Map<string, Node>();
   /** The times when tasks were last requested, by the tasks' ids. */
-  readonly #askedAtMs = new Map<string, number>();
+  readonly #lookedUpAtMs = new Map<string, number>();
 
-  /** @param resolves whether to return names instead of ids */
+  /** Creates an empty cache of names. @param resolves whether to return names instead of ids */
   constructor(connection: Connection, resolves: boolean, now: () => number) {
     this.#connection = connection;
     this.#resolves = resolves;
@@ -42,7 +42,7 @@ export class LogNames {
 
   /** Returns the names for a line, and asks the cluster if necessary; without an answer ids take their place. */
   async originOf(context: LogContext): Promise<LineOrigin> {
-    if (!this.knows(context)) await this.#ask(context);
+    if (!this.knows(context)) await this.#lookUp(context);
     return this.origin(context);
   }
 
@@ -66,9 +66,9 @@ export class LogNames {
     };
   }
 
-  async #ask({ taskId, serviceId }: LogContext): Promise<void> {
-    if (this.#now() - (this.#askedAtMs.get(taskId) ?? Number.NEGATIVE_INFINITY) < ASK_AGAIN_MS) return;
-    this.#askedAtMs.set(taskId, this.#now());
+  async #lookUp({ taskId, serviceId }: LogContext): Promise<void> {
+    if (this.#now() - (this.#lookedUpAtMs.get(taskId) ?? Number.NEGATIVE_INFINITY) < MIN_LOOKUP_INTERVAL_MS) return;
+    this.#lookedUpAtMs.set(taskId, this.#now());
     try {
       const [tasks, nodes] = await Promise.all([
         listTasks(this.#connection, serviceId === "" ? {} : { serviceIds: [serviceId] }),

@@ -26,6 +26,7 @@ export interface LogOptions {
   readonly since: Timestamp | undefined;
 }
 
+/** Receives the log lines and warnings that are read. */
 export interface LogTaker {
   show(messages: readonly LogMessage[]): Promise<void>;
   /** Reports in one line that a part of the logs is missing. */
@@ -35,57 +36,61 @@ export interface LogTaker {
 }
 
 const STREAMS = [NOTICES, LogStream.LOG_STREAM_STDOUT, LogStream.LOG_STREAM_STDERR];
-const FIRST_PAUSE_MS = 200;
-const MAX_PAUSE_MS = 2000;
+/** The initial backoff before a reconnect. It is short, since a new leader may already be there. */
+const INITIAL_BACKOFF_MS = 200;
+/** The maximum backoff, which bounds how long output stalls after the manager is back. */
+const MAX_BACKOFF_MS = 2000;
+/** A stream that stays open this long counts as established even without lines, since a rejected subscription usually fails at once. */
 const STABLE_MS = 3000;
 /** The longest time to retry: an election takes a few seconds, and a manager's restart not much longer. */
-const PATIENCE_MS = 60_000;
+const RETRY_TIMEOUT_MS = 60_000;
 /** Matches the error with which a broker ends an incomplete stream. */
 const INCOMPLETE = /^warning: incomplete log stream\b.*?reasons: (.*)$/s;
 
+/** Reads one log subscription, and resumes it after transient failures while it follows the logs. */
 export class LogReading {
   readonly #connection: Connection;
   readonly #selector: LogSelector;
   readonly #options: LogOptions;
-  readonly #taker: LogTaker;
-  readonly #read = new ResumePoint();
+  readonly #consumer: LogTaker;
+  readonly #resumePoint = new ResumePoint();
   readonly #window = new ReorderWindow();
   readonly #warnings: string[] = [];
-  #isBegun = false;
+  #isEstablished = false;
   #showing: Promise<void> = Promise.resolve();
-  #alarm: NodeJS.Timeout | undefined;
+  #flushTimer: NodeJS.Timeout | undefined;
 
-  constructor(connection: Connection, selector: LogSelector, options: LogOptions, taker: LogTaker) {
+  constructor(connection: Connection, selector: LogSelector, options: LogOptions, consumer: LogTaker) {
     this.#connection = connection;
     this.#selector = selector;
     this.#options = options;
-    this.#taker = taker;
+    this.#consumer = consumer;
   }
 
   /** Reads the logs. @returns whether nothing was missing @throws ClientError when the cluster rejects the call, or is unreachable for too long */
   async run(): Promise<boolean> {
-    let brokeAtMs: number | undefined;
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
-      const begunAtMs = this.#taker.now();
+    let disconnectedAtMs: number | undefined;
+    for (let pauseMs = INITIAL_BACKOFF_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BACKOFF_MS)) {
+      const begunAtMs = this.#consumer.now();
       try {
         await this.#readOnce(() => {
-          brokeAtMs = undefined;
-          pauseMs = FIRST_PAUSE_MS;
+          disconnectedAtMs = undefined;
+          pauseMs = INITIAL_BACKOFF_MS;
         });
         break;
       } catch (error) {
         if (this.#isIncomplete(error)) break;
-        const now = this.#taker.now();
+        const now = this.#consumer.now();
         // A stream without lines gives no other sign that it is established.
         if (now - begunAtMs > STABLE_MS) {
-          this.#isBegun = true;
-          brokeAtMs = undefined;
+          this.#isEstablished = true;
+          disconnectedAtMs = undefined;
         }
-        if (!this.#options.follow || !this.#isBegun || !isPassing(error)) throw error;
-        if (brokeAtMs !== undefined && now - brokeAtMs > PATIENCE_MS) throw error;
-        if (brokeAtMs === undefined)
-          this.#taker.warn(`the log stream broke off and is taken up again: ${(error as Error).message}`);
-        brokeAtMs ??= now;
+        if (!this.#options.follow || !this.#isEstablished || !isTransient(error)) throw error;
+        if (disconnectedAtMs !== undefined && now - disconnectedAtMs > RETRY_TIMEOUT_MS) throw error;
+        if (disconnectedAtMs === undefined)
+          this.#consumer.warn(`the log stream broke off and is taken up again: ${(error as Error).message}`);
+        disconnectedAtMs ??= now;
         await pause(pauseMs);
       } finally {
         await this.#flush();
@@ -94,27 +99,27 @@ export class LogReading {
     return this.#warnings.length === 0;
   }
 
-  async #readOnce(came: () => void): Promise<void> {
+  async #readOnce(onMessages: () => void): Promise<void> {
     const { follow, tail, since } = this.#options;
-    const resumeAt = this.#read.since;
-    this.#read.broke();
+    const resumeAt = this.#resumePoint.since;
+    this.#resumePoint.broke();
     const request: SubscribeLogsRequest = {
       selector: this.#selector,
       options: { streams: STREAMS, follow, tail: resumeAt ? TAIL_ALL : tail, since: resumeAt ?? since },
     };
     for await (const { messages } of this.#connection.stream(LOG_SERVICES.reader.subscribeLogs, request)) {
-      this.#isBegun = true;
-      if (messages.length > 0) came();
+      this.#isEstablished = true;
+      if (messages.length > 0) onMessages();
       for (const message of messages) if (isNotice(message)) this.#warn(message.data.toString());
-      const lines = messages.filter((message) => !isNotice(message) && this.#read.take(message));
+      const lines = messages.filter((message) => !isNotice(message) && this.#resumePoint.take(message));
       if (follow) await this.#hold(lines);
-      else await this.#taker.show(lines);
+      else await this.#consumer.show(lines);
     }
   }
 
   #warn(text: string): void {
     this.#warnings.push(text);
-    this.#taker.warn(text);
+    this.#consumer.warn(text);
   }
 
   /** Recognizes the end of an incomplete stream, and reports the reasons that the notices have not reported. */
@@ -129,11 +134,11 @@ export class LogReading {
   }
 
   async #hold(lines: readonly LogMessage[]): Promise<void> {
-    this.#window.push(lines, this.#taker.now());
-    if (this.#window.isFull) void this.#showHeld(this.#window.take(this.#taker.now()));
-    this.#alarm ??= setTimeout(() => {
-      this.#alarm = undefined;
-      void this.#showHeld(this.#window.take(this.#taker.now()));
+    this.#window.push(lines, this.#consumer.now());
+    if (this.#window.isFull) void this.#showHeld(this.#window.take(this.#consumer.now()));
+    this.#flushTimer ??= setTimeout(() => {
+      this.#flushTimer = undefined;
+      void this.#showHeld(this.#window.take(this.#consumer.now()));
       if (!this.#window.isEmpty) void this.#hold([]);
     }, WINDOW_MS);
     // Reading is no faster than showing.
@@ -141,18 +146,18 @@ export class LogReading {
   }
 
   #showHeld(lines: readonly LogMessage[]): Promise<void> {
-    this.#showing = this.#showing.then(() => this.#taker.show(lines));
+    this.#showing = this.#showing.then(() => this.#consumer.show(lines));
     return this.#showing;
   }
 
   async #flush(): Promise<void> {
-    clearTimeout(this.#alarm);
-    this.#alarm = undefined;
+    clearTimeout(this.#flushTimer);
+    this.#flushTimer = undefined;
     await this.#showHeld(this.#window.takeAll());
   }
 }
 
 /** Tells whether an error is transient. */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return error instanceof UnreachableError || (error instanceof RpcError && error.code === Status.UNAVAILABLE);
 }

@@ -5,8 +5,12 @@
 import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { compareTimes } from "../../api/logs/log-time.js";
 
+/** How long a line is buffered for reordering. A longer window corrects larger delays between nodes, but makes all output lag. */
 export const WINDOW_MS = 200;
-/** The limit on lines that are held: when twice as many have arrived, the oldest beyond it are released at once. */
+/**
+ * The limit on lines that are held: when twice as many have arrived, the oldest beyond it are released at once. This bounds memory and the cost of each
+ * sort.
+ */
 const MAX_HELD = 2048;
 
 interface Held {

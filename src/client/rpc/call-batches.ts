@@ -10,7 +10,7 @@ import { Status } from "./status.js";
 const { path: EXCHANGE } = CallBatchesService.exchange;
 /** The number of calls that are sent without waiting for the end of the turn, so that the manager can begin with them. */
 const FLUSH_AT_CALLS = 16;
-/** The limit on the requests of one message; a single longer request is sent alone. */
+/** The size at which a batch takes no further calls, which keeps its message far below the server's size limit. */
 const BATCH_BYTES = 1024 * 1024;
 /** The time after which an unused stream is closed, because a manager that stops waits for open streams. */
 const IDLE_MS = 250;
@@ -28,8 +28,8 @@ export class CallBatcher {
   #unsent: Pending[] = [];
   #exchange: Exchange | undefined;
   #isSending = false;
-  #isDue = false;
-  #isUnknown = false;
+  #isFlushScheduled = false;
+  #isUnsupported = false;
   #lastId = 0;
   #timer: NodeJS.Timeout | undefined;
   #timerMs = Number.POSITIVE_INFINITY;
@@ -38,19 +38,19 @@ export class CallBatcher {
 
   /** Makes a unary call. @throws as {@link Channel.call} */
   call(path: string, request: Uint8Array, timeoutMs: number): Promise<Answer> {
-    if (this.#isUnknown) return this.channel.call(path, request, timeoutMs);
+    if (this.#isUnsupported) return this.channel.call(path, request, timeoutMs);
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId;
       const call = { id, path, request: request as Buffer, timeoutMs: Math.ceil(timeoutMs) };
       const pending = { call, deadlineMs: performance.now() + timeoutMs, resolve, reject };
       this.#pending.set(id, pending);
       this.#unsent.push(pending);
-      this.#wakeAt(pending.deadlineMs);
+      this.#armTimer(pending.deadlineMs);
       if (this.#unsent.length >= FLUSH_AT_CALLS) void this.#send(timeoutMs);
-      else if (!this.#isDue) {
-        this.#isDue = true;
+      else if (!this.#isFlushScheduled) {
+        this.#isFlushScheduled = true;
         setImmediate(() => {
-          this.#isDue = false;
+          this.#isFlushScheduled = false;
           void this.#send(timeoutMs);
         });
       }
@@ -97,7 +97,7 @@ export class CallBatcher {
           if (code === Status.OK) pending.resolve({ message: response, trailers });
           else pending.reject(new CallFailure(code, details));
         }
-        if (this.#pending.size === 0) this.#wakeAt(performance.now() + IDLE_MS);
+        if (this.#pending.size === 0) this.#armTimer(performance.now() + IDLE_MS);
       }
     } catch (error) {
       reason = error;
@@ -112,22 +112,22 @@ export class CallBatcher {
     const calls = [...this.#pending.values()];
     this.#pending.clear();
     this.#unsent = [];
-    this.#isUnknown ||= error instanceof CallFailure && error.code === Status.UNIMPLEMENTED;
+    this.#isUnsupported ||= error instanceof CallFailure && error.code === Status.UNIMPLEMENTED;
     for (const { call, deadlineMs, resolve, reject } of calls) {
-      if (!this.#isUnknown) reject(error);
+      if (!this.#isUnsupported) reject(error);
       else resolve(this.channel.call(call.path, call.request, Math.max(1, deadlineMs - performance.now())));
     }
   }
 
   /** Sets the timer for the next timeout. All calls share one, because hardly any call times out. */
-  #wakeAt(timeMs: number): void {
+  #armTimer(timeMs: number): void {
     if (timeMs >= this.#timerMs) return;
     clearTimeout(this.#timer);
     this.#timerMs = timeMs;
-    this.#timer = setTimeout(() => this.#wake(), Math.max(1, timeMs - performance.now()));
+    this.#timer = setTimeout(() => this.#onTimer(), Math.max(1, timeMs - performance.now()));
   }
 
-  #wake(): void {
+  #onTimer(): void {
     this.#timerMs = Number.POSITIVE_INFINITY;
     if (this.#pending.size === 0) {
       const idle = this.#exchange;
@@ -145,6 +145,6 @@ export class CallBatcher {
       this.#pending.delete(id);
       reject(new CallFailure(Status.DEADLINE_EXCEEDED, "no answer in time"));
     }
-    this.#wakeAt(nextMs);
+    this.#armTimer(nextMs);
   }
 }

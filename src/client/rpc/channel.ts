@@ -223,11 +223,11 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<Answer>
     let size = 0;
     let head: IncomingHttpHeaders = {};
     let trailers: IncomingHttpHeaders | undefined;
-    let isOver = false;
+    let isSettled = false;
     const fail = (code: number, details: string) => {
       // Every stream closes in the end, and an error costs more than much of the call.
-      if (isOver) return;
-      isOver = true;
+      if (isSettled) return;
+      isSettled = true;
       clearTimeout(timer);
       reject(new CallFailure(code, details, serverTime(head)));
       release(stream);
@@ -256,7 +256,7 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<Answer>
       if (code !== Status.OK) return fail(code, detailsOf(trailers));
       const message = readMessage(Buffer.concat(parts));
       if (message === undefined) return fail(Status.INTERNAL, "the answer is no whole message");
-      isOver = true;
+      isSettled = true;
       clearTimeout(timer);
       const serverTimeMs = serverTime(head);
       resolve(serverTimeMs === undefined ? { message, trailers } : { message, serverTimeMs, trailers });

@@ -2,6 +2,7 @@
 export class ConnectError extends Error {
   override readonly name = "ConnectError";
   /**
+   * Creates the error for a failed connection attempt.
    * @param code the system's error code, "ENOENT"
    * @param stage how far the attempt came: the socket, or TLS over it
    */

@@ -1,6 +1,6 @@
 /**
- * Chooses the addresses on which a node listens, which it advertises, and which carry its overlays, from what the user asks for and what
- * the host has. Pure; the rules and messages are those of Docker's `swarm init`.
+ * Parses and chooses the addresses on which a node listens, which it advertises, and which carry its overlays, from what the user asks for and what the
+ * host has. Pure; the rules and messages are those of Docker's `swarm init`.
  */
 import { isIPv4, isIPv6 } from "node:net";
 import { scopeOf } from "../../model/address.js";
@@ -39,6 +39,7 @@ export interface AddressInterfaces {
   readonly dataPath?: string;
 }
 
+/** The port on which managers listen by default, the same as in Docker Swarm. */
 export const DEFAULT_PORT = 2377;
 export const DEFAULT_LISTEN = `0.0.0.0:${DEFAULT_PORT}`;
 
@@ -145,7 +146,7 @@ function dataPathAddress(given: string | undefined, interfaces: readonly HostInt
   return address;
 }
 
-/** @returns the only address of the interface with this name; undefined when no interface has it */
+/** Returns the only address of the named interface; undefined when there is no such interface. */
 function addressOf(name: string, interfaces: readonly HostInterface[]): string | undefined {
   const found = interfaces.find((one) => one.name === name);
   if (!found) return undefined;

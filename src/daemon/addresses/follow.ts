@@ -13,16 +13,16 @@ export type AddressSettings = Pick<
 >;
 
 /**
- * An interface may get another address when a DHCP lease ends or after a failover. An address that it still has is kept, whatever was added
- * beside it; while the interface has none, the last one stays.
+ * Updates the addresses that were given by interface name, which may change with a DHCP lease or a failover. An address that the interface still has is
+ * kept, and so is the last one while it has none.
  */
-export function followInterfaces(told: AddressSettings, interfaces: readonly HostInterface[]): AddressSettings {
-  const { listen, advertise, dataPath } = told.interfaces ?? {};
+export function followInterfaces(configured: AddressSettings, interfaces: readonly HostInterface[]): AddressSettings {
+  const { listen, advertise, dataPath } = configured.interfaces ?? {};
   return withoutAbsent<AddressSettings>({
-    listenAddress: followed(told.listenAddress, listen, interfaces),
-    advertiseAddress: followed(told.advertiseAddress, advertise, interfaces),
-    dataPathAddress: followed(told.dataPathAddress, dataPath, interfaces),
-    interfaces: told.interfaces,
+    listenAddress: followed(configured.listenAddress, listen, interfaces),
+    advertiseAddress: followed(configured.advertiseAddress, advertise, interfaces),
+    dataPathAddress: followed(configured.dataPathAddress, dataPath, interfaces),
+    interfaces: configured.interfaces,
   });
 }
 

@@ -1,15 +1,15 @@
 /**
- * The host's interfaces, read again only after the kernel has told of a change. Listing links waits for the kernel's RTNL lock, which others hold for
+ * Caches the host's interfaces until a netlink notification reports a change. Listing links waits for the kernel's RTNL lock, which others hold for
  * seconds on a busy host, for example while it removes many namespaces.
  */
 import { type ChangeNotice, RouteMonitor, RouteSocket } from "../../../native-bindings/index.js";
 import { AF_INET, AF_INET6 } from "../../../native-bindings/libc.js";
 import { type HostInterface, hostInterfaces } from "./interfaces.js";
 
-/** Every new link gets such an address, also those of tasks, and no other node reaches it without the link's name. */
+/** Matches IPv6 link-local addresses. They are ignored, because every new link gets one, including those of tasks. */
 const IPV6_LINK_LOCAL = /^fe[89ab]/;
 
-interface Known {
+interface Snapshot {
   readonly interfaces: readonly HostInterface[];
   /** The addresses, each after the index of its link. */
   readonly addresses: ReadonlySet<string>;
@@ -17,17 +17,17 @@ interface Known {
 
 export class FollowedInterfaces implements Disposable {
   readonly #monitor = RouteMonitor.open(["link", "address"]);
-  #known: Known | undefined;
+  #snapshot: Snapshot | undefined;
 
   /** Returns the interfaces. Those without an address that other nodes reach may be outdated. */
   read(): readonly HostInterface[] {
-    // The notices are taken first: a change that comes after them is seen next time, even if the lists have it already.
+    // Notifications are drained first: a change that comes after them is seen next time, even if the lists have it already.
     const notices = this.#notices();
-    if (!this.#known || notices === "overrun" || isConcerned(this.#known, notices)) {
+    if (!this.#snapshot || notices === "overrun" || isStale(this.#snapshot, notices)) {
       const addresses = addressesByLink();
-      this.#known = { interfaces: hostInterfaces(), addresses };
+      this.#snapshot = { interfaces: hostInterfaces(), addresses };
     }
-    return this.#known.interfaces;
+    return this.#snapshot.interfaces;
   }
 
   #notices(): readonly ChangeNotice[] | "overrun" {
@@ -45,7 +45,7 @@ export class FollowedInterfaces implements Disposable {
   }
 }
 
-function isConcerned({ addresses }: Known, notices: readonly ChangeNotice[]): boolean {
+function isStale({ addresses }: Snapshot, notices: readonly ChangeNotice[]): boolean {
   const links = new Set([...addresses].map((one) => Number.parseInt(one, 10)));
   if (notices.some(({ object, linkIndex }) => object === "link" && links.has(linkIndex!))) return true;
   if (!notices.some(({ object }) => object === "address")) return false;

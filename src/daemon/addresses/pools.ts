@@ -10,13 +10,19 @@ import {
 } from "../../model/address.js";
 import { AddressError } from "./choose.js";
 
+/** The default prefix length of a network's subnet, the same as in Docker Swarm. */
 const DEFAULT_MASK_LENGTH = 24;
 /** The longest mask of a subnet: a longer one leaves no room for the addresses that every network needs for itself. */
 const MAX_PREFIX_LENGTH = 29;
+/** The data path port must be a registered port (RFC 6335), as in Docker Swarm. */
 const MIN_PORT = 1024;
-const LAST_PORT = 49_151;
+const MAX_PORT = 49_151;
 
-/** @param maskLength the prefix length of the subnets that networks get; 0 for the default @throws AddressError */
+/**
+ * Checks that the default address pools are disjoint IPv4 ranges with room for at least one subnet each.
+ * @param maskLength the prefix length of the subnets that networks get; 0 for the default
+ * @throws AddressError
+ */
 export function checkAddressPools(pools: readonly string[], maskLength: number): void {
   const length = maskLength || DEFAULT_MASK_LENGTH;
   if (maskLength !== 0 && pools.length === 0) {
@@ -41,9 +47,9 @@ export function checkAddressPools(pools: readonly string[], maskLength: number):
 }
 
 /** The pool to use where the host has routes to all of the default one. */
-const OTHER_POOL = "192.168.0.0/16";
+const FALLBACK_POOL = "192.168.0.0/16";
 /** The prefix length of the smallest pool, which has room for 256 networks. */
-const SMALLEST_POOL = 16;
+const MAX_POOL_PREFIX_LENGTH = 16;
 
 /**
  * Chooses the pool of a cluster that was not given one. A network with the same subnet as the host's LAN would take over its addresses, and
@@ -56,19 +62,19 @@ export function freePool(routes: readonly string[]): string | undefined {
   const isFree = (range: IpRange) => !taken.some((other) => overlaps(range, other));
   const whole = parseRange(DEFAULT_ADDRESS_POOL)!;
   if (isFree(whole)) return undefined;
-  for (let length = whole.length + 1; length <= SMALLEST_POOL; length++) {
+  for (let length = whole.length + 1; length <= MAX_POOL_PREFIX_LENGTH; length++) {
     const size = 2n ** BigInt(32 - length);
     for (let first = whole.first; first < whole.first + 2n ** BigInt(32 - whole.length); first += size) {
       const part = parseRange(`${formatIp(4, first)}/${length}`)!;
       if (isFree(part)) return formatRange(part);
     }
   }
-  return isFree(parseRange(OTHER_POOL)!) ? OTHER_POOL : undefined;
+  return isFree(parseRange(FALLBACK_POOL)!) ? FALLBACK_POOL : undefined;
 }
 
-/** @param port the UDP port of the overlays; 0 for the default @throws AddressError */
+/** Checks that the VXLAN port is in the permitted range. @param port the UDP port of the overlays; 0 for the default @throws AddressError */
 export function checkDataPathPort(port: number): void {
-  if (port !== 0 && (port < MIN_PORT || port > LAST_PORT)) {
-    throw new AddressError(`the data path port ${port} is out of range: ${MIN_PORT} to ${LAST_PORT} are valid`);
+  if (port !== 0 && (port < MIN_PORT || port > MAX_PORT)) {
+    throw new AddressError(`the data path port ${port} is out of range: ${MIN_PORT} to ${MAX_PORT} are valid`);
   }
 }

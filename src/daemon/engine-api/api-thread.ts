@@ -12,13 +12,14 @@ import { descriptorOf } from "./descriptor.js";
 import { LoadWatch } from "./load-watch.js";
 import { type ApiThreadData, BACKLOG, type FromApiThread, type Listener, type ToApiThread } from "./protocol.js";
 
+/** How often connections are counted per idle timeout, so that the timeout is accurate to 5 % with few wake-ups. */
 const IDLE_CHECKS = 20;
 
 const { listeners, managerUid, tls, idleMs, ...sockets } = workerData as ApiThreadData;
 const port = parentPort!;
-const tell = (message: FromApiThread) => port.postMessage(message);
-tell({ kind: "loaded" });
-const api = openEngineApi({ ...sockets, log: (line) => tell({ kind: "log", line }) });
+const post = (message: FromApiThread) => port.postMessage(message);
+post({ kind: "loaded" });
+const api = openEngineApi({ ...sockets, log: (line) => post({ kind: "log", line }) });
 
 /** Whoever controls the engine is root on this host, so the unprivileged user of the manager is refused. */
 function checkLocalAccess(socket: Socket): "all" {
@@ -50,10 +51,10 @@ port.on("message", (message: ToApiThread) => {
   servers.get(listener)!.emit("connection", socket);
 });
 
-let looks = 0;
+let idleChecks = 0;
 setInterval(() => {
-  looks = api.server.connections === 0 ? looks + 1 : 0;
-  if (looks < IDLE_CHECKS) return;
-  tell({ kind: "idle" });
+  idleChecks = api.server.connections === 0 ? idleChecks + 1 : 0;
+  if (idleChecks < IDLE_CHECKS) return;
+  post({ kind: "idle" });
   void api.close().then(() => process.exit());
 }, idleMs / IDLE_CHECKS).unref();

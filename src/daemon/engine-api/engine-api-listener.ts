@@ -28,8 +28,10 @@ const MAX_HEAP_MB = 256;
  * time than the requests themselves.
  */
 const YOUNG_HEAP_MB = 24;
-const PAUSE_MS = 1000;
-const STOP_LIMIT_MS = 2000;
+/** The delay before connections are accepted again after the thread has crashed, which limits a crash loop to one start per second. */
+const RESTART_DELAY_MS = 1000;
+/** How long the thread may take to stop before it is terminated: a small part of the daemon's own shutdown timeout. */
+const STOP_TIMEOUT_MS = 2000;
 
 export class EngineApiListener implements LocalServer {
   readonly #options: EngineApiListenerOptions;
@@ -54,10 +56,10 @@ export class EngineApiListener implements LocalServer {
     const thread = this.#thread;
     if (thread) {
       const ended = new Promise((resolve) => thread.once("exit", resolve));
-      const late = setTimeout(() => void thread.terminate(), STOP_LIMIT_MS);
+      const timer = setTimeout(() => void thread.terminate(), STOP_TIMEOUT_MS);
       thread.postMessage({ kind: "stop" } satisfies ToApiThread);
       await ended;
-      clearTimeout(late);
+      clearTimeout(timer);
     }
     for (const socket of this.#options.sockets) socket.close();
   }
@@ -94,7 +96,7 @@ export class EngineApiListener implements LocalServer {
     });
     // The thread may end before it has loaded its code, or while V8 is set to optimize for speed.
     thread.once("exit", () => optimizeFor("memory"));
-    const isOver = () => {
+    const releaseThread = () => {
       if (this.#thread !== thread) return false;
       this.#thread = undefined;
       return true;
@@ -102,12 +104,12 @@ export class EngineApiListener implements LocalServer {
     thread.on("message", (message: FromApiThread) => {
       if (message.kind === "log") log(message.line, "warning");
       else if (message.kind === "loaded") optimizeFor("memory");
-      else if (isOver()) this.#open();
+      else if (releaseThread()) this.#open();
     });
     thread.on("error", (error) => log(`the Docker Engine API begins anew: ${error.message}`, "warning"));
     thread.on("exit", () => {
       // Without the pause, each client would start a thread that cannot run.
-      if (isOver()) setTimeout(() => this.#open(), PAUSE_MS).unref();
+      if (releaseThread()) setTimeout(() => this.#open(), RESTART_DELAY_MS).unref();
     });
     return thread;
   }

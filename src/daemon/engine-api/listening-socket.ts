@@ -6,7 +6,9 @@ import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors
 import { removeStale } from "../local-server.js";
 import { descriptorOf } from "./descriptor.js";
 
+/** Creates the socket with mode 0600, so that nobody else connects before its group is set. */
 const PRIVATE_UMASK = 0o177;
+/** The mode of a socket that a group may use; connecting needs write permission. */
 const GROUP_MODE = 0o660;
 
 export interface ListeningSocket {
@@ -15,22 +17,26 @@ export interface ListeningSocket {
   close(): void;
 }
 
-/** @param gid the group that may open the socket; undefined for the owner alone @throws Error with a message of one line */
+/**
+ * Opens a listening unix socket, and replaces a stale one at its path.
+ * @param gid the group that may open the socket; undefined for the owner alone
+ * @throws Error with a message of one line
+ */
 export async function listenUnix(path: string, gid: number | undefined): Promise<ListeningSocket> {
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
   await removeStale(path);
   // libuv unlinks a socket's path when it closes the socket, although another thread serves it by then. So the socket is bound under a temporary name
   // and renamed.
-  const made = `${path}.new`;
-  rmSync(made, { force: true });
+  const temporary = `${path}.new`;
+  rmSync(temporary, { force: true });
   const open = () => {
     if (gid !== undefined) {
-      lchownSync(made, process.getuid!(), gid);
-      chmodSync(made, GROUP_MODE);
+      lchownSync(temporary, process.getuid!(), gid);
+      chmodSync(temporary, GROUP_MODE);
     }
-    renameSync(made, path);
+    renameSync(temporary, path);
   };
-  const fd = await listen({ path: made }, open).catch((error: Error) => {
+  const fd = await listen({ path: temporary }, open).catch((error: Error) => {
     throw new Error(`cannot listen on the socket ${path}: ${error.message}`);
   });
   const close = () => {
@@ -40,13 +46,16 @@ export async function listenUnix(path: string, gid: number | undefined): Promise
   return { kind: "unix", fd, close };
 }
 
-/** @throws Error with a message of one line */
+/** Opens a listening TCP socket. @throws Error with a message of one line */
 export async function listenTcp(host: string, port: number): Promise<ListeningSocket> {
   const fd = await listen({ host, port }, () => {});
   return { kind: "tcp", fd, close: () => closeSync(fd) };
 }
 
-/** @param open called when the socket is bound, while it still has its first descriptor */
+/**
+ * Binds a socket, and returns a duplicate of its descriptor that no Node server owns.
+ * @param open called when the socket is bound, while it still has its first descriptor
+ */
 function listen(where: ListenOptions, open: () => void): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();

@@ -4,20 +4,21 @@
  */
 import { optimizeFor } from "../v8-settings.js";
 
+/** The sampling interval. With one second, the limits below are in requests per second and in seconds. */
 const POLL_INTERVAL_MS = 1000;
 /** The number of requests per interval that counts as load. Dashboards and people stay below it. */
-const MANY = 200;
+const BUSY_REQUESTS = 200;
 /**
  * How many intervals without load must pass before V8 saves memory again. Load often comes in bursts, and code that V8 drops in between would have to
  * be optimized again.
  */
-const CALM_INTERVALS = 30;
+const COOLDOWN_INTERVALS = 30;
 
 export class LoadWatch {
   #requests = 0;
   #isBusy = false;
   /** The number of consecutive intervals with few requests. */
-  #calmIntervals = 0;
+  #quietIntervals = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -27,12 +28,12 @@ export class LoadWatch {
 
   request(): void {
     this.#timer ??= setInterval(() => this.#poll(), this.pollIntervalMs).unref();
-    if (++this.#requests === MANY) this.#set(true);
+    if (++this.#requests === BUSY_REQUESTS) this.#set(true);
   }
 
   #poll(): void {
-    this.#calmIntervals = this.#requests >= MANY ? 0 : this.#calmIntervals + 1;
-    if (this.#calmIntervals >= CALM_INTERVALS) this.#set(false);
+    this.#quietIntervals = this.#requests >= BUSY_REQUESTS ? 0 : this.#quietIntervals + 1;
+    if (this.#quietIntervals >= COOLDOWN_INTERVALS) this.#set(false);
     if (this.#requests === 0 && !this.#isBusy) {
       clearInterval(this.#timer);
       this.#timer = undefined;

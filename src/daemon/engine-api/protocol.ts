@@ -1,4 +1,4 @@
-/** The messages between the daemon's main thread and the thread of the Engine API. */
+/** The messages and socket descriptors that the daemon's main thread exchanges with the thread of the Engine API. */
 import type { ServerKey } from "../../engine-api/server/client-authenticator.js";
 
 /** How many connections may wait to be accepted: a thousand clients may come at once, and Node's default is 511. */
@@ -7,11 +7,11 @@ export const BACKLOG = 2048;
 export interface ApiThreadData {
   readonly controlSocket: string;
   readonly nodeSocket: string;
-  /** undefined when the node is to have no engine. */
+  /** The socket of the Docker Engine; undefined when the node runs no containers. */
   readonly engineSocket: string | undefined;
   /** The user of the manager's process, which must not get at the engine; undefined when the manager runs as the daemon's own user. */
   readonly managerUid: number | undefined;
-  /** Descriptors that are the thread's own from now on. */
+  /** The listening sockets, whose descriptors the thread owns from now on. */
   readonly listeners: readonly Listener[];
   /** The key and the certificate of the server at the TCP address; undefined when there is none. */
   readonly tls: ServerKey | undefined;

@@ -11,7 +11,10 @@ import { serverKey } from "./server-key.js";
  */
 const IDLE_MS = 600_000;
 
-/** @throws Error with a message of one line when a socket cannot be made */
+/**
+ * Opens the sockets of the Engine API; the first connection starts the thread that serves them.
+ * @throws Error with a message of one line when a socket cannot be made
+ */
 export async function serveEngineApi({ flags, sockets, state, managerUser, log }: NodeContext): Promise<LocalServer> {
   const { address } = flags.engineApi;
   const listening: ListeningSocket[] = [];

@@ -11,10 +11,14 @@ import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { selfSignedCertificate } from "../../security/pki/self-signed.js";
 
 const KEY_FILE = "docker-api-key.pem";
-/** For everybody who is to connect; it holds no secret. */
+/** The certificate that clients are given as their CA. It holds no secret, and is world-readable. */
 const CERTIFICATE_FILE = "docker-api.pem";
 
-/** @param folder the state folder, so that clients need the certificate only once @param host the address that the server listens at */
+/**
+ * Loads the server's key and certificate, and creates them on first use.
+ * @param folder the state folder, so that clients need the certificate only once
+ * @param host the address that the server listens at
+ */
 export function serverKey(folder: string, host: string): ServerKey {
   const [keyFile, certificateFile] = [join(folder, KEY_FILE), join(folder, CERTIFICATE_FILE)];
   try {

@@ -40,9 +40,9 @@ export class AgentIdentity {
   readonly #options: AgentIdentityOptions;
   readonly #renewer: CertificateRenewer;
   #lastRotation = "";
-  #read: { readonly pem: string; readonly facts: CertificateFacts } | undefined;
+  #parsed: { readonly pem: string; readonly facts: CertificateFacts } | undefined;
 
-  /** @param certificate the certificate that the store holds */
+  /** Creates the identity; renewal begins with {@link start}. @param certificate the certificate that the store holds */
   constructor(certificate: NodeCertificate, options: AgentIdentityOptions) {
     this.#options = options;
     this.tls = new TlsIdentity(certificate);
@@ -50,7 +50,7 @@ export class AgentIdentity {
       store: options.store,
       certificate,
       request: async (csrPem) => {
-        const issued = await this.#ask(NodeRole.WORKER, Buffer.from(csrPem));
+        const issued = await this.#request(NodeRole.WORKER, Buffer.from(csrPem));
         return { certificate: issued.certificate.toString(), rootCa: issued.rootCa.toString() };
       },
       clock: options.clock,
@@ -90,11 +90,11 @@ export class AgentIdentity {
     return this.#facts.notAfterMs;
   }
 
-  /** What the certificate says, read once, because clients of the node ask for it all the time. */
+  /** The parsed certificate, which is cached because every status request needs it. */
   get #facts(): CertificateFacts {
     const pem = this.certificate.certificatePem;
-    if (this.#read?.pem !== pem) this.#read = { pem, facts: certificateFacts(pem) };
-    return this.#read.facts;
+    if (this.#parsed?.pem !== pem) this.#parsed = { pem, facts: certificateFacts(pem) };
+    return this.#parsed.facts;
   }
 
   /** Why the managers reject this node, and what to do about it; undefined when all is well. */
@@ -128,10 +128,10 @@ export class AgentIdentity {
 
   /** Requests a certificate for the manager of this node, which has none yet. @throws StatusError */
   issueManagerCertificate(csr: Buffer): Promise<IssuedCertificate> {
-    return this.#ask(NodeRole.MANAGER, csr);
+    return this.#request(NodeRole.MANAGER, csr);
   }
 
-  #ask(role: NodeRole, csr: Buffer): Promise<IssuedCertificate> {
+  #request(role: NodeRole, csr: Buffer): Promise<IssuedCertificate> {
     const { certificatePem, rootPem } = this.certificate;
     const nodeId = certificateFacts(certificatePem).subject.commonName ?? "";
     return renewCertificate(this.#endpoints(), { role, csr }, { nodeId, rootPem });

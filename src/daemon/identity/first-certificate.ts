@@ -6,7 +6,11 @@ import { makeCsr } from "../../security/pki/csr.js";
 import { trustingCredentials } from "../../security/transport.js";
 import { renewCertificate } from "./renew-certificate.js";
 
-/** @param socket the manager's control socket @throws StatusError, CertificateError */
+/**
+ * Requests the agent's first certificate from the local manager, on the node that initializes a cluster.
+ * @param socket the manager's control socket
+ * @throws StatusError, CertificateError
+ */
 export async function firstCertificate(socket: string, nodeId: string): Promise<NodeCertificate> {
   const { csrPem, keyPem } = makeCsr();
   const issued = await renewCertificate(

@@ -37,19 +37,21 @@ export interface Joined {
   readonly managers: readonly KnownManager[];
 }
 
+/** The timeout of one call: half of the retry period, so that an unresponsive manager leaves time for another attempt. */
 const CALL_TIMEOUT_MS = 10_000;
 /** SwarmKit's nodes wait this long too, each time that they ask whether their certificate has been issued. */
 const ISSUE_TIMEOUT_MS = 20_000;
-/** How long to retry while no manager answers, or the managers have no leader. */
-const PATIENCE_MS = 20_000;
+/** How long to retry while no manager answers, or the managers have no leader. This outlasts an election, and still reports a wrong address soon. */
+const RETRY_TIMEOUT_MS = 20_000;
 /**
  * How long to retry while the cluster reports that it is busy. It makes nodes wait when many join at once; too many wrong tokens are
  * reported in the same way, and that state lasts longer.
  */
-const CROWD_PATIENCE_MS = 60_000;
-const PAUSE_MS = 500;
+const THROTTLED_RETRY_TIMEOUT_MS = 60_000;
+/** The step of the linear backoff between rounds. With jitter it spreads out nodes that join at once, while the first retry comes within a second. */
+const BACKOFF_STEP_MS = 500;
 
-const PASSING: ReadonlySet<status> = new Set([
+const TRANSIENT_CODES: ReadonlySet<status> = new Set([
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,
   status.ABORTED,
@@ -68,7 +70,7 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   const begun = performance.now();
   for (let round = 0; ; round++) {
     const reasons: string[] = [];
-    let isCrowded = false;
+    let isThrottled = false;
     for (const address of addresses) {
       try {
         const rootPem = await fetchRoot(address, digest, CALL_TIMEOUT_MS);
@@ -76,17 +78,17 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
       } catch (error) {
         const { code, details } = error as Partial<ServiceError>;
         if (error instanceof ForeignClusterError || error instanceof StatusError || code === undefined) throw error;
-        if (!PASSING.has(code)) throw new StatusError(code, details ?? "");
-        isCrowded ||= code === status.RESOURCE_EXHAUSTED;
+        if (!TRANSIENT_CODES.has(code)) throw new StatusError(code, details ?? "");
+        isThrottled ||= code === status.RESOURCE_EXHAUSTED;
         reasons.push(`${address}: ${details}`);
       }
     }
     const why = reasons.join("; ");
-    if (performance.now() - begun > (isCrowded ? CROWD_PATIENCE_MS : PATIENCE_MS)) {
-      throw isCrowded ? resourceExhausted(why) : unavailable(`no manager of the cluster takes this node in: ${why}`);
+    if (performance.now() - begun > (isThrottled ? THROTTLED_RETRY_TIMEOUT_MS : RETRY_TIMEOUT_MS)) {
+      throw isThrottled ? resourceExhausted(why) : unavailable(`no manager of the cluster takes this node in: ${why}`);
     }
     if (round === 0) log(`no manager takes this node in yet (${why}): asking on`, "warning");
-    await sleep(PAUSE_MS * (0.5 + random()) * Math.min(round + 1, 8));
+    await sleep(BACKOFF_STEP_MS * (0.5 + random()) * Math.min(round + 1, 8));
   }
 }
 

@@ -16,7 +16,10 @@ const MAX_BYTES = 256 * 1024;
 /** These flags make sure that no link is followed, and that opening a pipe does not block. */
 const FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
-/** @returns undefined while there is no certificate, or none that can be read */
+/**
+ * Reads the manager's certificate and trusted roots from its certificate folder.
+ * @returns undefined while there is no certificate, or none that can be read
+ */
 export function readManagerCertificate(folder: string): PublicCertificate | undefined {
   const certificatePem = readSmall(join(folder, CERTIFICATE_FILE));
   const rootPem = readSmall(join(folder, ROOT_FILE));

@@ -1,4 +1,4 @@
-/** Requests another certificate of this node from the cluster, with the one that the node has. */
+/** Requests certificates for a node that is already a member: renewals, and the first one of the node that initializes a cluster. */
 import { type ChannelCredentials, type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { callUnary, openChannel } from "../../api/client-call.js";
 import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
@@ -32,10 +32,16 @@ export interface SwarmKitNode {
   readonly rootPem: string;
 }
 
+/** The timeout of one call: long enough to span an election, after which the next manager is tried. */
 const CALL_TIMEOUT_MS = 10_000;
+/** The timeout of the status call to a SwarmKit manager. It is longer, because that call blocks until the certificate is signed. */
 const ISSUE_TIMEOUT_MS = 20_000;
 /** Errors that every other manager would return too, so that no other one is asked. */
-const FINAL: ReadonlySet<status> = new Set([status.PERMISSION_DENIED, status.INVALID_ARGUMENT, status.NOT_FOUND]);
+const PERMANENT_CODES: ReadonlySet<status> = new Set([
+  status.PERMISSION_DENIED,
+  status.INVALID_ARGUMENT,
+  status.NOT_FOUND,
+]);
 
 /**
  * Asks the managers one after the other.
@@ -53,7 +59,7 @@ export async function renewCertificate(
     } catch (error) {
       const { code, details } = error as Partial<ServiceError>;
       if (error instanceof StatusError || code === undefined) throw error;
-      if (FINAL.has(code)) throw new StatusError(code, details ?? "");
+      if (PERMANENT_CODES.has(code)) throw new StatusError(code, details ?? "");
       reasons.push(`${endpoint.address}: ${details}`);
     }
   }
@@ -84,8 +90,8 @@ async function renewSwarmKit(
 ): Promise<IssuedCertificate> {
   if (role === NodeRole.MANAGER)
     throw permissionDenied("a cluster of SwarmKit's managers takes no manager of tswarm in");
-  const about = { role, csr, token: "", availability: 0 };
-  await callUnary(client, NodeCAService.issueNodeCertificate, about, { timeoutMs: CALL_TIMEOUT_MS });
+  const request = { role, csr, token: "", availability: 0 };
+  await callUnary(client, NodeCAService.issueNodeCertificate, request, { timeoutMs: CALL_TIMEOUT_MS });
   const answer = await callUnary(
     client,
     NodeCAService.nodeCertificateStatus,

@@ -1,5 +1,5 @@
 /**
- * Creates V8's code caches for the joined programs of a node, with V8's default flags. The build and each installation run this program, because a
+ * Creates V8's code caches for the bundled programs of a node, with V8's default flags. The build and each installation run this program, because a
  * cache fits only the version of Node.js that made it.
  */
 import { readdirSync } from "node:fs";

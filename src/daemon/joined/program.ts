@@ -1,5 +1,5 @@
 /**
- * Starts a program or worker thread that the build has joined from its modules into one file (see scripts/joined/join-programs.ts), with V8's code
+ * Starts a program or worker thread that the build has bundled from its modules into one file (see scripts/joined/join-programs.ts), with V8's code
  * cache for it: compiling the top-level code takes a tenth of the CPU time of a start.
  */
 import { readFileSync } from "node:fs";
@@ -44,7 +44,7 @@ export function compileProgram(program: URL): CompiledProgram {
   return { script, source };
 }
 
-/** V8's flags are for the whole process, so whoever starts a thread sets them for it. */
+/** Runs a bundled program. V8's flags are process-wide, so for a worker thread the parent must have set them to accept the code cache. */
 export function startProgram(program: URL): void {
   if (isMainThread) acceptCodeCaches();
   const run = compileProgram(program).script.runInThisContext() as Program;

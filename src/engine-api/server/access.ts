@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 
-/** What a caller may do: everything, or only read. */
+/** The access level of a caller: full or read-only. */
 export type Access = "all" | "read";
 
 /** Determines what the peer of a connection may do. @throws ApiError when it may not call at all */

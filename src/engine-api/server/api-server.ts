@@ -31,15 +31,18 @@ export interface ApiServerOptions {
 
 /** The largest request head. Docker's own limit is a megabyte for the request line alone. */
 const MAX_HEAD_BYTES = 1024 * 1024 + 64 * 1024;
-/** Go's clients keep an idle connection for 30 s, and a request that meets its end is an error there. */
+/** The keep-alive timeout. It exceeds the 30 s for which Go's clients keep an idle connection, since a request that races with the close fails. */
 const IDLE_MS = 95_000;
+/** The timeout for the TLS handshake and for request headers: ample for a slow link, and it frees the connections of stalled clients. */
 const HEAD_TIMEOUT_MS = 30_000;
-const MAX_BYTES = 64 * 1024 * 1024;
+/** The memory budget of all buffered bodies together, which has room for 16 request bodies of the maximum size. */
+const MAX_BUFFERED_BYTES = 64 * 1024 * 1024;
 /** Reads are limited because a response may list all objects of a kind, which is then in memory several times. */
-const READS_AT_ONCE = 32;
+const MAX_CONCURRENT_READS = 32;
 /** More writes than reads may run at once: they are small and mostly wait for the managers, which commit many of them together. */
-const CHANGES_AT_ONCE = 128;
+const MAX_CONCURRENT_WRITES = 128;
 
+/** How long a connection stays open after a body was rejected: several round trips, so that the client reads the error before the reset. */
 const LINGER_MS = 1000;
 
 const OPTIONS: ServerOptions = {
@@ -58,9 +61,9 @@ export class ApiServer {
   readonly #options: ApiServerOptions;
   readonly #router: Router<ServerRoute>;
   readonly #connections = new ConnectionLimiter();
-  readonly #budget = new ByteBudget(MAX_BYTES);
-  readonly #reads = new ConcurrencyLimiter(READS_AT_ONCE);
-  readonly #changes = new ConcurrencyLimiter(CHANGES_AT_ONCE);
+  readonly #budget = new ByteBudget(MAX_BUFFERED_BYTES);
+  readonly #reads = new ConcurrencyLimiter(MAX_CONCURRENT_READS);
+  readonly #writes = new ConcurrencyLimiter(MAX_CONCURRENT_WRITES);
   readonly #servers: (Server | TlsServer)[] = [];
 
   constructor(options: ApiServerOptions) {
@@ -136,7 +139,7 @@ export class ApiServer {
       await this.#route(request, response, target, body, client);
     } catch (error) {
       if (!(error instanceof ApiError) && !client.isDisconnected) this.#options.log(`Engine API: ${describe(error)}`);
-      if (!request.complete && !response.headersSent) endSlowly(request, response);
+      if (!request.complete && !response.headersSent) lingeringClose(request, response);
       writeError(response, error);
     }
   }
@@ -152,11 +155,11 @@ export class ApiServer {
     if (target.path === "/_ping") return this.#options.ping.answer(method, response);
     const match = this.#router.find(method, target.path);
     if (match) {
-      // The body is read first, so that a slow sender does not occupy one of the limited places.
+      // The body is read first, so that a slow sender does not occupy one of the concurrency slots.
       if (method !== "GET") await body.text();
       const call = serverCall(request, target, match.params, body, client);
-      const turns = method === "GET" ? this.#reads : this.#changes;
-      const reply = await turns.run(() => match.route.handle(call));
+      const limiter = method === "GET" ? this.#reads : this.#writes;
+      const reply = await limiter.run(() => match.route.handle(call));
       if (client.isDisconnected) return;
       if (reply !== TO_ENGINE) return writeReply(response, reply, this.#budget);
     } else if (CLUSTER_PATHS.test(target.path)) throw new ApiError(404, "page not found");
@@ -191,7 +194,7 @@ export class ApiServer {
  * Ends the connection of a client that is still sending a body that was refused. The connection lingers for a moment: with an immediate reset the
  * client might never read the response.
  */
-function endSlowly({ socket }: IncomingMessage, response: ServerResponse): void {
+function lingeringClose({ socket }: IncomingMessage, response: ServerResponse): void {
   response.once("finish", () => {
     setImmediate(() => socket.pause());
     setTimeout(() => socket.destroy(), LINGER_MS).unref();

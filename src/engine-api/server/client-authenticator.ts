@@ -25,6 +25,7 @@ export interface ServerKey {
   readonly certificatePem: string;
 }
 
+/** How long the list of valid certificates is cached: a burst of requests shares one lookup, and a revocation is delayed no longer than this. */
 const CACHED_FOR_MS = 500;
 
 export class ClientAuthenticator {
@@ -59,7 +60,7 @@ export class ClientAuthenticator {
     server.setSecureContext(this.tls);
   }
 
-  /** @throws ApiError for a certificate that is not a client's, or not any more */
+  /** Returns the access level that the client's certificate grants. @throws ApiError for a certificate that is not a client's, or not any more */
   async authenticate(socket: TLSSocket): Promise<Access> {
     const { facts, units } = this.#options;
     const { O: organization, OU: unit, CN: id } = socket.getPeerCertificate().subject ?? {};
@@ -71,7 +72,7 @@ export class ClientAuthenticator {
         "this node is no manager, and cannot tell whether your certificate was taken back: ask a manager",
       );
     }
-    const cluster = await this.#present();
+    const cluster = await this.#cachedCluster();
     const isKnown = clientCertificates(cluster.spec?.annotations?.labels).some(
       (one) =>
         one.id === id && cluster.id === organization && one.isReadOnly === isReadOnly && one.expiresMs > Date.now(),
@@ -80,7 +81,7 @@ export class ClientAuthenticator {
     return isReadOnly ? "read" : "all";
   }
 
-  #present(): Promise<Cluster> {
+  #cachedCluster(): Promise<Cluster> {
     if (this.#cluster) return this.#cluster;
     const cluster = theCluster(this.#options.manager);
     this.#cluster = cluster;

@@ -5,8 +5,11 @@
 import type { Socket } from "node:net";
 import { errorBody } from "./reply-writer.js";
 
+/** The limit on connections: twice the thousand concurrent clients that the server is designed for. */
 const MAX_CONNECTIONS = 2000;
+/** The budget of all incomplete request heads together: about 24 KiB for each connection at the limit, or a few dozen of the largest heads. */
 const MAX_HEAD_BYTES = 48 * 1024 * 1024;
+/** How often the budget is enforced. Clients can exceed it between two checks, and each check visits all connections. */
 const POLL_INTERVAL_MS = 100;
 
 export class ConnectionLimiter {
@@ -18,7 +21,7 @@ export class ConnectionLimiter {
     return this.#connections.size;
   }
 
-  /** @returns false when there are too many connections: this one gets a 503 response and is closed */
+  /** Admits and tracks a new connection. @returns false when there are too many connections: this one gets a 503 response and is closed */
   admit(socket: Socket): boolean {
     if (this.#connections.size >= MAX_CONNECTIONS) {
       socket.on("error", () => socket.destroy());
@@ -66,7 +69,7 @@ export class ConnectionLimiter {
   }
 }
 
-/** A response to a connection that never became a request. */
+/** Formats a complete HTTP error response, for a connection that has no response object. */
 export function rawError(status: string, message: string): string {
   const body = errorBody(message);
   const headers = `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close`;

@@ -4,6 +4,7 @@ import type { EngineProxy } from "./engine-proxy.js";
 import { type ServerRoute, TO_ENGINE } from "./server-call.js";
 
 /**
+ * Returns the routes below `/containers`: with an engine they concern its containers, without one the node's tasks.
  * @param withEngine routes for a node with an engine, which answers what has no route among them
  * @param withoutEngine routes for a node without one
  */
@@ -13,13 +14,13 @@ export function containerRoutes(
   withoutEngine: readonly Route[],
 ): readonly ServerRoute[] {
   const keyOf = ({ method, path }: Pick<Route, "method" | "path">) => `${method} ${path}`;
-  const there = new Map(withEngine.map((route) => [keyOf(route), route]));
+  const present = new Map(withEngine.map((route) => [keyOf(route), route]));
   const absent = new Map(withoutEngine.map((route) => [keyOf(route), route]));
-  return [...new Map([...absent, ...there])].map(([key, { method, path }]) => ({
+  return [...new Map([...absent, ...present])].map(([key, { method, path }]) => ({
     method,
     path,
     async handle(call) {
-      const route = engine.isAbsent ? absent.get(key) : there.get(key);
+      const route = engine.isAbsent ? absent.get(key) : present.get(key);
       return route ? route.handle(call) : TO_ENGINE;
     },
   }));

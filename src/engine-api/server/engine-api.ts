@@ -34,7 +34,7 @@ export interface EngineApi {
   close(): Promise<void>;
 }
 
-/** The time limit of calls to the cluster; docker itself has none, and people press Ctrl-C. */
+/** The timeout of calls to the cluster. It is generous, because docker has none of its own and users can interrupt it. */
 const TIMEOUT_MS = 60_000;
 
 /**

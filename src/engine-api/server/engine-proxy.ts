@@ -31,21 +31,34 @@ export interface EngineRequest {
   readonly timeoutMs?: number;
 }
 
+/** The default timeout of buffered requests. It tolerates a busy engine, and keeps a hung one from holding concurrency slots forever. */
 const TIMEOUT_MS = 60_000;
 /** The largest body of an upgrade request, which is a short JSON text such as that of exec. */
 const MAX_UPGRADE_BODY_BYTES = 64 * 1024;
+/** The time in which the body of an upgrade request must arrive, the same as for other request bodies. */
 const UPGRADE_TIMEOUT_MS = 30_000;
 /** The `Via` header by which the server recognizes its own requests, when the configured engine socket leads back to it. */
-const OWN_NAME = "1.1 tswarm";
-/** How long a client may keep its side of a connection open after the engine has closed its own. */
+const VIA = "1.1 tswarm";
+/**
+ * How long a client may keep its side of a connection open after the engine has closed its own. It lets the client read the remaining output without
+ * leaking the socket.
+ */
 const HALF_CLOSED_MS = 10_000;
 /** Hop-by-hop headers (RFC 9110, section 7.6.1), which are not forwarded. */
-const OF_CONNECTION = new Set(["connection", "keep-alive", "proxy-connection", "expect", "te", "trailer", "upgrade"]);
+const HOP_BY_HOP_HEADERS = new Set([
+  "connection",
+  "keep-alive",
+  "proxy-connection",
+  "expect",
+  "te",
+  "trailer",
+  "upgrade",
+]);
 
 export class EngineProxy {
   readonly #socketPath: string | undefined;
 
-  /** @param socketPath undefined when the node is to have no engine */
+  /** Creates a proxy to the engine's unix socket. @param socketPath undefined when the node is to have no engine */
   constructor(socketPath: string | undefined) {
     this.#socketPath = socketPath;
   }
@@ -58,7 +71,7 @@ export class EngineProxy {
   /** Forwards a request, and streams the response back. @param body may have been read already @throws ApiError when the engine does not answer */
   async forward(request: IncomingMessage, response: ServerResponse, body: RequestBody): Promise<void> {
     const { method, url = "/", headers } = request;
-    const call = this.#open({ method: method!, url, headers: passedOn(headers) });
+    const call = this.#open({ method: method!, url, headers: endToEndHeaders(headers) });
     response.once("close", () => call.destroy());
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       call.on("response", resolve).on("error", (error) => reject(this.#reason(error)));
@@ -81,7 +94,7 @@ export class EngineProxy {
     }
     const body = await readExactly(client, head, bytes);
     const { connection = "Upgrade", upgrade = "tcp" } = headers;
-    const call = this.#open({ method: method!, url, headers: { ...passedOn(headers), connection, upgrade } });
+    const call = this.#open({ method: method!, url, headers: { ...endToEndHeaders(headers), connection, upgrade } });
     client.once("close", () => call.destroy());
     await new Promise<void>((resolve, reject) => {
       call.on("error", (error) => reject(this.#reason(error)));
@@ -103,11 +116,11 @@ export class EngineProxy {
   }
 
   /** Sends a request with a short response. @throws ApiError when the engine does not respond; an HTTP error status is returned as a response */
-  async request({ body, timeoutMs = TIMEOUT_MS, ...question }: EngineRequest): Promise<EngineResponse> {
+  async request({ body, timeoutMs = TIMEOUT_MS, ...options }: EngineRequest): Promise<EngineResponse> {
     const length = String(Buffer.byteLength(body ?? ""));
     const content = body === undefined ? {} : { "content-type": "application/json", "content-length": length };
-    const call = this.#open({ ...question, headers: { ...question.headers, ...content } });
-    const late = setTimeout(() => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
+    const call = this.#open({ ...options, headers: { ...options.headers, ...content } });
+    const timer = setTimeout(() => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         call.on("response", resolve).on("error", reject);
@@ -117,14 +130,14 @@ export class EngineProxy {
     } catch (error) {
       throw this.#reason(error as Error);
     } finally {
-      clearTimeout(late);
+      clearTimeout(timer);
       call.destroy();
     }
   }
 
   /** Opens an endless response stream, which the caller has to destroy. @throws ApiError */
-  async stream(question: EngineRequest): Promise<IncomingMessage> {
-    const call = this.#open(question);
+  async stream(options: EngineRequest): Promise<IncomingMessage> {
+    const call = this.#open(options);
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       call.on("response", resolve).on("error", (error) => reject(this.#reason(error)));
       call.end();
@@ -146,21 +159,21 @@ export class EngineProxy {
     // Each request has its own connection: the engine may close an idle one at any time, and a request that changes something cannot be retried.
     const createConnection = () => connect({ path: socketPath, allowHalfOpen: true });
     // With `Connection: close` the engine would close as soon as it has responded, even while the end of the request is still being written.
-    const all = { host: "docker", connection: "keep-alive", ...headers, via: OWN_NAME };
+    const all = { host: "docker", connection: "keep-alive", ...headers, via: VIA };
     return open({ method, path: url, headers: all, createConnection, ...(signal ? { signal } : {}) });
   }
 
   #reason(error: NodeJS.ErrnoException): ApiError {
     if (error instanceof ApiError) return error;
-    const isAway = error.code === "ECONNREFUSED" || error.code === "ENOENT";
-    const what = isAway ? "does not run: start it" : `does not answer: ${error.message}`;
+    const isNotListening = error.code === "ECONNREFUSED" || error.code === "ENOENT";
+    const what = isNotListening ? "does not run: start it" : `does not answer: ${error.message}`;
     return new ApiError(503, `the Docker Engine at ${this.#socketPath} ${what}`);
   }
 }
 
-/** @throws ApiError when the server has sent the request to itself, which would repeat without end */
+/** Detects a proxy loop by the `Via` header. @throws ApiError when the server has sent the request to itself, which would repeat without end */
 export function refuseLoop({ via }: IncomingHttpHeaders): void {
-  if (via !== OWN_NAME) return;
+  if (via !== VIA) return;
   throw new ApiError(
     508,
     "the socket of the Docker Engine leads back to tswarm: --engine-socket has to name the engine's own",
@@ -170,17 +183,17 @@ export function refuseLoop({ via }: IncomingHttpHeaders): void {
 export const NO_ENGINE =
   "this node has no Docker Engine, which this request needs: install one, or say with --engine-socket where it is";
 
-function passedOn(headers: IncomingHttpHeaders): IncomingHttpHeaders {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !OF_CONNECTION.has(name)));
+function endToEndHeaders(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !HOP_BY_HOP_HEADERS.has(name)));
 }
 
 /** Node chunks the response again, so the engine's transfer encoding is dropped. */
 function responseHeaders({ headers }: IncomingMessage): Record<string, string | string[]> {
-  const kept = Object.entries(passedOn(headers)).filter(([name]) => name !== "transfer-encoding");
+  const kept = Object.entries(endToEndHeaders(headers)).filter(([name]) => name !== "transfer-encoding");
   return Object.fromEntries(kept) as Record<string, string | string[]>;
 }
 
-/** @param headers names and values in turn */
+/** Formats the status line and headers of a response. @param headers alternating names and values */
 function headOf({ statusCode, statusMessage }: IncomingMessage, headers: readonly string[]): string {
   const lines = headers.flatMap((name, at) => (at % 2 === 0 ? [`${name}: ${headers[at + 1]}`] : []));
   return [`HTTP/1.1 ${statusCode} ${statusMessage}`, ...lines, "", ""].join("\r\n");
@@ -214,8 +227,8 @@ function join(client: Duplex, engine: Duplex): void {
   client.on("error", end).on("close", () => engine.destroy());
   engine.on("error", end).on("close", () => client.end());
   engine.on("end", () => {
-    const late = setTimeout(end, HALF_CLOSED_MS);
-    client.once("close", () => clearTimeout(late));
+    const timer = setTimeout(end, HALF_CLOSED_MS);
+    client.once("close", () => clearTimeout(timer));
   });
   client.pipe(engine);
   engine.pipe(client);

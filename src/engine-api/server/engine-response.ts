@@ -1,9 +1,14 @@
 /** Reads a JSON response of the engine into memory. */
 import type { IncomingMessage } from "node:http";
 
+/** The limit on a buffered response: room for a list of thousands of containers, and small next to the heap limit of the API's thread. */
 const MAX_ANSWER_BYTES = 32 * 1024 * 1024;
 
-/** @returns the parsed JSON; undefined for an answer that has none @throws Error when it is too long, broken off, or malformed */
+/**
+ * Reads a JSON response of the engine into memory.
+ * @returns the parsed JSON; undefined for an answer that has none
+ * @throws Error when it is too long, broken off, or malformed
+ */
 export async function readJsonResponse(answer: IncomingMessage): Promise<unknown> {
   const parts: Buffer[] = [];
   let bytes = 0;

@@ -3,6 +3,7 @@ import type { ApiReply } from "../route.js";
 import { type Backends, isOfEngine, routeOf } from "./backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "./server-call.js";
 
+/** The limit on one event line: far above a normal event, it only bounds the buffer when no newline arrives. */
 const MAX_EVENT_BYTES = 1024 * 1024;
 const NEWLINE = 10;
 

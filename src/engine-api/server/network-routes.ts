@@ -11,7 +11,10 @@ interface NetworkSummary {
   readonly Name: string;
 }
 
-/** @param containers returns the node's containers that people have started on networks of the cluster */
+/**
+ * Returns the routes that list, inspect, create and remove networks in the cluster or the engine.
+ * @param containers returns the node's containers that people have started on networks of the cluster
+ */
 export function networkRoutes(
   backends: Backends,
   containers: () => Promise<readonly AttachedContainer[]>,

@@ -3,6 +3,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeService, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import type { Connection } from "../../client/connection.js";
 
+/** How long the description is cached: the requests of one docker command share a lookup, and a change of role shows almost at once. */
 const CACHED_FOR_MS = 300;
 
 export class NodeFacts {
@@ -13,7 +14,7 @@ export class NodeFacts {
     this.#node = node;
   }
 
-  /** @throws ClientError when the daemon does not answer */
+  /** Returns the daemon's description of its node. @throws ClientError when the daemon does not answer */
   info(): Promise<NodeInfoResponse> {
     if (this.#info) return this.#info;
     const info = this.#node().call(LocalNodeService.info, {});

@@ -6,6 +6,7 @@ import type { EngineProxy } from "./engine-proxy.js";
 import type { NodeFacts } from "./node-facts.js";
 import { NEWEST_VERSION } from "./router.js";
 
+/** The timeout of the engine's ping. It is short, because clients ping before their commands, and those for the cluster work without the engine. */
 const TIMEOUT_MS = 2000;
 
 type Headers = Readonly<Record<string, string>>;

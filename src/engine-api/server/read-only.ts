@@ -1,4 +1,4 @@
-/** The requests that callers with read access may make. */
+/** The access levels of callers, and the requests that are permitted with read-only access. */
 
 /**
  * Paths of the engine that describe containers, images and volumes. Those that return files of containers are left out, because files may hold
@@ -6,13 +6,14 @@
  */
 const ENGINE_PATHS =
   /^\/(containers\/json|containers\/[^/]+\/(json|logs|stats|top)|images\/json|images\/.+\/json|volumes(\/[^/]+)?|system\/df)$/;
-/** `/swarm` is left out, because its response contains the join tokens. */
+/** The cluster's paths that may be read. `/swarm` is left out, because its response contains the join tokens. */
 const CLUSTER_PATHS =
   /^\/(_ping|info|version|events|distribution\/.+|(nodes|services|tasks|secrets|configs|networks)(\/.*)?)$/;
 
 /** The engine normalizes such a path to another one, which would bypass the patterns above. */
 const TRAVERSAL = /\.\.|\/\/|%(2e|2f|5c)/i;
 
+/** Returns whether a request is permitted with read-only access. */
 export function mayRead(method: string | undefined, path: string): boolean {
   if (TRAVERSAL.test(path)) return false;
   return (method === "GET" || method === "HEAD") && (CLUSTER_PATHS.test(path) || ENGINE_PATHS.test(path));

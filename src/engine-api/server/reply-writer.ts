@@ -6,11 +6,11 @@ import { ApiError, type ApiReply } from "../route.js";
 import type { ByteBudget } from "./byte-budget.js";
 
 /** A client that does not read its response in this time is disconnected, since the response stays in memory until then. */
-const READING_LIMIT_MS = 60_000;
-/** How long the headers of a stream wait for its first part. */
-const QUIET_MS = 100;
+const WRITE_TIMEOUT_MS = 60_000;
+/** How long the headers of a stream wait for its first part. An immediate failure still gets an error status, and a silent stream is hardly delayed. */
+const FIRST_CHUNK_WAIT_MS = 100;
 
-/** @throws what the first part of a stream throws, and ApiError when too many answers are in memory */
+/** Writes a route's reply as JSON or as a stream. @throws what the first part of a stream throws, and ApiError when too many answers are in memory */
 export async function writeReply(response: ServerResponse, reply: ApiReply, budget: ByteBudget): Promise<void> {
   if ("stream" in reply) return writeStream(response, reply);
   if (!("json" in reply) && reply.body === undefined) {
@@ -19,9 +19,9 @@ export async function writeReply(response: ServerResponse, reply: ApiReply, budg
   }
   const body = "json" in reply ? reply.json : Buffer.from(`${JSON.stringify(reply.body)}\n`);
   budget.take(body.length);
-  const late = setTimeout(() => response.destroy(), READING_LIMIT_MS);
+  const timer = setTimeout(() => response.destroy(), WRITE_TIMEOUT_MS);
   response.once("close", () => {
-    clearTimeout(late);
+    clearTimeout(timer);
     budget.release(body.length);
   });
   response.writeHead(reply.status, { "content-type": "application/json", "content-length": body.length }).end(body);
@@ -35,7 +35,7 @@ async function writeStream(
   const first = parts.next();
   // The headers wait for the first chunk, so that an early failure still gets an error status. They do not wait long: a stream of events may be
   // silent for hours, and its client waits for the headers.
-  await Promise.race([first, wait(QUIET_MS)]);
+  await Promise.race([first, wait(FIRST_CHUNK_WAIT_MS)]);
   response.writeHead(status, { "content-type": contentType });
   response.flushHeaders();
   async function* all() {

@@ -3,8 +3,9 @@ import type { IncomingMessage } from "node:http";
 import { ApiError } from "../route.js";
 import type { ByteBudget } from "./byte-budget.js";
 
-/** A secret has up to 500 kB and a config a megabyte, and both are a third longer in base64. */
+/** The limit on a body leaves room for the largest objects: a secret has up to 500 kB and a config a megabyte, and both are a third longer in base64. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024;
+/** The time in which a body must arrive: enough for the largest at about 1 Mbit/s, and a stalled client then releases its share of the budget. */
 const TIMEOUT_MS = 30_000;
 
 /** The body of a request. It is read once, when it is first needed, and counts against the budget until {@link drop}. */
@@ -26,7 +27,7 @@ export class RequestBody {
     return this.#text !== undefined;
   }
 
-  /** @returns undefined for an empty body @throws ApiError */
+  /** Reads the body and parses it as JSON. @returns undefined for an empty body @throws ApiError */
   async json(): Promise<unknown> {
     const text = await this.text();
     if (text.trim() === "") return undefined;
@@ -37,7 +38,7 @@ export class RequestBody {
     }
   }
 
-  /** @throws ApiError when the body is too long, or does not arrive in time */
+  /** Reads the body as UTF-8. @throws ApiError when the body is too long, or does not arrive in time */
   text(): Promise<string> {
     this.#text ??= this.#read();
     return this.#text;
@@ -54,7 +55,7 @@ export class RequestBody {
     return new Promise((resolve, reject) => {
       const request = this.#request;
       const end = (finish: () => void) => {
-        clearTimeout(late);
+        clearTimeout(timer);
         request.off("data", onData).off("end", onEnd).off("close", onClose).off("error", onClose);
         finish();
       };
@@ -63,7 +64,7 @@ export class RequestBody {
           request.pause();
           reject(error);
         });
-      const late = setTimeout(
+      const timer = setTimeout(
         () => fail(new ApiError(408, "the request's body did not arrive in time")),
         this.#timeoutMs,
       );

@@ -1,8 +1,9 @@
 /** Finds the route of a request, whose path may begin with an API version: `/v1.41/services`. */
 import { ApiError, type Route } from "../route.js";
 
-/** The minor versions of the API, whose major version is 1. */
+/** The newest minor version of the API that is served; the major version is 1. */
 export const NEWEST_VERSION = 51;
+/** The oldest minor version that is served: API 1.24 introduced swarm mode. */
 export const OLDEST_VERSION = 24;
 
 /** The parsed URL of a request. */
@@ -13,7 +14,7 @@ export interface Target {
   readonly query: URLSearchParams;
 }
 
-/** @throws ApiError for a version that the server does not have */
+/** Splits a request's URL into API version, path and query. @throws ApiError for a version that the server does not have */
 export function parseTarget(url: string): Target {
   const question = url.indexOf("?");
   const whole = question < 0 ? url : url.slice(0, question);
@@ -52,7 +53,7 @@ export class Router<R extends Pick<Route, "method" | "path">> {
     this.#patterns = routes.map(patternOf).sort((a, b) => a.names.length - b.names.length);
   }
 
-  /** @throws ApiError when the path has a broken escape */
+  /** Returns the matching route with its path parameters; undefined when none matches. @throws ApiError when the path has a broken escape */
   find(method: string, path: string): Match<R> | undefined {
     for (const { route, expression, names } of this.#patterns) {
       if (route.method !== method) continue;

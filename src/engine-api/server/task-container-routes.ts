@@ -23,8 +23,8 @@ const FILTERS = [
   "since",
   "exited",
 ];
-/** A task may take as long to stop as its service allows it. */
-const STOP_LIMIT_MS = 3_600_000;
+/** The timeout of a stop. It is very long, because the service's own grace period decides how long a task may take. */
+const STOP_TIMEOUT_MS = 3_600_000;
 
 export function taskContainerRoutes(node: () => Connection): readonly Route[] {
   return routesOf(
@@ -66,11 +66,11 @@ export function taskContainerRoutes(node: () => Connection): readonly Route[] {
 async function stop(node: Connection, given: string, kill: boolean) {
   const task = await find(node, given);
   if (stateOf(task) !== "running") return { status: 304 };
-  await node.call(LocalNodeService.stopTask, { taskId: task.id, kill }, STOP_LIMIT_MS);
+  await node.call(LocalNodeService.stopTask, { taskId: task.id, kill }, STOP_TIMEOUT_MS);
   return { status: 204 };
 }
 
-/** @throws ApiError with Docker's messages, which clients match */
+/** Finds a task by its id, its container name or a prefix of its id. @throws ApiError with Docker's messages, which clients match */
 async function find(node: Connection, given: string): Promise<Task> {
   const name = given.replace(/^\//, "");
   const tasks = await listTasks(node);

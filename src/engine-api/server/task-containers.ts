@@ -7,7 +7,7 @@ import { readWorkload } from "../../model/workload.js";
 
 const NEVER = "0001-01-01T00:00:00Z";
 
-/** Docker's words for the state of a container, as far as tasks can be in it. */
+/** Maps the state of a task to a container state of Docker. */
 export function stateOf(task: Task): "created" | "running" | "exited" {
   const state = task.status?.state ?? TaskState.NEW;
   if (state < TaskState.STARTING) return "created";
@@ -29,7 +29,7 @@ export function labelsOf(task: Task): Readonly<Record<string, string>> {
   };
 }
 
-/** An entry of the list of containers. */
+/** Returns a task as an entry of `GET /containers/json`. */
 export function summaryOf(task: Task): object {
   const command = commandOf(task);
   const state = stateOf(task);
@@ -51,7 +51,7 @@ export function summaryOf(task: Task): object {
   };
 }
 
-/** What the inspection of a container shows. */
+/** Returns a task as the response of `GET /containers/{id}/json`. */
 export function detailsOf(task: Task): object {
   const [path = "", ...args] = commandOf(task);
   const { settings } = readWorkload(task.spec);

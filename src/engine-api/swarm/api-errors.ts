@@ -49,7 +49,10 @@ export function noManagerText(info: NodeInfoResponse): string | undefined {
   return undefined;
 }
 
-/** @param node the daemon of this node, which is asked why no manager answers */
+/**
+ * Converts an error of a cluster call to the status and message of Docker's daemon; other errors are returned unchanged.
+ * @param node the daemon of this node, which is asked why no manager answers
+ */
 export async function toApiError(error: unknown, node: () => Connection): Promise<unknown> {
   if (error instanceof ApiError || !(error instanceof ClientError)) return error;
   if (error instanceof RpcError) {

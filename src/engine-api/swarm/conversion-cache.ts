@@ -28,13 +28,17 @@ export class ConversionCache<Request, Shown> {
   /** The objects of the latest list, by their ids. */
   #converted: ReadonlyMap<string, Converted<Shown>> = new Map();
 
-  /** @param show converts an object for a version of the API */
+  /** Creates the cache for one list method. @param show converts an object for a version of the API */
   constructor(method: UnaryMethod<Request, unknown>, show: (bytes: Buffer, version: number) => Shown) {
     this.#method = method;
     this.#convert = show;
   }
 
-  /** @returns objects that are shared with later lists, so callers must not modify them @throws as {@link Connection.call} */
+  /**
+   * Calls the list method, and converts the objects that have changed since the last call.
+   * @returns objects that are shared with later lists, so callers must not modify them
+   * @throws as {@link Connection.call}
+   */
   async list(connection: Connection, request: Request, version: number): Promise<readonly Shown[]> {
     const { path, requestSerialize } = this.#method;
     const objects = await connection.call({ path, requestSerialize, responseDeserialize: objectsOf }, request);

@@ -15,8 +15,11 @@ export interface EventLine {
   readonly line: Buffer;
 }
 
-/** The pause before the watch is opened again. It is retried also on a node without a manager, since the node may be promoted meanwhile. */
-const PAUSE_MS = 2000;
+/**
+ * The pause before the watch is opened again. It is long, because the watch is retried indefinitely, also on a node without a manager, since the node
+ * may be promoted meanwhile.
+ */
+const RETRY_DELAY_MS = 2000;
 
 const feeds = new WeakMap<Connection, EventFeed>();
 
@@ -29,18 +32,18 @@ export async function* eventsOf(
   const feed = feeds.get(manager) ?? new EventFeed(manager);
   feeds.set(manager, feed);
   const backlog = new Backlog();
-  const hear = ({ event, line }: EventLine) => {
+  const listener = ({ event, line }: EventLine) => {
     if (isWanted(event)) backlog.add(line);
   };
   const end = () => backlog.end();
   signal.addEventListener("abort", end, { once: true });
   if (signal.aborted) end();
-  feed.add(hear);
+  feed.add(listener);
   try {
     yield* backlog.read();
   } finally {
     signal.removeEventListener("abort", end);
-    feed.remove(hear);
+    feed.remove(listener);
   }
 }
 
@@ -58,7 +61,7 @@ class EventFeed {
     this.#listeners.add(listener);
     if (this.#watch) return;
     this.#watch = new AbortController();
-    void this.#tell(this.#watch.signal);
+    void this.#broadcast(this.#watch.signal);
   }
 
   remove(listener: (line: EventLine) => void): void {
@@ -68,7 +71,7 @@ class EventFeed {
     this.#watch = undefined;
   }
 
-  async #tell(signal: AbortSignal): Promise<void> {
+  async #broadcast(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         for await (const change of changes(this.#manager, Date.now, signal)) {
@@ -78,9 +81,9 @@ class EventFeed {
           for (const listener of this.#listeners) listener({ event, line });
         }
       } catch {
-        // Listeners stay connected while the manager is away, because clients take the end of the stream for the end of the daemon.
+        // Listeners stay connected while the manager is unreachable, because clients take the end of the stream for the end of the daemon.
       }
-      await pause(PAUSE_MS, undefined, { signal }).catch(() => undefined);
+      await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 }

@@ -13,7 +13,7 @@ export class Filters {
     return this.#values.get(key) ?? [];
   }
 
-  /** Tells whether a value is wanted: each is, unless there is a filter. */
+  /** Returns whether a value passes a filter; every value passes one that is not set. */
   allows(key: string, value: string): boolean {
     const values = this.get(key);
     return values.length === 0 || values.includes(value);
@@ -39,7 +39,7 @@ export class Filters {
   }
 }
 
-/** @param known the filters that the route has @throws ApiError for others, and for a malformed parameter */
+/** Parses the parameter `filters` of a request. @param known the filters that the route has @throws ApiError for others, and for a malformed parameter */
 export function filtersOf(call: ApiCall, known: readonly string[]): Filters {
   const given = call.query.get("filters") || "{}";
   const values = new Map<string, readonly string[]>();

@@ -70,7 +70,10 @@ const NETWORK: Kind<Network> = {
 
 type Find<T> = (connection: Connection, given: string) => Promise<T>;
 
-/** Each finds one object. @throws ApiError 404 when there is none, 400 when there are several */
+/**
+ * Finds a node by id, name or id prefix, as the functions below do for other objects.
+ * @throws ApiError 404 when there is none, 400 when there are several
+ */
 export const findNode: Find<Node> = (connection, given) => find(NODE, connection, given);
 export const findService: Find<Service> = (connection, given) => find(SERVICE, connection, given);
 export const findTask: Find<Task> = (connection, given) => find(TASK, connection, given);
@@ -78,7 +81,7 @@ export const findSecret: Find<Secret> = (connection, given) => find(SECRET, conn
 export const findConfig: Find<Config> = (connection, given) => find(CONFIG, connection, given);
 export const findNetwork: Find<Network> = (connection, given) => find(NETWORK, connection, given);
 
-/** @param insertDefaults whether to fill in what the specification leaves open */
+/** Fetches a service by its full id. @param insertDefaults whether to fill in what the specification leaves open */
 export async function getService(
   connection: Connection,
   serviceId: string,

@@ -1,7 +1,7 @@
 import { LocalNodeState, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 
-/** Docker's words for the states of a node. */
-const STATES: Readonly<Record<LocalNodeState, string>> = {
+/** The API's values of `LocalNodeState`. */
+const LOCAL_STATES: Readonly<Record<LocalNodeState, string>> = {
   [LocalNodeState.NODE_INACTIVE]: "inactive",
   [LocalNodeState.NODE_PENDING]: "pending",
   [LocalNodeState.NODE_ACTIVE]: "active",
@@ -9,6 +9,7 @@ const STATES: Readonly<Record<LocalNodeState, string>> = {
   [LocalNodeState.NODE_LOCKED]: "locked",
 };
 
+/** Returns the membership state of the local node, as `/info` and `/_ping` report it. */
 export function localStateName({ state }: NodeInfoResponse): string {
-  return STATES[state];
+  return LOCAL_STATES[state];
 }

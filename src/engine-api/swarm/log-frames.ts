@@ -16,6 +16,7 @@ export interface LineForm {
   readonly isRaw: boolean;
 }
 
+/** The header size and stream numbers of Docker's multiplexed stream format (package stdcopy). */
 const HEADER_BYTES = 8;
 const STDOUT = 1;
 const STDERR = 2;
@@ -27,7 +28,7 @@ export function linesOf(messages: readonly LogMessage[], form: LineForm): Buffer
   return Buffer.concat(messages.flatMap((message) => frameOf(message, form)));
 }
 
-/** Returns the frame that tells a client why a stream ends before its time. */
+/** Returns the frame that tells a client why a stream ends prematurely. */
 export function failureFrame(reason: string): Buffer {
   const line = Buffer.from(`Error grabbing logs: ${reason}\n`);
   return Buffer.concat([header(SYSTEM_ERROR, line.length), line]);
@@ -50,13 +51,13 @@ function header(stream: number, length: number): Buffer {
   return bytes;
 }
 
-/** All times have the same length, so that clients can cut them off. */
+/** Formats a timestamp with a fixed width, so that clients can strip it. */
 function fixedTime(time: Timestamp | undefined): string {
   const seconds = new Date((time?.seconds ?? 0) * 1000).toISOString().slice(0, 19);
   return `${seconds}.${String(time?.nanos ?? 0).padStart(9, "0")}Z`;
 }
 
-/** Where a line comes from, in the labels of Docker's daemon, and what the line's own runtime says of it; sorted, as clients expect. */
+/** Formats a line's attributes and its node, service and task ids as sorted `key=value` pairs. */
 function detailsOf({ context, attrs }: LogMessage): string {
   const details = new Map(attrs.map(({ key, value }) => [key, value]))
     .set("com.docker.swarm.node.id", context?.nodeId ?? "")

@@ -6,7 +6,7 @@ const FALSE_WORDS = new Set(["", "0", "no", "false", "none"]);
 const GO_TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const GO_FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
 
-/** Reads a switch like `force`, which anything turns on that does not mean no. */
+/** Reads a lenient boolean such as `force`: every value is true except "", "0", "no", "false" and "none". */
 export function isOn(call: ApiCall, name: string): boolean {
   return !FALSE_WORDS.has((call.query.get(name) ?? "").trim().toLowerCase());
 }

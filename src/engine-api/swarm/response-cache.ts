@@ -12,8 +12,9 @@ interface CachedResponse<Answer> {
   readonly answer: Answer;
 }
 
-/** Beyond this number, the oldest response is evicted. */
+/** How many responses are cached before the oldest is evicted: a dashboard repeats only a few queries, and each response may be large. */
 const MAX_RESPONSES = 4;
+/** The longest key that is cached. Keys contain the client's query, which may be a megabyte long. */
 const MAX_KEY = 1000;
 
 export class ResponseCache<Answer> {
@@ -24,7 +25,11 @@ export class ResponseCache<Answer> {
     this.#isWorthKeeping = isWorthKeeping;
   }
 
-  /** @param key everything else that the response depends on @throws what `make` throws, and as {@link Connection.call} */
+  /**
+   * Returns the cached response if the cluster's state is unchanged, and otherwise builds a new one.
+   * @param key everything else that the response depends on
+   * @throws what `make` throws, and as {@link Connection.call}
+   */
   async get(connection: Connection, key: string, make: () => Promise<Answer>): Promise<Answer> {
     const known = this.#responses.get(key);
     if (known?.connection === connection) {
@@ -48,7 +53,7 @@ const MAX_LIST_BYTES = 2 * 1024 * 1024;
 /** The encoded JSON of lists. */
 export const listCache = new ResponseCache<Buffer>(({ length }) => length <= MAX_LIST_BYTES);
 
-/** @param items each as JSON */
+/** Joins items that are already encoded into a JSON array. */
 export function listJson(items: readonly string[]): Buffer {
   return Buffer.from(`[${items.join(",")}]\n`);
 }

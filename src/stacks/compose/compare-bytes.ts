@@ -1,4 +1,4 @@
-/** Compares texts as Go does, which Docker's lists are sorted by. The same file has to give the same lists, or tasks would restart for nothing. */
+/** Compares strings without a locale, as Docker sorts its lists. The same file must give the same order, or tasks would restart needlessly. */
 export function compareBytes(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

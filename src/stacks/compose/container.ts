@@ -21,11 +21,12 @@ const ISOLATIONS = {
   process: Isolation.ISOLATION_PROCESS,
   hyperv: Isolation.ISOLATION_HYPERV,
 } as const;
+/** The kernel's bound on oom_score_adj in both directions; see proc(5). */
 const MAX_OOM_SCORE = 1000;
 
 /** Reads the container of a service, without its image. @param name the service's name in the file */
-export function readContainer(service: Field, name: string, parts: StackContext): ContainerSpec {
-  const { notes, names, reader, secrets } = parts;
+export function readContainer(service: Field, name: string, context: StackContext): ContainerSpec {
+  const { notes, names, reader, secrets } = context;
   const get = (key: string) => service.get(key);
   const [dns, search, dnsOptions] = ["dns", "dns_search", "dns_opt"].map((key) =>
     withoutEmpty(get(key)?.list("orOne") ?? []).map((one) => one.text()),
@@ -33,7 +34,7 @@ export function readContainer(service: Field, name: string, parts: StackContext)
   const hasDns = [dns, search, dnsOptions].some((list) => list!.length > 0);
   const pids = get("deploy")?.get("resources")?.get("limits")?.get("pids") ?? get("pids_limit");
   return ContainerSpecCodec.fromPartial({
-    labels: names.labels({ ...readLabels(service, parts), ...readRightsLabels(service, name, notes) }),
+    labels: names.labels({ ...readLabels(service, context), ...readRightsLabels(service, name, notes) }),
     command: get("entrypoint")?.words(),
     args: get("command")?.words(),
     hostname: get("hostname")?.text(),
@@ -41,18 +42,18 @@ export function readContainer(service: Field, name: string, parts: StackContext)
     dir: get("working_dir")?.text(),
     user: get("user")?.text(),
     groups: get("group_add")?.texts(),
-    privileges: Privileges.fromPartial({ credentialSpec: readCredentialSpec(get("credential_spec"), name, parts) }),
+    privileges: Privileges.fromPartial({ credentialSpec: readCredentialSpec(get("credential_spec"), name, context) }),
     init: get("init")?.flag(),
     tty: get("tty")?.flag(),
     openStdin: get("stdin_open")?.flag(),
     readOnly: get("read_only")?.flag(),
     stopSignal: get("stop_signal")?.text(),
     stopGracePeriod: get("stop_grace_period")?.duration(),
-    mounts: readMounts(get("volumes"), get("tmpfs"), { ...parts, service: name }),
+    mounts: readMounts(get("volumes"), get("tmpfs"), { ...context, service: name }),
     secrets: secrets
       .readReferences(get("secrets"), name)
       .map((one) => ({ secretId: "", secretName: one.name, target: one.target })),
-    configs: readConfigs(service, name, parts),
+    configs: readConfigs(service, name, context),
     hosts: readHosts(get("extra_hosts")),
     dnsConfig: hasDns ? { nameservers: dns!, search: search!, options: dnsOptions! } : undefined,
     healthcheck: readHealth(get("healthcheck"), name, notes),
@@ -66,7 +67,7 @@ export function readContainer(service: Field, name: string, parts: StackContext)
   });
 }
 
-/** Reads the configs of a service: its files, and the one that says how Windows knows the container. */
+/** Reads the configs of a service: its files, and the one that holds its Windows credential spec. */
 function readConfigs(service: Field, name: string, { configs }: StackContext): ConfigReference[] {
   const files: ConfigReference[] = configs
     .readReferences(service.get("configs"), name)

@@ -12,7 +12,7 @@ interface Line {
 }
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
-/** The most lines of a value: enough for a chain of certificates. */
+/** The maximum number of lines of a quoted value: enough for a chain of certificates. */
 const MAX_QUOTATION = 1000;
 const QUOTED = /^(?:'([^']*)'|"((?:\\[\s\S]|[^"\\])*)")[ \t]*(?:#.*)?$/;
 
@@ -38,9 +38,9 @@ export function readDotenv(bytes: Uint8Array, file: string, variables: Variables
 }
 
 /**
- * Reads an `env_file` of a service as `docker stack` does: a value is everything after the `=`, with its dollars. Only quotes around the whole value
- * are left out, as Compose does.
- * @param warn is told what Docker or Compose would have read differently
+ * Reads an `env_file` of a service as `docker stack` does: a value is everything after the `=`, with its dollars. Only quotes around the whole value are
+ * left out, as Compose does.
+ * @param warn is called for what Docker or Compose would have read differently
  * @returns the variables; one without a value in the file has that of the process, or is left out
  * @throws StackFileError
  */
@@ -74,7 +74,7 @@ function unescaped([, single, double = ""]: RegExpExecArray): string {
   });
 }
 
-/** @param isRaw whether quotes have no meaning, so that each line is one variable */
+/** Splits an env file into assignments; a quoted value may span lines. @param isRaw whether quotes have no meaning, so that each line is one variable */
 function linesOf(bytes: Uint8Array, file: string, isRaw = false): readonly Line[] {
   const decoded = decodeText(bytes);
   if ("badLine" in decoded) {

@@ -9,14 +9,16 @@ import { VariableError } from "./variables.js";
 const TRUE = /^(?:true|yes|y|on)$/i;
 const FALSE = /^(?:false|no|n|off)$/i;
 
+/** The largest file mode: all permission bits with setuid, setgid and sticky; see chmod(2). */
 const MAX_MODE = 0o7777;
 
+/** A value of a Compose file with its key path, and typed accessors whose errors name the file, the line and the key. */
 export class Field {
   readonly node: Node;
   readonly #parent: Field | undefined;
   readonly #key: string | number;
 
-  /** @param key the key in the parent, or the index; for a value without one, the keys that lead to it */
+  /** Wraps a YAML node. @param key the key in the parent, or the index; for a value without one, the keys that lead to it */
   constructor(node: Node, key: string | number, parent?: Field) {
     this.node = node;
     this.#key = key;
@@ -120,7 +122,7 @@ export class Field {
     return words;
   }
 
-  /** Reads one of some words. An empty text, as of a variable that is not set, counts as none, as it does for Docker. */
+  /** Reads an enum value. As in Docker, an empty string, for example from an unset variable, counts as unset. */
   oneOf<T>(choices: Readonly<Record<string, T>>): T | undefined {
     const text = this.text().trim().toLowerCase();
     if (text === "") return undefined;
@@ -128,7 +130,7 @@ export class Field {
     return choices[text]!;
   }
 
-  /** Reads yes or no, in all the words that YAML has had for them. */
+  /** Reads a boolean, including the spellings of YAML 1.1 such as `yes` and `off`. */
   flag(): boolean {
     const text = this.text().trim();
     if (TRUE.test(text)) return true;
@@ -136,11 +138,12 @@ export class Field {
     throw this.wrong("is neither true nor false");
   }
 
-  whole(least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
+  /** Reads an integer within inclusive bounds. */
+  whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): number {
     const text = this.text().trim();
     const value = /^-?\d{1,16}(?:\.0+)?$/.test(text) ? Number(text) : Number.NaN;
-    if (value >= least && value <= most) return value;
-    const range = most === Number.MAX_SAFE_INTEGER ? `of at least ${least}` : `from ${least} to ${most}`;
+    if (value >= min && value <= max) return value;
+    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
     throw this.wrong(`is no whole number ${range}`);
   }
 
@@ -212,6 +215,7 @@ export class Field {
   }
 }
 
+/** How many characters of a value an error quotes: enough to recognize it, while the message stays short. */
 const MAX_QUOTE = 100;
 
 function shortened(text: string): string {

@@ -4,8 +4,10 @@ import type { Field } from "./field.js";
 import { checkKeys, HEALTH } from "./keys.js";
 import type { Notes } from "./notes.js";
 
+/** The largest number of health check retries, which is an int32 on the wire. */
 const MAX_RETRIES = 2 ** 31 - 1;
 
+/** Reads the health check of a service. */
 export function readHealth(field: Field | undefined, service: string, notes: Notes): HealthConfig | undefined {
   if (!field) return undefined;
   checkKeys(field, HEALTH, notes, service, "healthcheck.");

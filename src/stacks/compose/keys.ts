@@ -61,14 +61,14 @@ export const CONFIG = keys("file environment content name labels external templa
 
 /**
  * Checks the keys of an object, and notes those without effect.
- * @param place whose keys they are, for the note
+ * @param owner whose keys they are, for the note
  * @throws StackFileError when a key does not exist
  */
-export function checkKeys(field: Field, { read, ignored }: Keys, notes: Notes, place: string, prefix = ""): void {
+export function checkKeys(field: Field, { read, ignored }: Keys, notes: Notes, owner: string, prefix = ""): void {
   for (const key of field.keys()) {
     if (read.has(key) || key.startsWith("x-")) continue;
     if (ignored.has(key)) {
-      notes.ignore(`${prefix}${key}`, place);
+      notes.ignore(`${prefix}${key}`, owner);
       continue;
     }
     const near = [...read, ...ignored].find((known) => isNear(key, known));

@@ -27,7 +27,7 @@ export function loadStack(request: StackRequest): Stack {
   const name = request.name ?? root.get("name")?.text();
   if (name === undefined) throw new StackFileError(`${first}: the stack has no name: write name: NAME, or give one`);
   const names = new StackNames(name);
-  const parts: StackContext = {
+  const context: StackContext = {
     names,
     notes,
     reader,
@@ -38,11 +38,11 @@ export function loadStack(request: StackRequest): Stack {
     volumes: root.get("volumes"),
     home: variables.get("HOME"),
   };
-  const { networks, secrets, configs } = parts;
+  const { networks, secrets, configs } = context;
   const profiles = request.profiles ?? variables.get("COMPOSE_PROFILES")?.split(",") ?? [];
   const services = (root.get("services")?.entries() ?? [])
     .filter(([, service]) => isWanted(service, profiles))
-    .map(([key, service]) => readService(key, service, parts));
+    .map(([key, service]) => readService(key, service, context));
   if (services.length === 0)
     throw new StackFileError(`${first}: there are no services: write services: with one below`);
   return {

@@ -110,7 +110,7 @@ function itemsOf(node: Node): readonly Node[] {
   return node.kind === "list" ? node.items : [node];
 }
 
-/** Turns a list into an object. @param separator stands between a key and its value; without it, the entries are names */
+/** Turns a list into an object. @param separator the text between a key and its value; without it, the entries are names */
 function byKey(node: Node, separator?: string): Mapping {
   if (node.kind === "mapping") return node;
   const entries = new Map<string, Node>();

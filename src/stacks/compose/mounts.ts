@@ -42,7 +42,7 @@ const CONSISTENCIES = {
   cached: Consistency.CACHED,
   delegated: Consistency.DELEGATED,
 } as const;
-const HOW = "write SOURCE:TARGET, such as ./data:/data, or only TARGET";
+const SYNTAX_HINT = "write SOURCE:TARGET, such as ./data:/data, or only TARGET";
 /** A drive of Windows, such as `C:\data` or `c:/data`. */
 const DRIVE = /^[a-zA-Z]:[\\/]/;
 
@@ -67,22 +67,22 @@ function readShort(field: Field, context: MountContext): Mount {
   }
   const [first = "", second, optionText, ...rest] = text.split(":");
   const target = second ?? first;
-  if (rest.length > 0 || !target.startsWith("/")) throw field.wrong(`is no mount: ${HOW}`);
+  if (rest.length > 0 || !target.startsWith("/")) throw field.wrong(`is no mount: ${SYNTAX_HINT}`);
   const source = second === undefined ? "" : first;
-  if (second !== undefined && source === "") throw field.wrong(`is no mount: ${HOW}`);
+  if (second !== undefined && source === "") throw field.wrong(`is no mount: ${SYNTAX_HINT}`);
   const options = (optionText ?? "").split(",");
   const isReadOnly = options.includes("ro");
   const propagation = options.find((one) => Object.hasOwn(PROPAGATIONS, one)) as keyof typeof PROPAGATIONS | undefined;
-  const place = { target, readonly: isReadOnly };
+  const common = { target, readonly: isReadOnly };
   if (isPath(source)) {
     return MountCodec.fromPartial({
-      ...place,
+      ...common,
       type: Type.BIND,
       source: pathOf(source, field, context),
       bindOptions: propagation && { propagation: PROPAGATIONS[propagation] },
     });
   }
-  return volumeMount(source, field, context, { ...place, nocopy: options.includes("nocopy") });
+  return volumeMount(source, field, context, { ...common, nocopy: options.includes("nocopy") });
 }
 
 function readLong(field: Field, context: MountContext): Mount {
@@ -94,7 +94,7 @@ function readLong(field: Field, context: MountContext): Mount {
   const target = field.get("target")?.text();
   if (target === undefined) throw field.error("the mount has no target: write target: /data");
   const source = field.get("source")?.text() ?? "";
-  const place = {
+  const common = {
     target,
     readonly: field.get("read_only")?.flag() ?? false,
     consistency: field.get("consistency")?.oneOf(CONSISTENCIES) ?? Consistency.DEFAULT,
@@ -105,7 +105,7 @@ function readLong(field: Field, context: MountContext): Mount {
     if (options) checkKeys(options, TMPFS_OPTIONS, notes, service, "volumes.tmpfs.");
     const [size, mode] = [options?.get("size")?.bytes() ?? 0, options?.get("mode")];
     return MountCodec.fromPartial({
-      ...place,
+      ...common,
       type,
       tmpfsOptions: options && { sizeBytes: size, mode: mode?.fileMode().mode ?? 0 },
     });
@@ -113,7 +113,7 @@ function readLong(field: Field, context: MountContext): Mount {
   if (type === Type.BIND) {
     if (source === "") throw field.error("the mount has no source: write source: /data");
     return MountCodec.fromPartial({
-      ...place,
+      ...common,
       type,
       source: pathOf(source, field.get("source")!, context),
       bindOptions: readBind(field.get("bind"), context),
@@ -121,11 +121,11 @@ function readLong(field: Field, context: MountContext): Mount {
   }
   // A group of the cluster's volumes belongs to no stack.
   const isGroup = type === Type.CLUSTER && source.startsWith("group:");
-  if (type === Type.NPIPE || isGroup) return MountCodec.fromPartial({ ...place, type, source });
+  if (type === Type.NPIPE || isGroup) return MountCodec.fromPartial({ ...common, type, source });
   const options = field.get("volume");
   if (options) checkKeys(options, VOLUME_OPTIONS, notes, service, "volumes.volume.");
   const mount = volumeMount(source, field, context, {
-    ...place,
+    ...common,
     nocopy: options?.get("nocopy")?.flag() ?? false,
     subpath: options?.get("subpath")?.text() ?? "",
     labels: options?.get("labels")?.labels() ?? {},
@@ -182,7 +182,7 @@ function readTmpfs(field: Field): Mount {
   });
 }
 
-interface VolumePlace {
+interface VolumeMountOptions {
   readonly target: string;
   readonly readonly: boolean;
   readonly nocopy?: boolean;
@@ -195,10 +195,10 @@ function volumeMount(
   source: string,
   field: Field,
   { names, notes, volumes }: MountContext,
-  { nocopy = false, subpath = "", labels = {}, ...place }: VolumePlace,
+  { nocopy = false, subpath = "", labels = {}, ...common }: VolumeMountOptions,
 ): Mount {
   const own = nocopy || subpath !== "" ? { nocopy, subpath } : undefined;
-  if (source === "") return MountCodec.fromPartial({ ...place, type: Type.VOLUME, volumeOptions: own });
+  if (source === "") return MountCodec.fromPartial({ ...common, type: Type.VOLUME, volumeOptions: own });
   const volume = volumes?.child(source);
   if (!volume) {
     throw field.error(`there is no volume ${source}: write ${source}: below volumes:, or ./${source} for a folder`);
@@ -206,12 +206,12 @@ function volumeMount(
   checkKeys(volume, VOLUME, notes, source, "volumes.");
   const external = externalName(volume, source);
   if (external !== undefined) {
-    return MountCodec.fromPartial({ ...place, type: Type.VOLUME, source: external, volumeOptions: own });
+    return MountCodec.fromPartial({ ...common, type: Type.VOLUME, source: external, volumeOptions: own });
   }
   const driver = volume.get("driver")?.text() ?? "";
   const options = volume.get("driver_opts")?.labels() ?? {};
   return MountCodec.fromPartial({
-    ...place,
+    ...common,
     type: Type.VOLUME,
     source: volume.get("name")?.text() || names.of(source),
     volumeOptions: {

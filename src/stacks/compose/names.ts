@@ -1,7 +1,8 @@
-/** Names the objects of a stack in the cluster. */
+/** Names the objects that a stack owns or refers to in the cluster, and orders names as Docker does. */
 import { STACK_LABEL } from "../stack.js";
 import type { Field } from "./field.js";
 
+/** The longest name of a service, which must fit into a DNS label (RFC 1035). */
 const MAX_LENGTH = 63;
 /** SwarmKit's own rule for the names of services and networks. */
 const NAME = /^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9]+)*$/;

@@ -14,8 +14,8 @@ import type { Notes } from "./notes.js";
 
 const DEFAULT = "default";
 const OVERLAY = "overlay";
-/** The networks that every node has by itself; names on them have no meaning. */
-const OF_NODES = ["host", "bridge", "none"];
+/** The predefined node-local networks, which do not support aliases. */
+const NODE_LOCAL_NETWORKS = ["host", "bridge", "none"];
 
 /** The networks of a stack. */
 export class Networks {
@@ -41,7 +41,9 @@ export class Networks {
       const target = this.#nameOfUsed(key, own);
       return {
         target,
-        aliases: OF_NODES.includes(target) ? [] : [...(options?.get("aliases")?.texts("orOne") ?? []), service],
+        aliases: NODE_LOCAL_NETWORKS.includes(target)
+          ? []
+          : [...(options?.get("aliases")?.texts("orOne") ?? []), service],
         addresses: [],
         driverAttachmentOpts: options?.get("driver_opts")?.labels() ?? {},
       };

@@ -1,4 +1,4 @@
-/** What YAML files are made of, once anchors and merge keys are resolved. Each value knows where it stands, for messages. */
+/** The syntax tree of a YAML file after anchors and merge keys are resolved. Each node has its source position, for error messages. */
 import { ClientError } from "../../client/failure.js";
 import type { Variables } from "./variables.js";
 
@@ -14,7 +14,7 @@ export interface Source {
   readonly lineStarts: readonly number[];
 }
 
-interface Placed {
+interface Positioned {
   readonly source: Source;
   /** The position of the first character. */
   readonly offset: number;
@@ -22,20 +22,20 @@ interface Placed {
   readonly directive?: "reset" | "override";
 }
 
-export interface Scalar extends Placed {
+export interface Scalar extends Positioned {
   readonly kind: "scalar";
   /** The text before variables are filled in; undefined for null. */
   readonly raw: string | undefined;
-  /** Whether it stands without quotes, so that it may be meant as a number or a boolean. */
+  /** Whether the scalar is unquoted, so that it may be meant as a number or a boolean. */
   readonly isPlain: boolean;
 }
 
-export interface List extends Placed {
+export interface List extends Positioned {
   readonly kind: "list";
   readonly items: readonly Node[];
 }
 
-export interface Mapping extends Placed {
+export interface Mapping extends Positioned {
   readonly kind: "mapping";
   readonly entries: ReadonlyMap<string, Node>;
 }
@@ -47,8 +47,8 @@ export class StackFileError extends ClientError {
   override readonly name = "StackFileError";
 }
 
-/** Returns an error at a place. @param path the key such as `services.web.ports[0]`; empty for an error in the file as such */
-export function errorAt({ source, offset }: Placed, path: string, reason: string): StackFileError {
+/** Returns an error at a source position. @param path the key such as `services.web.ports[0]`; empty for an error in the file as such */
+export function errorAt({ source, offset }: Positioned, path: string, reason: string): StackFileError {
   const key = path === "" ? "" : `${path}: `;
   return new StackFileError(`${source.name}:${lineOf(source, offset)}: ${key}${reason}`);
 }

@@ -16,9 +16,9 @@ import {
 import { decodeText } from "../../model/text/decode.js";
 import { errorAt, type Mapping, type Node, type Source, StackFileError } from "./node.js";
 
-/** The most levels of a file: the deepest key of the Compose specification is at a tenth of that. */
+/** The maximum nesting depth: the deepest key of the Compose specification is at a tenth of that. */
 const MAX_DEPTH = 100;
-/** The most characters of a file once its aliases are filled in: aliases of aliases can make gigabytes of a few lines. */
+/** The maximum size of a file after alias expansion: aliases of aliases can make gigabytes of a few lines. */
 const MAX_CHARACTERS = 20_000_000;
 const MERGE_KEY = "<<";
 const ODD_SPACES = /[\u00a0\u2007\u200b\u202f\u3000\ufeff]/;
@@ -28,7 +28,7 @@ const STRING_TAG = "tag:yaml.org,2002:str";
 const TOO_DEEP = `more than ${MAX_DEPTH} levels are nested`;
 const SECOND_DOCUMENT = "a second document begins here, and is left out: write one document in each file";
 const NO_YAML = "this is no YAML: put the value in quotes, or compare the line with one that works";
-/** Says what to do about errors. The parser's own words quote the file, which may have secrets. */
+/** The messages for parser errors. The parser's own messages quote the file, which may contain secrets. */
 const ADVICE: { readonly [code in ErrorCode]?: string } = {
   TAB_AS_INDENT: "a tab indents this line: YAML takes spaces only",
   BAD_INDENT:
@@ -44,12 +44,7 @@ const ADVICE: { readonly [code in ErrorCode]?: string } = {
 /** Where a file is from, and the variables that it can use. */
 export type Origin = Omit<Source, "lineStarts">;
 
-/**
- * Parses a file.
- * @param warn is told what is left out
- * @returns the content of the file; undefined when it has none
- * @throws StackFileError
- */
+/** Parses a file. @param warn is called for content that is ignored @returns the content of the file; undefined when it has none @throws StackFileError */
 export function parseYaml(bytes: Uint8Array, origin: Origin, warn: (line: string) => void): Node | undefined {
   const decoded = decodeText(bytes);
   if ("badLine" in decoded) {
@@ -64,7 +59,7 @@ export function parseYaml(bytes: Uint8Array, origin: Origin, warn: (line: string
   const [error] = document?.errors ?? [];
   if (error) {
     const offset = error.pos[0];
-    // An entry that stands too far left is taken for a key.
+    // An entry that is indented too little is taken for a key.
     const code = error.message.startsWith("A block sequence") ? "BAD_INDENT" : error.code;
     throw errorAt({ source, offset }, "", whyBroken(text, offset) ?? ADVICE[code] ?? NO_YAML);
   }
@@ -121,7 +116,7 @@ class Reader {
     this.#source = source;
   }
 
-  /** @param keyOffset where the key of the value stands, which is a better place for errors of a whole object than its first line */
+  /** Converts a parsed node, and resolves its aliases. @param keyOffset the position of its key, at which errors of a whole mapping or list are reported */
   read(node: YamlNode, keyOffset = node.range?.[0] ?? 0): Node {
     const offset = node.range?.[0] ?? keyOffset;
     if (isAlias(node)) {

@@ -18,8 +18,11 @@ export interface FileReference {
   readonly target: { readonly $case: "file"; readonly value: FileTarget };
 }
 
+/** The default mode of a secret's or config's file in the Compose specification. */
 const READ_BY_ALL = 0o444;
+/** The longest name that a manager accepts for a secret or config. */
 const MAX_NAME = 64;
+/** The largest data that a manager accepts, checked here so that a deployment does not fail halfway. */
 const LIMITS = { secret: 500 * 1024 - 1, config: 1000 * 1024 - 1 } as const;
 
 /** The secrets or the configs of a stack. */

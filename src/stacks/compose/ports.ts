@@ -12,7 +12,7 @@ import type { Notes } from "./notes.js";
 const PROTOCOLS = { tcp: Protocol.TCP, udp: Protocol.UDP, sctp: Protocol.SCTP } as const;
 const MODES = { ingress: PublishMode.INGRESS, host: PublishMode.HOST } as const;
 const MAX_PORT = 65_535;
-const HOW = "write 8080:80";
+const SYNTAX_HINT = "write 8080:80";
 /** An IPv6 address in brackets or any other address, each before the published port. */
 const SHORT = /^(?:(?:\[([^\]]*)\]|([^:[\]]*)):(?=[^:]*:))?(?:([^:/]*):)?([^:/]+)(?:\/(\w+))?$/;
 
@@ -20,7 +20,10 @@ const SHORT = /^(?:(?:\[([^\]]*)\]|([^:[\]]*)):(?=[^:]*:))?(?:([^:/]*):)?([^:/]+
 export class PublishedPorts {
   readonly #owners = new Map<string, { readonly service: string; readonly mode: PublishMode }>();
 
-  /** @throws StackFileError when the port is taken. In host mode several services may have it, on different nodes */
+  /**
+   * Reserves a published port for a service.
+   * @throws StackFileError when the port is taken. In host mode several services may have it, on different nodes
+   */
   claim({ publishedPort, protocol, publishMode: mode }: PortConfig, service: string, field: Field): void {
     if (publishedPort === 0) return;
     const key = `${publishedPort}/${Protocol[protocol].toLowerCase()}`;
@@ -75,7 +78,7 @@ function readShort(field: Field, service: string, notes: Notes): PortConfig[] {
   const [, ipv6, ipv4, published, target = "", protocolName = "tcp"] = SHORT.exec(text) ?? [];
   const targets = rangeOf(target);
   const publishedPorts = published === undefined || published === "" ? [0] : rangeOf(published, 0);
-  if (!targets || !publishedPorts) throw field.wrong(`is no port: ${HOW}`);
+  if (!targets || !publishedPorts) throw field.wrong(`is no port: ${SYNTAX_HINT}`);
   const protocol = PROTOCOLS[protocolName.toLowerCase() as keyof typeof PROTOCOLS];
   if (protocol === undefined) throw field.wrong("has no known protocol: write tcp, udp or sctp after the slash");
   warnOfAddress(ipv6 ?? ipv4, text, service, notes);
@@ -114,11 +117,11 @@ function readLong(field: Field, service: string, notes: Notes): PortConfig[] {
   ];
 }
 
-/** Reads `80` or `80-82`; undefined for anything else. @param least 0 where it stands for a port that the cluster chooses */
-function rangeOf(text: string, least = 1): number[] | undefined {
+/** Reads `80` or `80-82`; undefined for anything else. @param min 0 where it stands for a port that the cluster chooses */
+function rangeOf(text: string, min = 1): number[] | undefined {
   const [, first, last = first] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text) ?? [];
   const [from, to] = [Number(first), Number(last)];
-  if (!(from >= least && to >= from && to <= MAX_PORT)) return undefined;
+  if (!(from >= min && to >= from && to <= MAX_PORT)) return undefined;
   return Array.from({ length: to - from + 1 }, (_, offset) => from + offset);
 }
 

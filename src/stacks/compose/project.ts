@@ -25,7 +25,7 @@ export interface ProjectFiles {
   readonly variables: Variables;
 }
 
-/** The most files that include or extend each other in a row. */
+/** The maximum depth of `include` and `extends`: generous for real projects, and it ends a cycle. */
 const MAX_CHAIN = 20;
 const STANDARD_INPUT = "standard input";
 const SECTIONS = ["services", "networks", "volumes", "secrets", "configs"];
@@ -68,7 +68,7 @@ export class ProjectReader {
     }
   }
 
-  /** Reads such a file when it exists. @throws StackFileError when it exists and cannot be read */
+  /** Reads a file that a value names; undefined when it does not exist. @throws StackFileError when it exists and cannot be read */
   readNamedOptional(field: Field): Uint8Array | undefined {
     const path = field.text();
     return this.readOptional(absolutePath(path, field.node.source.directory), path);
@@ -123,7 +123,7 @@ export class ProjectReader {
     return addIncluded(own, included);
   }
 
-  /** Returns the variables for files that are included: what the including project knows comes before their own `.env`. */
+  /** Returns the variables for files that are included: those of the including project take precedence over their own `.env`. */
   #variablesOf(include: Field, directory: string, variables: Variables): Variables {
     const envFiles = include.isMapping ? include.get("env_file")?.list("orOne") : undefined;
     const path = posix.join(directory, ".env");
@@ -144,7 +144,7 @@ export class ProjectReader {
     return { ...services, entries: new Map(extended) };
   }
 
-  /** Merges a service over the one that it extends. @param root the file that the service stands in */
+  /** Merges a service over the one that it extends. @param root the file that defines the service */
   #extend(service: Node, path: string, root: Mapping, depth: number): Node {
     const how = service.kind === "mapping" ? new Field(service, path).get("extends") : undefined;
     if (!how || service.kind !== "mapping") return service;

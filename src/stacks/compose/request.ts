@@ -24,7 +24,7 @@ export interface StackRequest {
 }
 
 export interface StackFiles {
-  /** What the files say together. */
+  /** The merged content of the files. */
   readonly root: Field;
   readonly variables: Variables;
   /** Reads the files that values name. */
@@ -43,7 +43,7 @@ export function readStackFiles(request: StackRequest, notes: Notes): StackFiles 
   return { root, variables, reader };
 }
 
-/** Returns the variables for the files. Those of the process come before those of `.env` files. */
+/** Returns the variables for the files. Those of the process take precedence over those of `.env` files. */
 function readVariables(
   { env, envFile, directory, name }: StackRequest,
   folder: string,

@@ -25,8 +25,8 @@ const CONDITIONS = {
 /** The key of tswarm for a service that runs a process of its nodes instead of a container. */
 const PROCESS_KEY = "x-tswarm-process";
 
-export function readService(name: string, service: Field, parts: StackContext): StackService {
-  const { notes, names, networks } = parts;
+export function readService(name: string, service: Field, context: StackContext): StackService {
+  const { notes, names, networks } = context;
   if (!service.isMapping) throw service.error("the service is empty: write image: NAME below it, indented");
   for (const [key, field] of service.entries()) {
     if (DEPLOY.read.has(key) && !SERVICE.read.has(key))
@@ -37,7 +37,7 @@ export function readService(name: string, service: Field, parts: StackContext): 
   if (deploy) checkKeys(deploy, DEPLOY, notes, name, "deploy.");
   const isProcess = service.get(PROCESS_KEY)?.flag() ?? false;
   const platform = service.get("platform")?.text();
-  const container = readContainer(service, name, parts);
+  const container = readContainer(service, name, context);
   warnOfProxyLabels(name, container.labels, deploy, notes);
   const image = isProcess ? undefined : readImage(service);
   const { mode, hasReplicas } = readMode(service);
@@ -56,7 +56,7 @@ export function readService(name: string, service: Field, parts: StackContext): 
       resources: readResources(service, name, notes),
       restart: readRestart(service, name, notes),
       placement: readPlacement(service, name, notes),
-      logDriver: isProcess ? undefined : readLogging(service.get("logging"), name, parts),
+      logDriver: isProcess ? undefined : readLogging(service.get("logging"), name, context),
       networks: networks.readAttachments(service.get("networks"), name),
       forceUpdate: 0,
       resourceReferences: [],
@@ -67,7 +67,7 @@ export function readService(name: string, service: Field, parts: StackContext): 
     networks: [],
     endpoint: {
       mode: endpointMode,
-      ports: readPorts(service.get("ports"), { service: name, hasAddress: endpointMode === EndpointMode.VIP }, parts),
+      ports: readPorts(service.get("ports"), { service: name, hasAddress: endpointMode === EndpointMode.VIP }, context),
     },
   };
   return { name, spec, hasReplicas, dependsOn: readDependencies(service.get("depends_on")) };

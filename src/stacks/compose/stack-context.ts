@@ -7,6 +7,7 @@ import type { Payloads } from "./payloads.js";
 import type { PublishedPorts } from "./ports.js";
 import type { ProjectReader } from "./project.js";
 
+/** The definitions of a stack that its services refer to. */
 export interface StackContext {
   readonly names: StackNames;
   readonly notes: Notes;

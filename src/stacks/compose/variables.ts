@@ -1,4 +1,4 @@
-/** Fills in variables by the rules of the Compose specification: `$NAME`, `${NAME}`, `${NAME:-default}`, and `$$` for a dollar. */
+/** Interpolates variables by the rules of the Compose specification: `$NAME`, `${NAME}`, `${NAME:-default}`, and `$$` for a dollar. */
 
 type Values = Readonly<Record<string, string | undefined>>;
 
@@ -7,7 +7,7 @@ export class VariableError extends Error {
   override readonly name = "VariableError";
 }
 
-/** The most defaults within defaults, so that a text cannot exhaust the stack. */
+/** The maximum nesting depth of default values, so that a text cannot exhaust the stack. */
 const MAX_DEPTH = 50;
 const OPERATORS = [":-", ":?", ":+", "-", "?", "+"] as const;
 
@@ -15,7 +15,7 @@ export class Variables {
   readonly #values: Values;
   readonly #unset: Set<string>;
 
-  /** @param unset receives the names of variables that were used without a value */
+  /** Creates a set of variables for interpolation. @param unset receives the names of variables that were used without a value */
   constructor(values: Values, unset: Set<string>) {
     this.#values = values;
     this.#unset = unset;
@@ -31,7 +31,7 @@ export class Variables {
     return new Variables({ ...defaults, ...Object.fromEntries(own) }, this.#unset);
   }
 
-  /** Fills in a text. @throws VariableError */
+  /** Interpolates the variables in a text. @throws VariableError */
   fill(text: string, depth = 0): string {
     if (!text.includes("$")) return text;
     if (depth > MAX_DEPTH) throw new VariableError(`has more than ${MAX_DEPTH} defaults within each other`);
@@ -84,11 +84,11 @@ export class Variables {
   }
 }
 
-/** The variables of a text in which a dollar is a dollar, such as one that is filled in already. */
+/** Variables that disable interpolation, for text that is literal or already interpolated. */
 export class LiteralVariables extends Variables {
   readonly #others: Variables | undefined;
 
-  /** @param others provides the values of variables that are looked up by name */
+  /** Creates variables that leave every text unchanged. @param others provides the values of variables that are looked up by name */
   constructor(others?: Variables) {
     super({}, new Set());
     this.#others = others;

@@ -1,18 +1,18 @@
 /**
- * Recognizes services whose tasks fail again and again. A service that needs another one often fails until that one is ready, so failures count only
- * once nothing else of the stack is on its way.
+ * Detects crash loops. A service often fails until its dependencies are ready, so failures count only once no other service of the stack is still
+ * starting.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Progress, type ServiceView, slotKey } from "../../client/convergence/view.js";
 import { taskName } from "../../client/objects.js";
 
-/** The number of failures of one slot after which the service counts as failed. */
+/** The number of failures of one slot after which the service counts as failed. One or two may be transient; each further one costs a restart delay. */
 const MAX_FAILURES = 3;
 
 export class CrashLoops {
   /** The ids of failed tasks that do not count. */
-  readonly #excused = new Set<string>();
+  readonly #ignored = new Set<string>();
 
   /**
    * Looks for a service that fails again and again.
@@ -22,17 +22,17 @@ export class CrashLoops {
   find<T extends { readonly view: ServiceView; readonly progress: Progress }>(
     services: readonly T[],
   ): { readonly service: T; readonly reason: string } | undefined {
-    const troubled = services.map((service) => ({
+    const candidates = services.map((service) => ({
       service,
       progress: service.progress,
       failed: failedTasks(service.view),
     }));
-    if (troubled.some(({ progress, failed }) => !progress.converged && failed.length === 0)) {
-      for (const { failed } of troubled) for (const { id } of failed) this.#excused.add(id);
+    if (candidates.some(({ progress, failed }) => !progress.converged && failed.length === 0)) {
+      for (const { failed } of candidates) for (const { id } of failed) this.#ignored.add(id);
       return undefined;
     }
-    for (const { service, progress, failed } of troubled) {
-      const counted = failed.filter(({ id }) => !this.#excused.has(id));
+    for (const { service, progress, failed } of candidates) {
+      const counted = failed.filter(({ id }) => !this.#ignored.has(id));
       const slot = progress.converged ? undefined : counted.find((task) => countOf(counted, task) >= MAX_FAILURES);
       if (slot) {
         const reason = slot.status?.err || "no reason";

@@ -24,7 +24,10 @@ export interface DeployOptions extends Omit<RolloutOptions, "changed"> {
   did(change: Change): void;
 }
 
-/** @throws ClientError, after which everything that was reported stays as it is */
+/**
+ * Applies a plan: creates networks, secrets and configs, and then rolls out the services.
+ * @throws ClientError, after which everything that was reported stays as it is
+ */
 export async function deploy(
   connection: Connection,
   plan: Plan,
@@ -93,17 +96,17 @@ export async function untilGone(
   options: PollOptions & { tell(text: string): void },
 ): Promise<void> {
   let left = 0;
-  let isTold = false;
+  let isReported = false;
   await pollOrFail(
     options,
     async () => {
       left = (await readStackView(connection, stack)).leftOver.length;
       if (left === 0) return true;
-      if (!isTold)
+      if (!isReported)
         options.tell(
           `waiting until ${left === 1 ? "a task" : `${left} tasks`} of removed services of ${stack} stopped`,
         );
-      isTold = true;
+      isReported = true;
       return undefined;
     },
     (time) => `${left === 1 ? "a task" : `${left} tasks`} of removed services of ${stack} did not stop within ${time}`,

@@ -1,6 +1,6 @@
 /** Writes the values of a specification's fields for people, so that different values never look the same. */
 
-/** What the generated code makes of a message. */
+/** A value in the JSON form of a protobuf message. */
 export type Json = string | number | boolean | readonly Json[] | { readonly [key: string]: Json } | undefined;
 
 type Struct = Readonly<Record<string, Json>>;
@@ -43,7 +43,7 @@ export function listText(list: readonly string[]): string {
   return list.map((one) => (/^[^\s"]+$/.test(one) ? one : JSON.stringify(one))).join(" ");
 }
 
-/** Writes a value that people have chosen: an empty one differs from none. */
+/** Formats a user-supplied string, with quotes where it would be mistaken for an absent or a quoted one. */
 export function freeText(value: string): string {
   return value === "" || value.startsWith('"') ? JSON.stringify(value) : value;
 }

@@ -24,7 +24,7 @@ export interface ImageOptions {
 }
 
 /** The image that a service shall run. */
-interface FoundImage {
+interface ResolvedImage {
   readonly image: string;
   readonly platforms: readonly Platform[];
 }
@@ -51,7 +51,7 @@ async function chooseImage(
   present: Service | undefined,
   resolve: Resolve,
   lookUps: ImageLookUps,
-): Promise<FoundImage> {
+): Promise<ResolvedImage> {
   const task = present?.spec?.task;
   const running = containerOf(task)?.image;
   // The label has the image as the file had it at the last deployment.
@@ -64,7 +64,7 @@ async function chooseImage(
   return facts ?? kept ?? { image, platforms: [] };
 }
 
-function withImage(spec: ServiceSpec, { image, platforms }: FoundImage, auth: string | undefined): ServiceSpec {
+function withImage(spec: ServiceSpec, { image, platforms }: ResolvedImage, auth: string | undefined): ServiceSpec {
   const task = spec.task!;
   const container = containerOf(task)!;
   const placement = { constraints: [], preferences: [], maxReplicas: 0, ...task.placement, platforms };
@@ -78,7 +78,7 @@ function withImage(spec: ServiceSpec, { image, platforms }: FoundImage, auth: st
 /** Looks each image up once, however many services run it. */
 class ImageLookUps {
   readonly #options: ImageOptions;
-  readonly #found = new Map<string, Promise<FoundImage | undefined>>();
+  readonly #found = new Map<string, Promise<ResolvedImage | undefined>>();
   readonly #credentials = new Map<string, Promise<RegistryCredentials | undefined>>();
 
   constructor(options: ImageOptions) {
@@ -93,14 +93,17 @@ class ImageLookUps {
     return credentials && registryAuth(credentials);
   }
 
-  /** @param isRunning whether services run the image already, with a digest that was found before */
-  find(text: string, isRunning: boolean): Promise<FoundImage | undefined> {
+  /**
+   * Resolves an image to its digest and platforms; undefined when the lookup fails.
+   * @param isRunning whether services run the image already, with a digest that was found before
+   */
+  find(text: string, isRunning: boolean): Promise<ResolvedImage | undefined> {
     const found = this.#found.get(text) ?? this.#lookUp(text, isRunning);
     this.#found.set(text, found);
     return found;
   }
 
-  async #lookUp(text: string, isRunning: boolean): Promise<FoundImage | undefined> {
+  async #lookUp(text: string, isRunning: boolean): Promise<ResolvedImage | undefined> {
     const image = parseImage(text);
     if (!image) return undefined;
     const { env, timeoutMs, warn } = this.#options;

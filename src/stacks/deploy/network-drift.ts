@@ -1,4 +1,4 @@
-/** Networks cannot be changed in a cluster, so a difference between the file and the cluster is named and nothing more. The module is pure. */
+/** Detects drift between the networks of a file and of the cluster. Networks are immutable, so drift is only reported. The module is pure. */
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Driver } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ENCRYPTION_OPTIONS, encryptionOf } from "../../model/network-encryption.js";
@@ -13,7 +13,7 @@ export interface NetworkDrift {
 }
 
 const NOTHING = "none";
-/** What the cluster chooses when the file says nothing of it. */
+/** The options that the allocator chooses when the file omits them. */
 const CHOSEN = new Set(["subnets", "gateways", "address ranges"]);
 
 /** Compares a network of the cluster with what the file says of it. */
@@ -30,7 +30,7 @@ export function networkDrift(live: NetworkSpec, wanted: NetworkSpec): readonly N
     }));
 }
 
-/** The options that say the same in several ways: they are compared by what they mean. */
+/** The driver options for encryption. They have several equivalent spellings, so their effect is compared instead. */
 const ENCRYPTION = new Set(ENCRYPTION_OPTIONS.map((option) => `driver option ${option}`));
 
 function optionsOf(spec: NetworkSpec): ReadonlyMap<string, string> {

@@ -50,7 +50,7 @@ export interface ServicePlan {
 }
 
 /**
- * Plans a deployment. That nothing stands in its way is checked before, by {@link checkConflicts}.
+ * Plans a deployment. Its preconditions are checked beforehand, by {@link checkConflicts}.
  * @param specs the services' specifications with the images that they shall run
  * @throws ClientError when services depend on each other
  */
@@ -109,7 +109,10 @@ function findOrphans(stack: Stack, live: LiveObjects): readonly StackObject[] {
   });
 }
 
-/** New credentials are passed on without replacing a task; a job would run again. Most managers do not show the present ones. */
+/**
+ * Returns whether registry credentials need an update. They are passed on without replacing a task; a job would run again. Most managers do not show the
+ * present ones.
+ */
 function hasNewCredentials(live: ServiceSpec, wanted: ServiceSpec): boolean {
   const auth = containerOf(wanted.task)?.pullOptions?.registryAuth;
   return !isJob(wanted) && auth !== undefined && auth !== containerOf(live.task)?.pullOptions?.registryAuth;

@@ -3,9 +3,9 @@ import { ClientError } from "../../client/failure.js";
 import type { Stack } from "../stack.js";
 import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
 
-/** @throws ClientError that names all obstacles in one line */
+/** Checks for missing external objects, name conflicts and changed service modes. @throws ClientError that names all obstacles in one line */
 export function checkConflicts(stack: Stack, live: LiveObjects): void {
-  const obstacles = [...missing(stack, live), ...taken(stack, live), ...otherModes(stack, live)];
+  const obstacles = [...missing(stack, live), ...nameConflicts(stack, live), ...modeChanges(stack, live)];
   if (obstacles.length > 0) throw new ClientError(`nothing was changed: ${obstacles.join("; ")}`);
 }
 
@@ -20,8 +20,8 @@ function* missing({ external }: Stack, live: LiveObjects): Iterable<string> {
   }
 }
 
-/** Names are the cluster's: what has one and belongs to somebody else is never taken over. */
-function* taken(stack: Stack, live: LiveObjects): Iterable<string> {
+/** Yields name conflicts. Names are cluster-wide, and an object of another owner is never adopted. */
+function* nameConflicts(stack: Stack, live: LiveObjects): Iterable<string> {
   const wanted = {
     service: stack.services.map(({ spec }) => spec),
     network: stack.networks,
@@ -35,8 +35,9 @@ function* taken(stack: Stack, live: LiveObjects): Iterable<string> {
       if (!other) continue;
       const owner =
         stackOf(other) === undefined ? "does not belong to a stack" : `belongs to the stack ${stackOf(other)}`;
-      const way = kind === "service" ? "give the stack another name" : "declare it external, or give it another name";
-      yield `the ${kind} ${name} exists already and ${owner}: ${way}`;
+      const remedy =
+        kind === "service" ? "give the stack another name" : "declare it external, or give it another name";
+      yield `the ${kind} ${name} exists already and ${owner}: ${remedy}`;
     }
   }
 }
@@ -48,7 +49,7 @@ const MODES = {
   globalJob: "a global-job",
 } as const;
 
-function* otherModes(stack: Stack, live: LiveObjects): Iterable<string> {
+function* modeChanges(stack: Stack, live: LiveObjects): Iterable<string> {
   for (const { spec } of stack.services) {
     const name = spec.annotations?.name;
     const before = live.services.find((one) => nameOf(one) === name)?.spec?.mode?.$case;

@@ -78,7 +78,7 @@ function runtimeOf(task: TaskSpec, references: References): TaskSpec["runtime"] 
   return { $case: "container", value: { ...workload.spec, ...files, privileges } };
 }
 
-/** A credential specification may stand in a config. */
+/** Resolves the config that a credential spec refers to. */
 function privilegesOf(privileges: ContainerSpec["privileges"], references: References): ContainerSpec["privileges"] {
   const source = privileges?.credentialSpec?.source;
   if (!privileges || source?.$case !== "config") return privileges;

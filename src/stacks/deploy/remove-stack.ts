@@ -43,4 +43,5 @@ export async function removeStack(
   return left;
 }
 
+/** How long objects in use are retried after the last task has stopped. It is short, because those that other services use never become free. */
 const SETTLE_MS = 2000;

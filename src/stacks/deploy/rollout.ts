@@ -18,7 +18,7 @@ import { isReached, progressOf } from "./service-progress.js";
 import { readStackView, type StackView } from "./stack-view.js";
 import { type TaskFailure, taskFailure } from "./task-failure.js";
 
-/** How far one service is. */
+/** The progress of one service in a rollout. */
 export interface ServiceState {
   readonly name: string;
   /** The progress; undefined while the service waits for others. */
@@ -43,7 +43,7 @@ export interface RolloutOptions extends PollOptions {
   tell(text: string): void;
 }
 
-/** Reports that a service did not come to run, and why. */
+/** Reports that a service failed to start, and why. */
 export class RolloutError extends ClientError {
   override readonly name = "RolloutError";
   constructor(
@@ -59,7 +59,7 @@ export class RolloutError extends ClientError {
   }
 }
 
-/** A service that is as asked, and how far it is. */
+/** A service whose specification has been applied, with its progress. */
 interface AssessedService {
   readonly plan: ServicePlan;
   readonly view: ServiceView;
@@ -73,13 +73,13 @@ export class Rollout {
   readonly #references: References;
   readonly #naming: Naming;
   readonly #options: RolloutOptions;
-  /** The ids of the services that are as asked, by their names in the file. */
+  /** The ids of the services whose specifications have been applied, by their names in the file. */
   readonly #applied = new Map<string, string>();
   /** The services as this deployment has left them, by their names in the file. */
-  readonly #left = new Map<string, ServiceSpec>();
+  readonly #appliedSpecs = new Map<string, ServiceSpec>();
   /** The unchanged services that did not run when the deployment began, by their names in the file. */
   readonly #failedBefore = new Set<string>();
-  /** The services that do not come to run, and that others can do without; by their names in the file. */
+  /** The services that failed and are only optional dependencies; by their names in the file. */
   readonly #givenUp = new Set<string>();
   readonly #crashLoops = new CrashLoops();
   #hasBegun = false;
@@ -99,61 +99,64 @@ export class Rollout {
     this.#options = options;
   }
 
-  /** @throws RolloutError when a service fails; ClientError when a change is rejected, or when it takes too long */
+  /**
+   * Applies the services in dependency order and, unless detached, waits until they converge.
+   * @throws RolloutError when a service fails; ClientError when a change is rejected, or when it takes too long
+   */
   async run(): Promise<void> {
     for (const { action, live, wanted } of this.#plans) {
       if (action !== "keep" || !live) continue;
       this.#applied.set(wanted.name, live.id);
-      if (live.spec) this.#left.set(wanted.name, live.spec);
+      if (live.spec) this.#appliedSpecs.set(wanted.name, live.spec);
     }
     let states: readonly ServiceState[] = [];
     await pollOrFail(
       this.#options,
       async () => {
         const view = await readStackView(this.#connection, this.#stack);
-        const judged = this.#assess(view);
-        this.#checkFailures(judged);
-        states = this.#statesOf(judged);
+        const assessed = this.#assess(view);
+        this.#checkFailures(assessed);
+        states = this.#statesOf(assessed);
         if (!this.#options.detach || !this.#isApplied) this.#options.progress(states);
         const isNew = await this.#applyNext(states);
         if (this.#options.detach && this.#isApplied) return true;
         // What was just changed is only visible in the next poll.
         return !isNew && this.#isApplied && this.#haveConverged(states) ? true : undefined;
       },
-      (time) => `the stack ${this.#stack} has not converged within ${time}: ${openText(states)}`,
+      (time) => `the stack ${this.#stack} has not converged within ${time}: ${pendingText(states)}`,
     );
   }
 
-  /** Whether every service was created or updated, or was as asked before. */
+  /** Whether every service was created or updated, or needed no change. */
   get #isApplied(): boolean {
     return this.#applied.size === this.#plans.length;
   }
 
-  /** Judges the services that are as asked, by their names in the file. */
+  /** Assesses the services whose specifications have been applied, by their names in the file. */
   #assess(view: StackView): ReadonlyMap<string, AssessedService> {
-    const judged = new Map<string, AssessedService>();
+    const assessed = new Map<string, AssessedService>();
     for (const plan of this.#plans) {
       const id = this.#applied.get(plan.wanted.name);
       if (id === undefined) continue;
       const service = view.services.get(id);
       if (!service) throw new ClientError(`the service ${plan.name} was removed while it was waited for`);
-      const left = this.#left.get(plan.wanted.name);
-      if (left) checkService(plan.name, left, service, this.#naming);
+      const applied = this.#appliedSpecs.get(plan.wanted.name);
+      if (applied) checkService(plan.name, applied, service, this.#naming);
       // An earlier update that was rolled back is what the file asks for, when nothing had to be changed.
       const progress = progressOf({ ...service, rollbackWanted: plan.action === "keep" });
-      judged.set(plan.wanted.name, { plan, view: service, progress });
+      assessed.set(plan.wanted.name, { plan, view: service, progress });
     }
     if (!this.#hasBegun) {
-      for (const [name, { progress }] of judged) if (!progress.converged) this.#failedBefore.add(name);
+      for (const [name, { progress }] of assessed) if (!progress.converged) this.#failedBefore.add(name);
     }
     this.#hasBegun = true;
-    return judged;
+    return assessed;
   }
 
-  /** @throws RolloutError when a service that matters does not come to run */
-  #checkFailures(judged: ReadonlyMap<string, AssessedService>): void {
+  /** Checks the services for permanent failures and crash loops. @throws RolloutError when a service that matters fails to start */
+  #checkFailures(assessed: ReadonlyMap<string, AssessedService>): void {
     // What did not run before must not keep others from being changed, perhaps to its benefit.
-    const counted = [...judged.values()].filter(
+    const counted = [...assessed.values()].filter(
       ({ plan }) =>
         this.#isAwaited(plan) ||
         (!this.#options.detach && (this.#isApplied || !this.#failedBefore.has(plan.wanted.name))),
@@ -163,7 +166,10 @@ export class Rollout {
     if (loop) this.#giveUp(loop.service, `service ${loop.service.plan.name} does not come to run: ${loop.reason}`);
   }
 
-  /** @throws RolloutError unless others are still to be started, and all of them can do without the service */
+  /**
+   * Handles a failed service: warns if it is only an optional dependency, and otherwise fails the rollout.
+   * @throws RolloutError unless others are still to be started, and all of them can do without the service
+   */
   #giveUp({ plan, view }: AssessedService, reason: string): void {
     const { name } = plan.wanted;
     const dependencies = this.#plans
@@ -177,23 +183,23 @@ export class Rollout {
     this.#givenUp.add(name);
   }
 
-  #statesOf(judged: ReadonlyMap<string, AssessedService>): readonly ServiceState[] {
+  #statesOf(assessed: ReadonlyMap<string, AssessedService>): readonly ServiceState[] {
     return this.#plans.map(({ wanted }) => ({
       name: wanted.name,
-      progress: judged.get(wanted.name)?.progress,
-      waitsFor: this.#applied.has(wanted.name) ? [] : this.#openDependencies(wanted, judged),
+      progress: assessed.get(wanted.name)?.progress,
+      waitsFor: this.#applied.has(wanted.name) ? [] : this.#unmetDependencies(wanted, assessed),
     }));
   }
 
-  #openDependencies({ dependsOn }: StackService, judged: ReadonlyMap<string, AssessedService>): readonly string[] {
+  #unmetDependencies({ dependsOn }: StackService, assessed: ReadonlyMap<string, AssessedService>): readonly string[] {
     if (this.#options.ignoreOrder) return [];
-    const isOpen = ({ service, condition }: Dependency) => {
-      const first = judged.get(service);
+    const isUnmet = ({ service, condition }: Dependency) => {
+      const first = assessed.get(service);
       if (!first) return this.#plans.some(({ wanted }) => wanted.name === service);
       const { view, progress } = first;
       return !this.#givenUp.has(service) && !isReached(condition, view.service, progress);
     };
-    return dependsOn.filter(isOpen).map(({ service, condition }) => `${service} to ${GOALS[condition]}`);
+    return dependsOn.filter(isUnmet).map(({ service, condition }) => `${service} to ${GOALS[condition]}`);
   }
 
   /** Creates and updates the services that wait for nothing. @returns whether there were any */
@@ -211,7 +217,7 @@ export class Rollout {
     await changeService(this.#connection, live, (present) => {
       if (live.spec) checkSpec(name, live.spec, present, this.#naming);
       const merged = mergedSpec(present, spec, this.#naming, !wanted.hasReplicas);
-      this.#left.set(wanted.name, merged);
+      this.#appliedSpecs.set(wanted.name, merged);
       return merged;
     });
     this.#options.changed({ id: live.id, name }, "updated");
@@ -224,7 +230,7 @@ export class Rollout {
       { spec },
     );
     if (!service) throw new ClientError(`the manager accepted the service ${name} and did not say its id`);
-    this.#left.set(key, service.spec ?? spec);
+    this.#appliedSpecs.set(key, service.spec ?? spec);
     this.#options.changed({ id: service.id, name }, "created");
     return service.id;
   }
@@ -236,7 +242,7 @@ export class Rollout {
     return this.#convergedAtMs !== undefined && now() - this.#convergedAtMs >= verifyMs;
   }
 
-  /** Tells whether services that are not there yet depend on this one. */
+  /** Tells whether services that have not been applied yet depend on this one. */
   #isAwaited({ wanted: { name } }: ServicePlan): boolean {
     return this.#plans.some(
       ({ wanted }) => !this.#applied.has(wanted.name) && wanted.dependsOn.some(({ service }) => service === name),
@@ -250,8 +256,8 @@ const GOALS: Readonly<Record<Dependency["condition"], string>> = {
   completed: "complete",
 };
 
-/** Says which services are not there yet, and why. */
-function openText(states: readonly ServiceState[]): string {
+/** Describes which services have not converged, and why. */
+function pendingText(states: readonly ServiceState[]): string {
   return states
     .filter(({ progress }) => !progress?.converged)
     .map(({ name, progress, waitsFor }) => {

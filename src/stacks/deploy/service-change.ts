@@ -1,4 +1,4 @@
-/** Computes what a deployment makes of a service that is there: as little as possible of it changes. The module is pure. */
+/** Computes the minimal update of an existing service. The module is pure. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { containerOf } from "../../model/workload.js";
 import { fieldsOf, type Naming, PARTS, type Part } from "./service-fields.js";
@@ -22,16 +22,16 @@ export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: 
 }
 
 /** The parts whose changes replace no task by themselves. */
-const GENTLE: ReadonlySet<Part> = new Set(["labels", "placement", "mode", "update", "rollback"]);
+const IN_PLACE_PARTS: ReadonlySet<Part> = new Set(["labels", "placement", "mode", "update", "rollback"]);
 
 /** Tells whether tasks have to be replaced for a change. */
 export function replacesTasks(changes: readonly FieldChange[]): boolean {
-  return changes.some(({ part }) => !GENTLE.has(part));
+  return changes.some(({ part }) => !IN_PLACE_PARTS.has(part));
 }
 
 /**
  * Returns the specification to send.
- * @param live the present specification: what is equal in it is taken over as it is written there, since a manager replaces tasks for less
+ * @param live the present specification: equivalent parts are copied from it, since a manager replaces tasks even for a different spelling
  * @param keepsReplicas whether the present number of replicas stays
  */
 export function mergedSpec(
@@ -61,7 +61,7 @@ export function mergedSpec(
             logDriver: pickOfTask("logDriver"),
             networks: pickOfTask("networks"),
             placement: placementOf(live.task, scaled.task, changed.has("placement")),
-            // What someone has replaced by force stays replaced.
+            // Resetting the counter of forced updates would replace the tasks again.
             forceUpdate: live.task.forceUpdate,
             resourceReferences: live.task.resourceReferences,
           }

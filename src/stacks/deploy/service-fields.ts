@@ -189,7 +189,7 @@ function* runtimeFields(task: TaskSpec | undefined, naming: Naming): Iterable<re
   yield* named("container label", labels);
   yield* named("sysctl", sysctls);
   for (const { target = "", source = "", ...mount } of mounts) {
-    yield [`mount ${target}`, text({ type: "BIND", source: withoutEnd(source), ...mount })];
+    yield [`mount ${target}`, text({ type: "BIND", source: withoutTrailingSlash(source), ...mount })];
   }
   for (const { name = "", ...limits } of ulimits) yield [`ulimit ${name}`, text(limits)];
   yield ["capability add", listText([...capabilityAdd].sort())];
@@ -205,8 +205,8 @@ function* runtimeFields(task: TaskSpec | undefined, naming: Naming): Iterable<re
   }
 }
 
-/** Engines take a path with a slash at its end for the same. */
-function withoutEnd(path: string): string {
+/** Removes a trailing slash, which makes no difference to the engine. */
+function withoutTrailingSlash(path: string): string {
   return path.length > 1 ? path.replace(/\/$/, "") : path;
 }
 
@@ -217,7 +217,7 @@ interface File {
   readonly mode: number;
 }
 
-/** A file is known by its name in the task; which secret or config it is may change. */
+/** Returns the field for a mounted secret or config. Its key is the file name in the task, since the source may change. */
 function fileField(kind: "secret" | "config", source: string, file: File | undefined): readonly [string, string] {
   const { name = "", uid = "", gid = "", mode = 0 } = file ?? {};
   const owner = (uid || "0") === "0" && (gid || "0") === "0" ? "" : ` of ${uid || 0}:${gid || 0}`;

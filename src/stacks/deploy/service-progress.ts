@@ -1,4 +1,4 @@
-/** Judges how far a service of a stack is, and what others may start after it. The module is pure. */
+/** Determines the progress of a stack's service, and whether its dependents may start. The module is pure. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { assess } from "../../client/convergence/assess.js";
@@ -9,8 +9,8 @@ import { readWorkload } from "../../model/workload.js";
 import type { Dependency } from "../stack.js";
 
 /**
- * Returns how far a service is. A task that has completed and is not to be restarted is a success, as Compose files have it for migrations and the like;
- * elsewhere only the tasks of jobs are meant to complete.
+ * Returns the progress of a service. A task that has completed and is not to be restarted is a success, as Compose files have it for migrations and the
+ * like; elsewhere only the tasks of jobs are meant to complete.
  */
 export function progressOf(view: ServiceView): Progress {
   const done = isJob(view.service.spec) ? [] : completedSlots(view);
@@ -47,7 +47,7 @@ function withFewer(service: Service, done: number): Service {
   return { ...service, spec: { ...service.spec, mode: { $case: "replicated", value: { replicas } } } };
 }
 
-/** Tells whether a service is as far as another one needs it. */
+/** Returns whether a service meets a `depends_on` condition. */
 export function isReached(condition: Dependency["condition"], service: Service, progress: Progress): boolean {
   const { wanted, running, completed = 0, slots } = progress;
   if (wanted === undefined) return false;

@@ -1,4 +1,4 @@
-/** Reads how the services of a stack do, all at once: a stack may have many. */
+/** Reads the state of all services of a stack with a fixed number of calls, since a stack may have many. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";

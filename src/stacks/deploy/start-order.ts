@@ -6,16 +6,16 @@ import type { StackService } from "../stack.js";
 export function inStartOrder(services: readonly StackService[]): readonly StackService[] {
   const byName = new Map(services.map((service) => [service.name, service]));
   const ordered = new Set<StackService>();
-  const visit = (service: StackService, way: readonly string[]): void => {
+  const visit = (service: StackService, path: readonly string[]): void => {
     if (ordered.has(service)) return;
-    const at = way.indexOf(service.name);
+    const at = path.indexOf(service.name);
     if (at >= 0) {
-      const circle = [...way.slice(at), service.name].join(" → ");
-      throw new ClientError(`depends_on leads in a circle, so that none of these services can start first: ${circle}`);
+      const cycle = [...path.slice(at), service.name].join(" → ");
+      throw new ClientError(`depends_on leads in a circle, so that none of these services can start first: ${cycle}`);
     }
     for (const { service: name } of service.dependsOn) {
       const first = byName.get(name);
-      if (first) visit(first, [...way, service.name]);
+      if (first) visit(first, [...path, service.name]);
     }
     ordered.add(service);
   };

@@ -34,7 +34,7 @@ export class AttachedNetworks {
     }
   }
 
-  /** @throws ApiError when the daemon refuses them */
+  /** Sets the cluster networks of a container. @throws ApiError when the daemon refuses them */
   async set(containerId: string, { mode, networks }: RequestedNetworks): Promise<void> {
     const requested = networks.map(({ target, aliases, addresses }) => ({
       target,
@@ -73,7 +73,7 @@ export class AttachedNetworks {
     return found !== undefined;
   }
 
-  /** @returns undefined when the cluster has no such network; "unknown" when it does not answer here */
+  /** Looks a network up in the cluster. @returns undefined when the cluster has no such network; "unknown" when it does not answer here */
   async #find(call: ServerCall, name: string): Promise<ClusterNetwork | undefined | "unknown"> {
     const inspect = routeOf(this.#backends, "GET", "/networks/{id}")!;
     try {

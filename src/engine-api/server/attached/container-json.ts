@@ -104,7 +104,7 @@ function endpoint(
     DriverOpts: null,
     NetworkID: network?.id ?? "",
     EndpointID: attachmentId,
-    // As on Docker's overlays, the way out leads over another network.
+    // As on Docker's overlays, the default route uses another network.
     Gateway: "",
     IPAddress: ip,
     IPPrefixLen: Number(length),

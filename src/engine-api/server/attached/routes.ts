@@ -20,8 +20,8 @@ import {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A container may start slowly, and a requested address may be quarantined for a minute. */
-const START_LIMIT_MS = 600_000;
+/** The timeout of a start is generous: a container may start slowly, and a requested address may be quarantined for a minute. */
+const START_TIMEOUT_MS = 600_000;
 const UNKNOWN_RUNTIME = /unknown.*runtime.*tswarm/i;
 /** The engine appends the OCI runtime's error to its own message. */
 const REASON = /: tswarm: (.+?)(?:: unknown)?$/s;
@@ -44,7 +44,7 @@ export function attachedRoutes({ engine }: Backends, networks: AttachedNetworks)
       if ((await networks.containers()).length === 0) return TO_ENGINE;
       const { method, url } = call;
       const body = (await call.text()) || undefined;
-      const answer = await engine.request({ method, url, ...(body && { body }), timeoutMs: START_LIMIT_MS });
+      const answer = await engine.request({ method, url, ...(body && { body }), timeoutMs: START_TIMEOUT_MS });
       throwReason(answer);
       return { status: answer.status, body: answer.body };
     },
@@ -176,7 +176,9 @@ function isNamed({ attached }: AttachedContainer, target: string, name: string):
   return target === name || names.some((both) => both.includes(target) && both.includes(name));
 }
 
-/** Filters are an object of lists or, from old clients, of objects whose keys count. The engine has refused what is neither. */
+/**
+ * Parses the parameter `filters`, which is an object of lists or, from old clients, of objects whose keys count. The engine has refused what is neither.
+ */
 function parseFilters(text: string | null): Readonly<Record<string, readonly string[]>> {
   const filters = JSON.parse(text || "{}") as Readonly<Record<string, readonly string[] | object>>;
   return Object.fromEntries(
@@ -191,7 +193,7 @@ function mixed(ofCluster: string, ofEngine: string): ApiError {
   return new ApiError(400, `a container on ${ofCluster}, a network of the cluster, cannot be on ${name} as well`);
 }
 
-/** @throws ApiError with the reason alone, when the OCI runtime has given one */
+/** Throws if the engine has responded with an error. @throws ApiError with the reason alone, when the OCI runtime has given one */
 function throwReason({ status, body }: EngineResponse): void {
   if (status < 400) return;
   const { message = "" } = (body ?? {}) as { readonly message?: string };

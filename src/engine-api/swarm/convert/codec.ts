@@ -7,7 +7,11 @@ import { ApiError } from "../../route.js";
 /** Converts one kind of value. Neither direction sees a value that is not set. */
 export interface Codec<T> {
   encode(value: T, version: number): unknown;
-  /** @param where the path of the value in the body, for messages @throws ApiError when the value has the wrong form */
+  /**
+   * Converts the API's JSON to the value in a message.
+   * @param where the path of the value in the body, for messages
+   * @throws ApiError when the value has the wrong form
+   */
   decode(json: unknown, version: number, where: string): T;
   /** Tells whether a value means the same as none. Docker leaves such a value out, for example an empty list. */
   isNone?(value: T): boolean;
@@ -23,7 +27,7 @@ export type Fields<M> = Readonly<Record<string, FieldOf<M>>>;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
-/** @throws ApiError in the words of Docker, which calls any JSON that it cannot use invalid */
+/** Rejects a value of the wrong type. @throws ApiError with Docker's prefix "invalid JSON" */
 export function wrongForm(where: string, expected: string): never {
   throw new ApiError(400, `invalid JSON: ${where || "the body"} is not ${expected}`);
 }
@@ -45,7 +49,7 @@ export function pathOf(where: string, key: string | number): string {
   return where === "" ? String(key) : `${where}.${key}`;
 }
 
-/** @param make returns the message with the defaults of all its fields */
+/** Builds the codec of a message from the table of its fields. @param make returns the message with the defaults of all its fields */
 export function objectCodec<M extends object>(make: () => M, fields: Fields<M>): Codec<M> {
   const entries = Object.entries(fields) as [string, readonly [keyof M, Codec<unknown>, number?]][];
   const byLowerCase = new Map(entries.map((entry) => [entry[0].toLowerCase(), entry]));
@@ -63,12 +67,12 @@ export function objectCodec<M extends object>(make: () => M, fields: Fields<M>):
       const message = make();
       // Clients send few of the fields that there are.
       for (const [sent, value] of Object.entries(given)) {
-        // Go cannot tell an empty text from none either, also where a word is expected.
+        // As in Go, an empty string means unset, also for an enum.
         if (value === null || value === "") continue;
         const entry = byLowerCase.get(sent.toLowerCase());
         if (entry === undefined) continue;
         const [key, [name, codec, since = 0]] = entry;
-        // A name in the right case counts more than another.
+        // A key in the exact case takes precedence.
         if (version < since || (sent !== key && Object.hasOwn(given, key))) continue;
         const decoded = codec.decode(value, version, pathOf(where, key));
         if (!codec.isNone?.(decoded)) message[name] = decoded as M[keyof M];
@@ -78,7 +82,7 @@ export function objectCodec<M extends object>(make: () => M, fields: Fields<M>):
   };
 }
 
-/** A list, which Docker leaves out when it is empty. */
+/** Returns the codec of a list, which is omitted when it is empty. */
 export function listOf<T>(codec: Codec<T>): Codec<readonly T[]> {
   return {
     encode: (values, version) => values.map((value) => codec.encode(value, version)),
@@ -91,7 +95,7 @@ export function listOf<T>(codec: Codec<T>): Codec<readonly T[]> {
   };
 }
 
-/** The same value, which is also written when it is zero or empty. */
+/** Returns a codec that also writes zero and empty values, like a Go field without `omitempty`. */
 export function always<T>({ encode, decode }: Codec<T>): Codec<T> {
   return { encode, decode };
 }

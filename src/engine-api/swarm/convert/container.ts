@@ -41,7 +41,7 @@ const isolation = enumCodec<Isolation>(
   (word) => `invalid Isolation: "${word}"`,
 );
 
-/** Without the limit on processes, which the API has among the resources. */
+/** The codec of ContainerSpec. It omits the pids limit, which the API has under `Resources`. */
 export const containerSpec = objectCodec<ContainerSpec>(() => ContainerSpec.fromPartial({}), {
   Image: ["image", text],
   Labels: ["labels", textMap],

@@ -42,7 +42,7 @@ export const endpointSpec = objectCodec<EndpointSpec>(() => EndpointSpec.fromPar
   Ports: ["ports", listOf(port)],
 });
 
-/** An address that is not known yet is left out: clients refuse a whole list of services because of one that is empty. */
+/** Converts a service's endpoint. Unallocated virtual IPs are omitted, because one empty address makes clients reject a whole list. */
 export function endpointToJson(endpoint: Endpoint | undefined, version: number): object {
   const { spec, ports = [], virtualIps = [] } = endpoint ?? {};
   const known = virtualIps.filter(({ addr }) => addr !== "");

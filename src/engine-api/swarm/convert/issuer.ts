@@ -12,12 +12,14 @@ interface Element {
   readonly content: Buffer;
 }
 
+/** The DER tag of a SEQUENCE (X.690). */
 const SEQUENCE = 0x30;
-/** The fields before the issuer: the serial number and the signature's algorithm. The version, which may be missing, has this tag. */
+/** The tag of the optional version field of a TBSCertificate (RFC 5280, section 4.1). */
 const VERSION = 0xa0;
+/** The serial number and the signature algorithm precede the issuer. */
 const FIELDS_BEFORE_ISSUER = 2;
 
-/** @returns undefined where there is no readable certificate */
+/** Returns the issuer name and the public key of a root certificate in PEM. @returns undefined where there is no readable certificate */
 export function issuerOf(pem: Buffer): Issuer | undefined {
   try {
     const certificate = new X509Certificate(pem);

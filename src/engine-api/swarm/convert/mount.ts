@@ -53,7 +53,7 @@ function parsedOptions(text: string): unknown {
   }
 }
 
-/** `[["uid","1000"],["noexec"]]`, which SwarmKit keeps as the JSON text itself. */
+/** The codec of tmpfs options such as `[["uid","1000"],["noexec"]]`, which SwarmKit keeps as the JSON text itself. */
 const tmpfsFlags: Codec<string> = {
   encode: parsedOptions,
   decode: (json, version, where) => JSON.stringify(listOf(listOf(text)).decode(json, version, where)),

@@ -14,7 +14,7 @@ const ipamConfig = objectCodec<IPAMConfig>(() => IPAMConfig.fromPartial({}), {
   AuxiliaryAddresses: ["reserved", textMap],
 });
 
-/** The same within a task, where the API has other names for it. */
+/** The codec of an IPAM configuration in a task's network attachment, where the API uses other field names. */
 const attachedIpamConfig = objectCodec<IPAMConfig>(() => IPAMConfig.fromPartial({}), {
   Subnet: ["subnet", text],
   Range: ["range", text],

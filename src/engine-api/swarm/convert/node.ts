@@ -69,7 +69,7 @@ const description = objectCodec<NodeDescription>(() => NodeDescription.fromParti
   TLSInfo: ["tlsInfo", tlsInfo],
 });
 
-const noWord = (word: string): string => `invalid state: "${word}"`;
+const invalidState = (word: string): string => `invalid state: "${word}"`;
 
 const status = objectCodec<NodeStatus>(() => NodeStatus.fromPartial({}), {
   State: [
@@ -81,7 +81,7 @@ const status = objectCodec<NodeStatus>(() => NodeStatus.fromPartial({}), {
         [NodeState.READY]: "ready",
         [NodeState.DISCONNECTED]: "disconnected",
       },
-      noWord,
+      invalidState,
     ),
   ],
   Message: ["message", text],
@@ -98,7 +98,7 @@ const managerStatus = objectCodec<ManagerStatus>(() => ManagerStatus.fromPartial
         [Reachability.UNREACHABLE]: "unreachable",
         [Reachability.REACHABLE]: "reachable",
       },
-      noWord,
+      invalidState,
     ),
   ],
   Addr: ["addr", text],

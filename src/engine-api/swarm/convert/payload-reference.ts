@@ -54,7 +54,7 @@ const configReference: Codec<ConfigReference> = {
   },
 };
 
-/** A reference without a target makes clients fail, so it is not shown. */
+/** Returns the codec of a list of references that omits those without a target, on which clients fail. */
 function withTarget<T extends { readonly target: unknown }>(codec: Codec<T>): Codec<readonly T[]> {
   const all = listOf(codec);
   return {

@@ -1,4 +1,4 @@
-/** Secrets and configs, which the API writes alike; but it never shows the data of a secret. */
+/** Converts secrets and configs. The API has the same form for both, but never returns the data of a secret. */
 import type { Config, Secret } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ConfigSpec, SecretSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { objectCodec } from "./codec.js";

@@ -1,6 +1,6 @@
 /**
  * Shows processes as containers. Clients of the API know nothing else, and many fail on a service without a ContainerSpec: its image then says what
- * runs, and everything that a process shares with a container stands where clients look for it.
+ * runs, and everything that a process shares with a container is in the usual field.
  */
 import { ContainerSpec, type TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
@@ -59,8 +59,8 @@ function pick(from: Partial<Shared>): Partial<Shared> {
 }
 
 /**
- * Returns the task that a client means when it sends a service back that is no container: the same runtime, with what the client has changed. A
- * client that has given it another image wants a container from now on.
+ * Restores the runtime of a non-container service that a client sends back as a container, and applies the client's changes to it. If the client has
+ * changed the image, the task becomes a container.
  * @param before the task as it was shown to the client
  */
 export function sameRuntime(wanted: TaskSpec, before: TaskSpec | undefined): TaskSpec {

@@ -17,7 +17,7 @@ const discrete = objectCodec<DiscreteGenericResource>(() => DiscreteGenericResou
   Value: ["value", always(int64)],
 });
 
-/** What a node has besides processors and memory: `{"NamedResourceSpec": …}` or `{"DiscreteResourceSpec": …}`. */
+/** The codec of a generic resource, such as a GPU: `{"NamedResourceSpec": …}` or `{"DiscreteResourceSpec": …}`. */
 const genericResource: Codec<GenericResource> = {
   encode({ resource }, version) {
     if (resource?.$case === "namedResourceSpec") return { NamedResourceSpec: named.encode(resource.value, version) };

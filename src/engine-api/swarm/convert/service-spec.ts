@@ -74,7 +74,7 @@ const mode: Codec<Mode> = {
   },
 };
 
-/** Docker's service that says nothing else has one replica. */
+/** Docker's default mode of a service. */
 const ONE_REPLICA: Mode = { $case: "replicated", value: { replicas: 1 } };
 
 /** `TaskTemplate` must be there, and says which runtime a service has. */

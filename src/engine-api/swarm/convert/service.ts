@@ -34,7 +34,7 @@ export function serviceToJson(service: Service, version: number): object {
   };
 }
 
-/** How many tasks a service has, which the API adds to it for callers that have asked for it. */
+/** Converts a service's task counts, which clients request with `status=true`. */
 export function statusToJson({ runningTasks, desiredTasks, completedTasks }: ServiceStatus): object {
   return { RunningTasks: runningTasks, DesiredTasks: desiredTasks, CompletedTasks: completedTasks };
 }

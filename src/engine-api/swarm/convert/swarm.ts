@@ -16,7 +16,7 @@ import { driver } from "./mount.js";
 import { metaToJson, withAnnotations } from "./object-meta.js";
 import { bool, duration, enumCodec, int64, text, textBytes, textMap, uint32, uint64 } from "./values.js";
 
-/** What a swarm has where a client says nothing: a request is the whole specification, nothing of the previous one is kept. */
+/** The defaults of fields that a client omits. An update replaces the whole specification, so previous values are not kept. */
 const DEFAULTS = {
   orchestration: { taskHistoryRetentionLimit: 5 },
   raft: {
@@ -104,7 +104,7 @@ export function swarmToJson(cluster: Cluster, version: number): object {
   return { ...clusterToJson(cluster, version), JoinTokens: { Worker: worker, Manager: manager } };
 }
 
-/** The key of a root is never shown, and without it the certificate would make the next update a new root. */
+/** Redacts the CA's signing key and certificate. Sent back without its key, the certificate would request a root rotation. */
 function withoutSecrets(spec: ClusterSpec): ClusterSpec {
   const none = { signingCaCert: Buffer.alloc(0), signingCaKey: Buffer.alloc(0) };
   return {

@@ -1,4 +1,4 @@
-/** The part of a service that its tasks are made of. */
+/** Converts the task template of a service. */
 import { type ContainerSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   NetworkAttachmentConfig,
@@ -59,7 +59,7 @@ const placement = objectCodec<Placement>(() => Placement.fromPartial({}), {
   Platforms: ["platforms", listOf(platform)],
 });
 
-/** What a task may use at most. The limit on processes belongs to the container in SwarmKit's messages. */
+/** The resource limits of a task. The limit on processes belongs to the container in SwarmKit's messages. */
 interface Limits extends Resources {
   readonly pids: number;
 }
@@ -95,7 +95,7 @@ function requirementsOf(given: ResourceRequirements | undefined, pids: number): 
   return { limits: hasLimits ? { ...(most ?? Resources.fromPartial({})), pids } : undefined, reservations };
 }
 
-/** The words for runtimes; an empty one means containers. */
+/** The API's names of runtimes; an empty one means containers. */
 const CONTAINER = "container";
 const PLUGIN = "plugin";
 

@@ -4,7 +4,7 @@ import type { Timestamp } from "../../../api/generated/google/protobuf/timestamp
 import { ApiError } from "../../route.js";
 import { asObject, type Codec, wrongForm } from "./codec.js";
 
-/** A text, which Docker leaves out when it is empty. */
+/** The codec of a string, which is omitted when it is empty. */
 export const text: Codec<string> = {
   encode: (value) => value,
   decode: (json, _version, where) => (typeof json === "string" ? json : wrongForm(where, "a text")),
@@ -17,22 +17,22 @@ export const bool: Codec<boolean> = {
   isNone: (value) => !value,
 };
 
-function wholeNumber(least: number, most: number): Codec<number> {
+function integer(min: number, max: number): Codec<number> {
   return {
     encode: (value) => value,
     decode(json, _version, where) {
-      if (typeof json !== "number" || !Number.isInteger(json) || json < least || json > most)
-        return wrongForm(where, `a whole number from ${least} to ${most}`);
+      if (typeof json !== "number" || !Number.isInteger(json) || json < min || json > max)
+        return wrongForm(where, `a whole number from ${min} to ${max}`);
       return json;
     },
     isNone: (value) => value === 0,
   };
 }
 
-export const int64 = wholeNumber(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-export const uint64 = wholeNumber(0, Number.MAX_SAFE_INTEGER);
-export const int32 = wholeNumber(-(2 ** 31), 2 ** 31 - 1);
-export const uint32 = wholeNumber(0, 2 ** 32 - 1);
+export const int64 = integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+export const uint64 = integer(0, Number.MAX_SAFE_INTEGER);
+export const int32 = integer(-(2 ** 31), 2 ** 31 - 1);
+export const uint32 = integer(0, 2 ** 32 - 1);
 
 export const ratio: Codec<number> = {
   // The message has single precision, and Docker writes the shortest number that gives the same one.
@@ -42,7 +42,7 @@ export const ratio: Codec<number> = {
 
 type TextMap = { [key: string]: string };
 
-/** A free map: its keys are the user's and keep their case. */
+/** The codec of a string map such as labels, whose keys keep their case. */
 export const textMap: Codec<TextMap> = {
   encode: (value) => value,
   decode(json, _version, where) {
@@ -94,7 +94,11 @@ export const duration: Codec<Duration> = {
   isNone: ({ seconds, nanos }) => seconds === 0 && nanos === 0,
 };
 
-/** @param words the API's name for each value of the enum @param refusal returns Docker's message for an unknown name */
+/**
+ * Returns the codec of an enum, whose names are read case-insensitively.
+ * @param words the API's name for each value of the enum
+ * @param refusal returns Docker's message for an unknown name
+ */
 export function enumCodec<T extends number>(
   words: Readonly<Record<T, string>>,
   refusal: (word: string) => string,

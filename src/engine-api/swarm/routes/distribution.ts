@@ -5,8 +5,9 @@ import { ApiError } from "../../route.js";
 import type { Handlers } from "../handlers.js";
 import { credentialsOf } from "../registry-auth.js";
 
+/** The timeout of a lookup. It allows for several round trips to a registry, and bounds how long an unreachable one delays `docker service create`. */
 const TIMEOUT_MS = 15_000;
-/** What a registry tells of an image with several platforms, and of one with a single one. */
+/** The OCI media types of a multi-platform image and of a single-platform one. */
 const INDEX = "application/vnd.oci.image.index.v1+json";
 const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 

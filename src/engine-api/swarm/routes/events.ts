@@ -26,13 +26,13 @@ async function* linesOf(
   endsInMs: number,
 ): AsyncGenerator<Uint8Array> {
   if (endsInMs <= 0) return;
-  const isOver = new AbortController();
-  const end = () => isOver.abort();
+  const controller = new AbortController();
+  const end = () => controller.abort();
   const timer = setTimeout(end, Math.min(endsInMs, MAX_MS));
   call.signal.addEventListener("abort", end, { once: true });
   if (call.signal.aborted) end();
   try {
-    yield* eventsOf(cluster.manager(), (event) => isWantedEvent(event, filters), isOver.signal);
+    yield* eventsOf(cluster.manager(), (event) => isWantedEvent(event, filters), controller.signal);
   } finally {
     clearTimeout(timer);
     call.signal.removeEventListener("abort", end);

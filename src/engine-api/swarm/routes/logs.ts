@@ -22,11 +22,12 @@ const RAW = "application/vnd.docker.raw-stream";
 /** The first API version that has a type for streams of frames. */
 const FRAMES_SINCE = 42;
 
-/** An election takes a few seconds, and a manager's restart not much longer. */
+/** The limit on consecutive retries, about a minute in all: an election takes a few seconds, and a manager's restart not much longer. */
 const MAX_FAILURES = 60;
-const PAUSE_MS = 1000;
+/** The delay between retries. Output resumes soon after an election, without many followers flooding a manager that is starting. */
+const RETRY_DELAY_MS = 1000;
 
-const ONE: LogSelector = { serviceIds: [], nodeIds: [], taskIds: [] };
+const EMPTY_SELECTOR: LogSelector = { serviceIds: [], nodeIds: [], taskIds: [] };
 
 export const logHandlers: Handlers = {
   "GET /services/{id}/logs": async (cluster, call) => {
@@ -34,14 +35,14 @@ export const logHandlers: Handlers = {
     const connection = cluster.manager();
     const { id, spec } = await findService(connection, call.params.id!);
     const isTerminal = containerOf(spec?.task)?.tty ?? false;
-    return streamOf(call, connection, { ...ONE, serviceIds: [id] }, options, isTerminal);
+    return streamOf(call, connection, { ...EMPTY_SELECTOR, serviceIds: [id] }, options, isTerminal);
   },
 
   "GET /tasks/{id}/logs": async (cluster, call) => {
     const options = optionsOf(call);
     const connection = cluster.manager();
     const { id, spec } = await findTask(connection, call.params.id!);
-    return streamOf(call, connection, { ...ONE, taskIds: [id] }, options, containerOf(spec)?.tty ?? false);
+    return streamOf(call, connection, { ...EMPTY_SELECTOR, taskIds: [id] }, options, containerOf(spec)?.tty ?? false);
   },
 };
 
@@ -90,7 +91,7 @@ async function* framesOf(
   }
 }
 
-/** Reads lines. While a client follows them, reading is taken up again when the leader changes or the manager restarts. */
+/** Reads lines. While a client follows them, reading resumes when the leader changes or the manager restarts. */
 async function* messagesOf(
   connection: Connection,
   selector: LogSelector,
@@ -110,10 +111,10 @@ async function* messagesOf(
       }
       return;
     } catch (error) {
-      const isPassing =
+      const isTransient =
         error instanceof UnreachableError || (error instanceof RpcError && error.code === Status.UNAVAILABLE);
-      if (!options.follow || !isPassing || failures >= MAX_FAILURES) throw error;
+      if (!options.follow || !isTransient || failures >= MAX_FAILURES) throw error;
     }
-    await pause(PAUSE_MS, undefined, { signal }).catch(() => undefined);
+    await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);
   }
 }

@@ -29,10 +29,10 @@ const NOT_MEMBER = "This node is not part of a swarm";
 const JOINING =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "docker info" command to see the current swarm status of your node.';
 
-/** After this time the client is told that joining continues in the background. */
-const JOIN_MS = 20_000;
-/** The first start of a manager, and the end of a node's tasks, take some seconds on a slow host. */
-const LONG_MS = 120_000;
+/** After this time the client is told that joining continues in the background. Docker waits equally long. */
+const JOIN_TIMEOUT_MS = 20_000;
+/** The timeout of init, leave and unlock. It is generous, because they wait for a manager to start or for the node's tasks to stop. */
+const LIFECYCLE_TIMEOUT_MS = 120_000;
 
 const initRequest = objectCodec<InitClusterRequest & { readonly autolock: boolean }>(
   () => ({ ...InitClusterRequest.fromPartial({ availability: Availability.ACTIVE }), autolock: false }),
@@ -59,9 +59,10 @@ const joinRequest = objectCodec<JoinRequest>(() => JoinRequest.fromPartial({ ava
   Availability: ["availability", availability],
 });
 
+/** The port on which managers listen by default, the same as in Docker Swarm. */
 const DEFAULT_PORT = 2377;
 
-/** Managers may be named without a port, and IPv6 addresses then without brackets. */
+/** Adds the default port to a manager's address that has none, which may be a bare IPv6 address. */
 function withPort(address: string): string {
   if (isIPv6(address)) return `[${address}]:${DEFAULT_PORT}`;
   return /^[^:]+$|\]$/.test(address) ? `${address}:${DEFAULT_PORT}` : address;
@@ -77,7 +78,7 @@ const MEMBERS: readonly LocalNodeState[] = [
   LocalNodeState.NODE_LOCKED,
 ];
 
-/** Makes this node a member of a swarm. The daemon's own words are for people, and so are passed on as they are. */
+/** Makes this node a member of a swarm. The daemon's error messages are meant for users, and are passed on unchanged. */
 async function becomeMember<T>(node: Connection, call: () => Promise<T>): Promise<T> {
   try {
     return await call();
@@ -93,7 +94,7 @@ async function becomeMember<T>(node: Connection, call: () => Promise<T>): Promis
 const DEFAULT_POOL = "10.0.0.0/8";
 const DEFAULT_SUBNET = 24;
 
-/** docker always sends a prefix length for subnets, even without an address pool. */
+/** Returns the pool settings for a request without pools: docker always sends a prefix length for subnets, even without an address pool. */
 function subnetsOf({ defaultAddrPool: pools, defaultAddrPoolMaskLength: size }: InitClusterRequest) {
   if (pools.length > 0) return {};
   const isDefault = size === 0 || size === DEFAULT_SUBNET;
@@ -107,7 +108,7 @@ export const membershipHandlers: Handlers = {
     const encryptionConfig = autolock ? { autoLockManagers: true } : spec.encryptionConfig;
     const node = cluster.node();
     const wanted = { ...request, ...subnetsOf(request), spec: { ...spec, encryptionConfig } };
-    const { nodeId } = await becomeMember(node, () => node.call(LocalNodeService.init, wanted, LONG_MS));
+    const { nodeId } = await becomeMember(node, () => node.call(LocalNodeService.init, wanted, LIFECYCLE_TIMEOUT_MS));
     return { status: 200, body: nodeId };
   },
 
@@ -116,7 +117,7 @@ export const membershipHandlers: Handlers = {
     const request = { ...given, remoteAddrs: given.remoteAddrs.map(withPort) };
     const node = cluster.node();
     try {
-      await becomeMember(node, () => node.call(LocalNodeService.join, request, JOIN_MS));
+      await becomeMember(node, () => node.call(LocalNodeService.join, request, JOIN_TIMEOUT_MS));
     } catch (error) {
       throw error instanceof TimeoutError ? new ApiError(503, JOINING) : error;
     }
@@ -128,7 +129,7 @@ export const membershipHandlers: Handlers = {
     const { state } = await node.call(LocalNodeService.info, {});
     if (state === LocalNodeState.NODE_INACTIVE) throw new ApiError(503, NOT_MEMBER);
     try {
-      await node.call(LocalNodeService.leave, { force: isOn(call, "force") }, LONG_MS);
+      await node.call(LocalNodeService.leave, { force: isOn(call, "force") }, LIFECYCLE_TIMEOUT_MS);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       const isRefused = error.code === Status.FAILED_PRECONDITION;
@@ -143,7 +144,7 @@ export const membershipHandlers: Handlers = {
     const local = await localManager(connection);
     if (local && local.state !== ManagerState.MANAGER_LOCKED) throw new ApiError(409, "swarm is not locked");
     try {
-      await connection.call(LocalManagerService.unlock, request, LONG_MS);
+      await connection.call(LocalManagerService.unlock, request, LIFECYCLE_TIMEOUT_MS);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (error.code === Status.INVALID_ARGUMENT) throw new ApiError(400, "invalid key string");

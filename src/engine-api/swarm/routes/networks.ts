@@ -45,7 +45,7 @@ export const networkHandlers: Handlers = {
     const missing = new ApiError(404, `network ${given} not found`);
     if (scope !== "" && scope !== SCOPE) throw missing;
     const network = await findNetwork(cluster.manager(), given);
-    // What nodes have by themselves is the cluster's only for those who name it in a service; others mean that of this node.
+    // Without `scope=swarm`, the name of a predefined network means the local engine's network.
     if (scope === "" && predefinedNetwork(network)) throw missing;
     return { status: 200, body: networkToJson(network, call.version) };
   },
@@ -61,25 +61,26 @@ export const networkHandlers: Handlers = {
   },
 };
 
-/** Only here does Docker's daemon call it forbidden that a node has no manager. */
+/** Converts an error of network creation, the only route for which Docker's daemon reports a missing manager with 403 instead of 503. */
 async function forbidden(error: unknown, node: () => Connection): Promise<unknown> {
   const known = await toApiError(error, node);
-  const isAway = error instanceof UnreachableError && known instanceof ApiError && known.status === 503;
-  return isAway ? new ApiError(403, known.message) : known;
+  const isUnreachable = error instanceof UnreachableError && known instanceof ApiError && known.status === 503;
+  return isUnreachable ? new ApiError(403, known.message) : known;
 }
 
 /** The message for a network on which a task has not stopped yet. */
 const USED_BY_TASK = /is in use by task (\w+)$/;
-/** Tasks have ten seconds to stop, unless their service says otherwise. */
-const STOP_MS = 20_000;
-const PAUSE_MS = 100;
+/** How long the removal of a network waits for stopping tasks: twice their default grace period. */
+const STOP_TIMEOUT_MS = 20_000;
+/** The retry interval while tasks stop. It is short, because a user waits and many tasks exit immediately. */
+const RETRY_DELAY_MS = 100;
 
 /**
  * Removes a network that no service uses. Tasks of services that were removed just before may still be stopping: `docker stack rm` does not come
  * back for their network, so they are waited for.
  */
 async function removeUnused(connection: Connection, networkId: string, signal: AbortSignal): Promise<void> {
-  const endMs = Date.now() + STOP_MS;
+  const endMs = Date.now() + STOP_TIMEOUT_MS;
   for (;;) {
     try {
       await connection.call(ControlService.removeNetwork, { networkId, name: "" });
@@ -89,7 +90,7 @@ async function removeUnused(connection: Connection, networkId: string, signal: A
       const isLate = signal.aborted || Date.now() > endMs;
       if (taskId === "" || isLate || !(await isOrphan(connection, taskId))) throw error;
     }
-    await pause(PAUSE_MS);
+    await pause(RETRY_DELAY_MS);
   }
 }
 
@@ -100,14 +101,14 @@ async function isOrphan(connection: Connection, taskId: string): Promise<boolean
   return task.serviceId !== "" && (await listServices(connection, { idPrefixes: [task.serviceId] })).length === 0;
 }
 
-/** The filters of networks fit any part of a name or an id, unlike those of other objects. */
+/** Returns whether a network passes the filters. Unlike those of other objects, they match any substring of a name or an id. */
 function isWanted(network: Network, filters: Filters): boolean {
   const contains = (key: string, value: string): boolean => {
     const wanted = filters.get(key);
     return wanted.length === 0 || wanted.some((one) => value.includes(one));
   };
   const driver = network.driverState?.name || network.spec?.driverConfig?.name || "overlay";
-  // Each node has these by itself, and its engine lists them.
+  // Predefined networks are node-local, and the engine lists them.
   if (predefinedNetwork(network)) return false;
   return (
     contains("name", networkName(network)) &&

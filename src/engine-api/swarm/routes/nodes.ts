@@ -20,7 +20,7 @@ interface ShownNode {
   readonly json: string;
 }
 
-/** Shared with `/info`, which counts the nodes and is mostly requested together with their list. */
+/** The cache of converted nodes. It is shared with `/info`, which counts the nodes and is mostly requested together with their list. */
 export const shownNodes = new ConversionCache(ControlService.listNodes, (bytes, version): ShownNode => {
   const node = Node.decode(bytes);
   return { isManager: node.managerStatus !== undefined, json: JSON.stringify(nodeToJson(node, version)) };

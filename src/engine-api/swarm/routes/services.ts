@@ -32,7 +32,7 @@ const MODES: Readonly<Record<NonNullable<ServiceSpec["mode"]>["$case"], string>>
   globalJob: "global-job",
 };
 
-/** Clients expect containers alone unless they ask for plugins. What else a service runs is shown as a container. */
+/** Returns whether a runtime passes the filter `runtime`, whose default is containers. Processes count as containers. */
 export function hasRuntime(runtime: string, wanted: readonly string[]): boolean {
   const shown = runtime === "plugin" || runtime === "attachment" ? runtime : "container";
   return wanted.length === 0 ? shown === "container" : wanted.includes(shown) || wanted.includes(runtime);
@@ -46,7 +46,7 @@ const ROLLBACKS: Readonly<Record<string, Rollback>> = {
 
 interface ShownService {
   readonly id: string;
-  /** The API's word for it. */
+  /** The service's mode as the filter `mode` names it. */
   readonly mode: string;
   readonly runtime: string;
   readonly json: string;
@@ -127,6 +127,7 @@ async function create(connection: Connection, spec: ServiceSpec): Promise<Servic
   }
 }
 
+/** How long a creation waits for the allocator. It is short, because the wait is best effort and an allocation may stay pending. */
 const ALLOCATION_MS = 1000;
 /**
  * The pause before the first poll, which doubles with each further one, so that polling does not load the managers when many services are created at
@@ -165,7 +166,7 @@ async function readSpec(call: ApiCall, connection: Connection): Promise<ServiceS
   const task = spec.task!;
   const container = containerOf(task)!;
   const pullOptions = pullOptionsOf(call.headers) ?? container.pullOptions;
-  // The older place for networks counts only where the newer one has none.
+  // The deprecated `Networks` of the service applies only when the task template has none.
   const isOld = task.networks.length === 0;
   const networks = await withIds(connection, isOld ? spec.networks : task.networks);
   return {
@@ -180,7 +181,7 @@ async function readSpec(call: ApiCall, connection: Connection): Promise<ServiceS
   };
 }
 
-/** Services keep the ids of networks, in the order in which the client has named them. */
+/** Resolves the targets of network attachments to ids, and keeps their order. */
 function withIds(
   connection: Connection,
   networks: readonly NetworkAttachmentConfig[],

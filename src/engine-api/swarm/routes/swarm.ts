@@ -29,14 +29,14 @@ export const swarmHandlers: Handlers = {
     if (name !== "" && name !== NAME) throw new ApiError(400, `swarm spec must be named "${NAME}"`);
     const connection = cluster.manager();
     const { id: clusterId, spec: current } = await theCluster(connection);
-    // The valid client certificates are among the labels, and a client that does not speak of labels means none of them.
-    const isSilent = valueAt(asObject(body, ""), "Labels") === undefined;
+    // The valid client certificates are among the labels, so a request without `Labels` keeps the current ones.
+    const omitsLabels = valueAt(asObject(body, ""), "Labels") === undefined;
     await connection.call(ControlService.updateCluster, {
       clusterId,
       clusterVersion,
       spec: {
         ...spec,
-        annotations: { name: NAME, labels: isSilent ? (current?.annotations?.labels ?? {}) : labels, indices: [] },
+        annotations: { name: NAME, labels: omitsLabels ? (current?.annotations?.labels ?? {}) : labels, indices: [] },
       },
       rotation,
     });

@@ -42,7 +42,7 @@ export const taskHandlers: Handlers = {
   },
 };
 
-/** Names work in these filters too. An unknown one is an error and not an empty list, as with Docker's daemon. */
+/** Resolves the names or ids in a filter to ids. An unknown one is an error and not an empty list, as with Docker's daemon. */
 function idsOf(
   connection: Connection,
   find: (connection: Connection, given: string) => Promise<{ readonly id: string }>,
