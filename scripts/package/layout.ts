@@ -124,7 +124,7 @@ function layOutDocuments(project: string, modules: string, root: string, facts: 
     `${DOCUMENTS}/changelog.Debian.gz`,
     compressed(debianChangelog(facts.version, facts.maintainer, facts.epochSeconds)),
   );
-  for (const name of readdirSync(join(project, "docs")).filter((one) => one.endsWith(".md"))) {
+  for (const name of filesIn(join(project, "docs")).filter((one) => one.endsWith(".md"))) {
     write(root, `${DOCUMENTS}/${name}.gz`, compressed(readFileSync(join(project, "docs", name))));
   }
 }

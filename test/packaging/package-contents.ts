@@ -35,6 +35,7 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     "usr/share/doc/tswarm/changelog.gz",
     "usr/share/doc/tswarm/changelog.Debian.gz",
     "usr/share/doc/tswarm/install.md.gz",
+    "usr/share/doc/tswarm/design/packet-path.md.gz",
   ]) {
     t.true(statSync(join(root, path)).isFile(), path);
   }
