@@ -1,4 +1,4 @@
-/** Detects whether systemd started this very process, which may then be in a sandbox that is not meant for its tasks. */
+/** Supports a daemon that runs as a sandboxed systemd unit: detects that systemd started this process, and enters the host's mount namespace. */
 import { existsSync } from "node:fs";
 
 /** This folder exists only when systemd is process 1, see sd_booted(3). */

@@ -47,6 +47,7 @@ export interface CallStream<Request, Response> {
   readonly over: AbortSignal;
 }
 
+/** Builds the handler of a bidirectional streaming method. */
 export function streamHandler<Request, Response>(
   { path, requestDeserialize, responseSerialize }: CallMethod<Request, Response>,
   serve: (stream: CallStream<Request, Response>) => Promise<void>,

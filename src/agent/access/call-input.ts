@@ -4,13 +4,15 @@ import type { CallAnswer, CallInput } from "../../api/generated/tswarm/v1/access
 
 export type AnswerStream = ClientDuplexStream<CallAnswer, CallInput>;
 
-/** How many messages are read ahead. */
-const AHEAD = 4;
+/**
+ * The number of messages that are buffered before the stream is paused: enough to keep the handler busy, and few enough for backpressure to reach the caller.
+ */
+const READ_AHEAD_MESSAGES = 4;
 
 export class CallInputs implements AsyncIterable<Buffer> {
   readonly #stream: AnswerStream;
-  readonly #waiting: Buffer[] = [];
-  #isOver = false;
+  readonly #buffered: Buffer[] = [];
+  #hasEnded = false;
   #isDropped = false;
   #wake: () => void = () => {};
 
@@ -18,13 +20,13 @@ export class CallInputs implements AsyncIterable<Buffer> {
     this.#stream = stream;
     stream.on("data", ({ part }: CallInput) => {
       if (this.#isDropped) return;
-      if (part?.$case === "message") this.#waiting.push(part.value);
-      if (part?.$case === "end") this.#isOver = true;
-      if (this.#waiting.length >= AHEAD) stream.pause();
+      if (part?.$case === "message") this.#buffered.push(part.value);
+      if (part?.$case === "end") this.#hasEnded = true;
+      if (this.#buffered.length >= READ_AHEAD_MESSAGES) stream.pause();
       this.#wake();
     });
     const end = () => {
-      this.#isOver = true;
+      this.#hasEnded = true;
       this.#wake();
     };
     stream.on("end", end);
@@ -33,11 +35,11 @@ export class CallInputs implements AsyncIterable<Buffer> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     for (;;) {
-      const message = this.#waiting.shift();
+      const message = this.#buffered.shift();
       if (message) {
-        if (this.#waiting.length < AHEAD) this.#stream.resume();
+        if (this.#buffered.length < READ_AHEAD_MESSAGES) this.#stream.resume();
         yield message;
-      } else if (this.#isOver) return;
+      } else if (this.#hasEnded) return;
       else {
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
@@ -49,8 +51,8 @@ export class CallInputs implements AsyncIterable<Buffer> {
   /** Discards what still arrives: otherwise the stream would never end. */
   drop(): void {
     this.#isDropped = true;
-    this.#isOver = true;
-    this.#waiting.length = 0;
+    this.#hasEnded = true;
+    this.#buffered.length = 0;
     this.#wake();
     this.#stream.resume();
   }

@@ -15,7 +15,7 @@ export interface CallConnection {
   release(): void;
 }
 
-/** This is more than one leader forwards, because two leaders may announce calls during an election. */
+/** The limit on concurrent calls: twice the 64 that a leader forwards to one node, because two leaders may announce calls during an election. */
 const MAX_CALLS = 128;
 
 export class CallServer {
@@ -50,10 +50,10 @@ export class CallServer {
   }
 
   async #serve({ id, method }: NodeCall, stream: AnswerStream): Promise<void> {
-    const over = new AbortController();
+    const cancellation = new AbortController();
     const ended = new Promise<void>((resolve) => {
       const end = () => {
-        over.abort();
+        cancellation.abort();
         resolve();
       };
       stream.on("error", end);
@@ -62,7 +62,7 @@ export class CallServer {
     const requests = new CallInputs(stream);
     stream.write({ part: { $case: "callId", value: id } });
     try {
-      const { signal } = over;
+      const { signal } = cancellation;
       await this.#handlerOf(method).serve({
         requests,
         send: (message) => send(stream, signal, message),
@@ -70,7 +70,7 @@ export class CallServer {
       });
       stream.write({ part: { $case: "status", value: { code: status.OK, text: "" } } });
     } catch (error) {
-      if (!over.signal.aborted) {
+      if (!cancellation.signal.aborted) {
         const { code, details } = statusOf(error, method, this.#log);
         stream.write({ part: { $case: "status", value: { code, text: details } } });
       }
@@ -90,15 +90,15 @@ export class CallServer {
 }
 
 /** Sends a message. Resolves when more can be sent, or when the call is over. */
-async function send(stream: AnswerStream, over: AbortSignal, message: Buffer): Promise<void> {
-  if (over.aborted || stream.write({ part: { $case: "message", value: message } })) return;
+async function send(stream: AnswerStream, cancellation: AbortSignal, message: Buffer): Promise<void> {
+  if (cancellation.aborted || stream.write({ part: { $case: "message", value: message } })) return;
   await new Promise<void>((resolve) => {
-    const go = () => {
-      stream.off("drain", go);
-      over.removeEventListener("abort", go);
+    const resume = () => {
+      stream.off("drain", resume);
+      cancellation.removeEventListener("abort", resume);
       resolve();
     };
-    stream.on("drain", go);
-    over.addEventListener("abort", go);
+    stream.on("drain", resume);
+    cancellation.addEventListener("abort", resume);
   });
 }

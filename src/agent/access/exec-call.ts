@@ -20,13 +20,13 @@ export async function serveExec(
   const session = await task.exec({ ...spec, ...(terminal ? { terminal } : {}) });
   // When the command is cancelled, its exit status may never be awaited.
   session.exit.catch(() => undefined);
-  const gone = new Promise<void>((resolve) => over.addEventListener("abort", () => resolve(), { once: true }));
+  const disconnected = new Promise<void>((resolve) => over.addEventListener("abort", () => resolve(), { once: true }));
   try {
     if (over.aborted) return;
     await send({ part: { $case: "started", value: {} } });
     // The input ends the call only when something is wrong with it.
-    const refused = new Promise<never>((_, reject) => feed(session, inputs).catch(reject));
-    await Promise.race([passOutput(session, send), refused, gone]);
+    const inputFailed = new Promise<never>((_, reject) => feed(session, inputs).catch(reject));
+    await Promise.race([passOutput(session, send), inputFailed, disconnected]);
   } finally {
     session.close();
   }

@@ -1,4 +1,4 @@
-/** The tasks of this node, for callers on its own host: they are asked for without a manager, which a worker's host does not have. */
+/** Gives callers on this host direct access to the node's tasks, because a worker node has no local manager to ask. */
 import type { LogMessage, LogSubscriptionOptions } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { notFound } from "../../api/status-error.js";
@@ -34,7 +34,10 @@ export class LocalTasks {
     return this.#options.tasks();
   }
 
-  /** Ends a task's program, with SIGKILL at once or after its grace period. What becomes of the task the cluster decides. @throws StatusError */
+  /**
+   * Stops a task's program, with SIGKILL at once or after its grace period. The orchestrator decides whether the task is replaced.
+   * @throws StatusError
+   */
   async stop(taskId: string, isKilled: boolean): Promise<void> {
     const controller = this.#options.controller(taskId);
     if (!controller) throw notFound(`task ${taskId} is not on this node`);

@@ -6,7 +6,10 @@ import { type TaskController, TaskError } from "../runtime/contract.js";
 import { type CallHandler, streamHandler, unaryHandler } from "./call-handler.js";
 import { serveExec } from "./exec-call.js";
 
-/** @param find returns the controller of a task of this node; undefined when there is none */
+/**
+ * Returns the handlers of the TaskAccess service: exec, resource usage and the process list.
+ * @param find returns the controller of a task of this node; undefined when there is none
+ */
 export function taskAccess(find: (taskId: string) => TaskController | undefined): readonly CallHandler[] {
   const taskOf = (taskId: string): TaskController => {
     const controller = find(taskId);
@@ -14,11 +17,11 @@ export function taskAccess(find: (taskId: string) => TaskController | undefined)
     return controller;
   };
   return [
-    streamHandler(TASK_ACCESS.exec, (stream) => told(serveExec(stream, taskOf))),
+    streamHandler(TASK_ACCESS.exec, (stream) => withStatusErrors(serveExec(stream, taskOf))),
     unaryHandler(TASK_ACCESS.usage, async ({ taskIds }) => ({
       tasks: await Promise.all(taskIds.map((taskId) => usageOf(taskId, taskOf))),
     })),
-    unaryHandler(TASK_ACCESS.processes, ({ taskId }) => told(processesOf(taskOf(taskId)))),
+    unaryHandler(TASK_ACCESS.processes, ({ taskId }) => withStatusErrors(processesOf(taskOf(taskId)))),
   ];
 }
 
@@ -42,7 +45,7 @@ async function processesOf(task: TaskController): Promise<TaskProcessesResponse>
 }
 
 /** Passes the reason on to the caller when a runtime refuses a request. */
-async function told<Result>(work: Promise<Result>): Promise<Result> {
+async function withStatusErrors<Result>(work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (error) {

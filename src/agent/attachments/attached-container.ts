@@ -33,7 +33,7 @@ export interface AttachedContainer {
 
 type Bindings = Readonly<Record<string, readonly { readonly HostIp?: string; readonly HostPort?: string }[] | null>>;
 
-/** What the engine says of a container that it has created. */
+/** The engine's inspect response for a newly created container. */
 export interface CreatedDetails extends ContainerDetails {
   readonly Config: ContainerDetails["Config"] & {
     readonly Hostname?: string;
@@ -59,12 +59,13 @@ const HOST_GATEWAY = "host-gateway";
 const ANY_ADDRESS = new Set(["", "0.0.0.0", "::"]);
 const IPV4 = /^\d+(\.\d+){3}$/;
 
-/** Reports in one line why the requested networks or ports cannot be had. */
+/** An error that says in one line why the requested networks or ports are unavailable. */
 export class AttachmentRequestError extends Error {
   override readonly name = "WishError";
 }
 
 /**
+ * Builds the record of a container from the engine's inspect response and the requested networks.
  * @param nodeAddress an address of the node that containers reach
  * @param freePort chooses a port of the node for a container that names none
  * @throws AttachmentRequestError for a port that cannot be published in this way
@@ -98,10 +99,10 @@ function publishedPorts(
   bindings: Bindings,
   freePort: Parameters<typeof attachedContainer>[3],
 ): readonly PublishedPort[] {
-  return Object.entries(bindings).flatMap(([key, places]) => {
+  return Object.entries(bindings).flatMap(([key, hostBindings]) => {
     const [port = "", protocolName = "tcp"] = key.split("/");
     const protocol = protocolName as PublishedPort["protocol"];
-    return (places?.length ? places : [{}]).map(({ HostIp: address = "", HostPort: wanted = "" }) => {
+    return (hostBindings?.length ? hostBindings : [{}]).map(({ HostIp: address = "", HostPort: wanted = "" }) => {
       if (!ANY_ADDRESS.has(address) && !IPV4.test(address)) {
         throw new AttachmentRequestError(
           `port ${port} cannot be published at ${address}: name an IPv4 address of this node, or none`,

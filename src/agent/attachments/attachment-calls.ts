@@ -7,9 +7,16 @@ import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachme
 import { type AttachedContainer, aliasesOn } from "./attached-container.js";
 
 export interface AttachmentCalls {
-  /** @returns the id of the attachment, which is that of its task @throws AttachmentError */
+  /**
+   * Asks a manager to attach the container to its networks.
+   * @returns the id of the attachment, which is that of its task
+   * @throws AttachmentError
+   */
   attach(container: AttachedContainer): Promise<string>;
-  /** Does nothing when there is no such attachment any more. @throws AttachmentError */
+  /**
+   * Asks a manager to remove an attachment; does nothing when it no longer exists.
+   * @throws AttachmentError
+   */
   detach(attachmentId: string): Promise<void>;
 }
 
@@ -28,7 +35,11 @@ export class AttachmentError extends Error {
 const TIMEOUT_MS = 15_000;
 const TEMPORARY: readonly number[] = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 
-/** @param connect returns a connection to a manager @throws Error when no manager is known */
+/**
+ * Creates the gRPC client for attaching and detaching containers.
+ * @param connect returns a connection to a manager
+ * @throws Error when no manager is known
+ */
 export function attachmentCalls(
   connect: () => { readonly client: Client; readonly release: () => void },
 ): AttachmentCalls {
@@ -67,7 +78,7 @@ export function attachmentCalls(
         );
         return attachmentId;
       } catch (error) {
-        throw said(error, `Could not attach to network ${names}`);
+        throw toAttachmentError(error, `Could not attach to network ${names}`);
       }
     },
     async detach(attachmentId) {
@@ -75,7 +86,7 @@ export function attachmentCalls(
         await call((client) => callUnary(client, ResourceAllocatorService.detachNetwork, { attachmentId }, settings));
       } catch (error) {
         if ((error as Partial<ServiceError>).code !== status.NOT_FOUND) {
-          throw said(error, `attachment ${attachmentId} cannot be removed`);
+          throw toAttachmentError(error, `attachment ${attachmentId} cannot be removed`);
         }
       }
     },
@@ -83,7 +94,7 @@ export function attachmentCalls(
 }
 
 /** Formats an error as Docker's daemon does, which passes on the text of Go's gRPC library. */
-function said(error: unknown, what: string): AttachmentError {
+function toAttachmentError(error: unknown, what: string): AttachmentError {
   if (error instanceof AttachmentError) return error;
   const { code = status.UNKNOWN, details, message } = error as ServiceError;
   const name = status[code].toLowerCase().replaceAll(/(?:^|_)(\w)/g, (_, letter: string) => letter.toUpperCase());

@@ -28,16 +28,19 @@ export interface AttachmentDependencies {
 }
 
 /** A container that has ended keeps its networks for this long: `docker restart` starts it again at once, and it has the same addresses then. */
-const SETTLE_MS = 2000;
-/** How long the engine may take to start a container once its networks are there. */
-const START_MS = 20_000;
+const RESTART_GRACE_MS = 2000;
+/**
+ * How long the engine may take to start a container once its networks are there. A longer timeout tolerates a slower engine, but holds the addresses of a
+ * failed start longer.
+ */
+const START_TIMEOUT_MS = 20_000;
 
 export class AttachmentController implements TaskController {
   readonly #files: ContainerFiles;
   readonly #deps: AttachmentDependencies;
   readonly #detached = new AbortController();
   /** When the container last got its networks, in milliseconds since 1970; 0 when an earlier agent gave them to it. */
-  #givenMs = 0;
+  #attachedAtMs = 0;
   /** Whether the container has its networks, or had them when an earlier agent ended. */
   #isHeld: boolean;
   readonly #exit = new SharedWait(() => this.#awaitEnd());
@@ -69,7 +72,7 @@ export class AttachmentController implements TaskController {
   /** Lets the OCI runtime put the container into the sandbox. */
   async join(sandbox: TaskSandbox): Promise<void> {
     this.#isHeld = true;
-    this.#givenMs = this.#deps.clock.now();
+    this.#attachedAtMs = this.#deps.clock.now();
     await this.#files.make([], [], true);
     await this.#files.join(this.containerId, sandbox);
   }
@@ -90,7 +93,7 @@ export class AttachmentController implements TaskController {
   async #awaitEnd(): Promise<TaskExit> {
     const { containers, clock, seen } = this.#deps;
     let idleSinceMs: number | undefined;
-    const isOver = (container: ContainerDetails): boolean | number => {
+    const hasEnded = (container: ContainerDetails): boolean | number => {
       seen(container);
       if (isUp(container)) {
         idleSinceMs = undefined;
@@ -98,14 +101,14 @@ export class AttachmentController implements TaskController {
       }
       const nowMs = clock.now();
       idleSinceMs ??= nowMs;
-      const hasStarted = Date.parse(container.State.StartedAt) >= this.#givenMs;
-      const leftMs = (hasStarted ? idleSinceMs + SETTLE_MS : this.#givenMs + START_MS) - nowMs;
+      const hasStarted = Date.parse(container.State.StartedAt) >= this.#attachedAtMs;
+      const leftMs = (hasStarted ? idleSinceMs + RESTART_GRACE_MS : this.#attachedAtMs + START_TIMEOUT_MS) - nowMs;
       if (leftMs > 0) return leftMs;
       this.#isHeld = false;
       return true;
     };
     try {
-      await containers.until(this.containerId, isOver, this.#detached.signal);
+      await containers.until(this.containerId, hasEnded, this.#detached.signal);
     } catch (error) {
       if (!isStatus(error, 404)) throw error;
       this.#isHeld = false;

@@ -60,7 +60,10 @@ export class AttachmentExecutor implements Executor {
     await this.#files(taskId).remove();
   }
 
-  /** @throws TaskError when the container does not need these networks any more */
+  /**
+   * Makes the controller the owner of its container's networks, and acknowledges the OCI runtime's request.
+   * @throws TaskError when the container does not need these networks any more
+   */
   #admit(controller: AttachmentController): void {
     const { containerId } = controller;
     const fail = (reason: string): never => {

@@ -53,9 +53,9 @@ export interface ListedContainer {
  * The time limit of a start, which is a little shorter than the OCI runtime's. It exceeds a minute, because the allocator quarantines released
  * addresses for that long.
  */
-const START_LIMIT_MS = 80_000;
-/** The limit on attempts at a request that the engine cannot serve yet, as while it starts itself. */
-const ATTEMPTS = 20;
+const START_TIMEOUT_MS = 80_000;
+/** The retry limit for a request that the engine cannot serve yet. With the backoff this covers more than a minute, enough for an engine to start. */
+const MAX_RETRIES = 20;
 
 export class ContainerAttachments {
   /** Runs the tasks that are attachments. */
@@ -64,7 +64,7 @@ export class ContainerAttachments {
   /** The starts that are under way by container id, each with a function that ends its wait, with the reason if there will be no network. */
   readonly #starts = new Map<string, (failure?: string) => void>();
   /** The ids of attachments that are being removed from the cluster. */
-  readonly #leaving = new Set<string>();
+  readonly #detaching = new Set<string>();
   readonly #stopped = new AbortController();
 
   constructor(options: ContainerAttachmentsOptions) {
@@ -76,7 +76,7 @@ export class ContainerAttachments {
 
   /** Must be called once the tasks of an earlier agent are known. */
   start(): void {
-    this.#options.records.watch((id) => this.#wanted(id));
+    this.#options.records.watch((id) => this.#handleRequest(id));
     this.tasksChanged();
     void this.#forgetRemoved();
   }
@@ -139,20 +139,20 @@ export class ContainerAttachments {
 
   /** Must be called when tasks of this node have changed, so that attachments which have ended are removed from the cluster. */
   tasksChanged(): void {
-    const over = this.#options
+    const cancellation = this.#options
       .tasks()
-      .filter((task) => containerOfAttachment(task) !== undefined && isOver(task))
-      .filter(({ id }) => !this.#leaving.has(id));
-    for (const task of over) {
+      .filter((task) => containerOfAttachment(task) !== undefined && isTerminal(task))
+      .filter(({ id }) => !this.#detaching.has(id));
+    for (const task of cancellation) {
       const { id, status } = task;
-      this.#leaving.add(id);
+      this.#detaching.add(id);
       if (status?.err) this.#starts.get(containerOfAttachment(task)!)?.(status.err);
-      void this.#detach(id).finally(() => this.#leaving.delete(id));
+      void this.#detach(id).finally(() => this.#detaching.delete(id));
     }
   }
 
   /** Handles a request of the OCI runtime for a container's networks, which may date from a time when no agent ran. */
-  #wanted(id: string): void {
+  #handleRequest(id: string): void {
     const { records, log } = this.#options;
     if (this.#starts.has(id)) return;
     if (!records.isAwaited(id)) {
@@ -167,7 +167,7 @@ export class ContainerAttachments {
 
   async #attach(id: string): Promise<void> {
     const { records, network, clock } = this.#options;
-    const over = new AbortController();
+    const cancellation = new AbortController();
     const outcome = new Promise<string | undefined>((resolve) => this.#starts.set(id, resolve));
     try {
       const container = records.get(id);
@@ -180,17 +180,17 @@ export class ContainerAttachments {
         await held.join(sandbox);
         return;
       }
-      const late = clock.pause(START_LIMIT_MS, over.signal).then(() => lateText(container));
-      const attachment = this.#askForNetworks(container, over.signal);
+      const timeout = clock.pause(START_TIMEOUT_MS, cancellation.signal).then(() => timeoutMessage(container));
+      const attachment = this.#requestAttachment(container, cancellation.signal);
       // An attachment that its container did not get would only hold addresses.
-      const failure = await Promise.race([outcome, late, attachment.then(() => outcome)]);
+      const failure = await Promise.race([outcome, timeout, attachment.then(() => outcome)]);
       if (failure === undefined) return;
       void attachment.then((attachmentId) => this.#detach(attachmentId)).catch(() => {});
       throw new AttachmentRequestError(failure);
     } catch (error) {
       records.refuse(id, (error as Error).message);
     } finally {
-      over.abort();
+      cancellation.abort();
     }
   }
 
@@ -203,14 +203,14 @@ export class ContainerAttachments {
   }
 
   /** Asks until a manager answers. @returns the id of the attachment @throws AttachmentError for what they refuse */
-  async #askForNetworks(container: AttachedContainer, over: AbortSignal): Promise<string> {
+  async #requestAttachment(container: AttachedContainer, cancellation: AbortSignal): Promise<string> {
     const { calls, clock, random } = this.#options;
     for (let attempt = 0; ; attempt++) {
       try {
         return await calls.attach(container);
       } catch (error) {
-        if (!(error instanceof AttachmentError && error.isTemporary) || over.aborted) throw error;
-        await clock.pause(backOffMs(attempt, random()), over);
+        if (!(error instanceof AttachmentError && error.isTemporary) || cancellation.aborted) throw error;
+        await clock.pause(backOffMs(attempt, random()), cancellation);
       }
     }
   }
@@ -237,7 +237,7 @@ export class ContainerAttachments {
     const { records, containers, log } = this.#options;
     records.answered(id);
     try {
-      await this.#persist(() => containers.start(id));
+      await this.#withRetries(() => containers.start(id));
     } catch (error) {
       log(`container ${id.slice(0, 12)} cannot be started: ${(error as Error).message}`, "warning");
     }
@@ -247,31 +247,31 @@ export class ContainerAttachments {
   async #forgetRemoved(): Promise<void> {
     const { records, containers } = this.#options;
     for (const { id } of records.all) {
-      await this.#persist(() => containers.inspect(id)).catch((error: unknown) => {
+      await this.#withRetries(() => containers.inspect(id)).catch((error: unknown) => {
         if (isStatus(error, 404)) records.delete(id);
       });
     }
   }
 
-  async #persist<Result>(work: () => Promise<Result>): Promise<Result> {
+  async #withRetries<Result>(work: () => Promise<Result>): Promise<Result> {
     const { clock, random } = this.#options;
     for (let attempt = 0; ; attempt++) {
       try {
         return await work();
       } catch (error) {
         const isTemporary = error instanceof EngineError && error.isTemporary;
-        if (!isTemporary || attempt === ATTEMPTS || this.#stopped.signal.aborted) throw error;
+        if (!isTemporary || attempt === MAX_RETRIES || this.#stopped.signal.aborted) throw error;
         await clock.pause(backOffMs(attempt, random()), this.#stopped.signal);
       }
     }
   }
 }
 
-function isOver({ status }: Task): boolean {
+function isTerminal({ status }: Task): boolean {
   return (status?.state ?? TaskState.NEW) >= TaskState.COMPLETE;
 }
 
-function lateText({ networks }: AttachedContainer): string {
+function timeoutMessage({ networks }: AttachedContainer): string {
   const names = networks.map(({ target }) => target).join(", ");
   const wanted = networks.flatMap(({ addresses }) => addresses);
   const about = wanted.length > 0 ? `, perhaps because ${wanted.join(" and ")} is in use` : "";

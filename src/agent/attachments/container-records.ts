@@ -14,7 +14,7 @@ const RECORD = ".json";
 const WANTED = ".wanted";
 const REFUSED = ".refused";
 const ID = /^[0-9a-f]{64}$/;
-/** The folder is polled as well, because the kernel may drop a notification. */
+/** The interval for polling the folder in case inotify drops an event. It is only a fallback, so a delay of seconds is acceptable. */
 const POLL_INTERVAL_MS = 2000;
 
 export class ContainerRecords {

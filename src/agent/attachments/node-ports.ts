@@ -11,8 +11,8 @@ export interface TakenPorts {
 }
 
 /** The range from which Docker takes ports, too: the dynamic ports of RFC 6335. */
-const FIRST = 49_153;
-const LAST = 65_535;
+const FIRST_DYNAMIC_PORT = 49_153;
+const LAST_DYNAMIC_PORT = 65_535;
 
 export function isTaken({ published, listening }: TakenPorts, { protocol, publishedPort }: Port): boolean {
   return (
@@ -28,7 +28,7 @@ export function freePort(
   first: number,
   last: number,
 ): number | undefined {
-  const [from, to] = first > 0 ? [first, last] : [FIRST, LAST];
+  const [from, to] = first > 0 ? [first, last] : [FIRST_DYNAMIC_PORT, LAST_DYNAMIC_PORT];
   for (let publishedPort = from; publishedPort <= to; publishedPort++) {
     if (!isTaken(taken, { protocol, publishedPort })) return publishedPort;
   }

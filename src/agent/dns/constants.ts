@@ -1,4 +1,4 @@
-/** Constants of the DNS protocol: RFC 1035 §3.2 and §4.1.1, RFC 6891 (EDNS0). */
+/** Constants of the DNS protocol (RFC 1035 §3.2 and §4.1.1, RFC 6891), and the address at which the agent's resolver listens. */
 
 export const TYPE = {
   A: 1,

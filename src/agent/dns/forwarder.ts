@@ -12,10 +12,11 @@ export interface ForwarderOptions {
   /** Returns the current upstream servers. */
   readonly servers: () => readonly Upstream[];
   readonly exchange: Exchange;
-  /** The timeout for one server. Three servers must fit into the five seconds after which clients ask again. */
+  /** The timeout for one server; 1,500 by default, because three servers must fit into the five seconds after which clients ask again. */
   readonly timeoutMs?: number;
-  /** How many queries may wait for an answer at once. */
+  /** The limit on pending queries of one sandbox; by default a quarter of the node's limit, so that one task cannot starve the others. */
   readonly maxPerSandbox?: number;
+  /** The limit on pending queries of the whole node, each of which holds a socket; by default 1,024, the limit of Docker's resolver. */
   readonly maxPerNode?: number;
   readonly log: Log;
 }

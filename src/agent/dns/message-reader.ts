@@ -1,4 +1,4 @@
-/** Parses bytes into a {@link DnsMessage}. Total: any input ends in a message or a {@link DnsFormatError}. */
+/** Parses bytes into a {@link DnsMessage}. Every input yields either a message or a {@link DnsFormatError}. */
 import {
   FLAG_AUTHENTIC_DATA,
   FLAG_AUTHORITATIVE,

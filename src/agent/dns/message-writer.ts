@@ -47,7 +47,10 @@ function encodeQuestion(question: Question): Buffer {
   return Buffer.concat([encodeName(question.name), uint16(question.type), uint16(question.class)]);
 }
 
-/** @param question its name, at byte 12 of the message, may be used as the owner by a pointer */
+/**
+ * Encodes one resource record in wire format.
+ * @param question its name, at byte 12 of the message, may be used as the owner by a pointer
+ */
 export function encodeRecord(record: ResourceRecord, question?: Question): Buffer {
   const owner =
     question && question.name === record.name && record.name !== "" ? QUESTION_POINTER : encodeName(record.name);

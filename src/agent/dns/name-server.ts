@@ -43,7 +43,9 @@ export interface NameServerOptions {
   readonly now?: () => number;
   readonly exchange?: Exchange;
   readonly upstreamTimeoutMs?: number;
+  /** The limit on TCP connections of one sandbox; 64 by default, because TCP is only the fallback and each connection costs the agent a descriptor. */
   readonly maxTcpConnections?: number;
+  /** The timeout of an idle TCP connection; 10 seconds by default, as RFC 7766 §6.2.3 recommends a timeout on the order of seconds. */
   readonly tcpIdleTimeoutMs?: number;
 }
 
@@ -56,10 +58,10 @@ export interface NameServerStats extends ForwarderStats {
   ignored: number;
 }
 
-/** How many queries of one TCP connection may wait for upstream at once. */
+/** The limit on pending upstream queries of one TCP connection. It allows pipelining, but keeps one connection from using up its sandbox's quota. */
 const MAX_OUTSTANDING_PER_CONNECTION = 16;
 
-interface Served {
+interface ServedSandbox {
   readonly sandbox: NamedSandbox;
   readonly listener: SandboxListener;
 }
@@ -68,11 +70,11 @@ export class NameServer {
   readonly #options: Required<Omit<NameServerOptions, "directory" | "exchange" | "upstreamTimeoutMs">>;
   readonly #zones: ZoneTable;
   readonly #forwarder: Forwarder;
-  readonly #served = new Map<string, Served>();
+  readonly #served = new Map<string, ServedSandbox>();
   /** The last pending operation of each task. These promises never reject: the caller gets the error. */
-  readonly #turns = new Map<string, Promise<void>>();
+  readonly #pendingOperations = new Map<string, Promise<void>>();
   readonly #counts = { queries: 0, answered: 0, refused: 0, ignored: 0 };
-  readonly #endChanges: () => void;
+  readonly #unsubscribe: () => void;
 
   /** Follows the directory from now on; nothing listens until a sandbox is added. */
   constructor(options: NameServerOptions) {
@@ -96,7 +98,7 @@ export class NameServer {
     });
     const { directory } = options;
     this.#zones.reconcile(directory.view());
-    this.#endChanges = directory.onChange((update) => this.#zones.apply(update, directory.view()));
+    this.#unsubscribe = directory.onChange((update) => this.#zones.apply(update, directory.view()));
   }
 
   /**
@@ -104,7 +106,7 @@ export class NameServer {
    * @throws SystemCallError when its namespace cannot be entered or the port is taken
    */
   add(sandbox: NamedSandbox): Promise<void> {
-    return this.#inTurn(sandbox.task.id, async () => {
+    return this.#serialize(sandbox.task.id, async () => {
       const before = this.#served.get(sandbox.task.id);
       if (before && JSON.stringify(before.sandbox) === JSON.stringify(sandbox)) return;
       await this.#close(sandbox.task.id);
@@ -114,7 +116,7 @@ export class NameServer {
 
   /** Stops answering in the sandbox of a task, and releases its namespace. */
   remove(taskId: string): Promise<void> {
-    return this.#inTurn(taskId, () => this.#close(taskId));
+    return this.#serialize(taskId, () => this.#close(taskId));
   }
 
   /** Returns the current addresses of a name on one network, in one family; undefined for an unknown name. */
@@ -124,8 +126,8 @@ export class NameServer {
   }
 
   async stop(): Promise<void> {
-    this.#endChanges();
-    await Promise.all([...this.#turns.values()]);
+    this.#unsubscribe();
+    await Promise.all([...this.#pendingOperations.values()]);
     await Promise.all([...this.#served.keys()].map((taskId) => this.remove(taskId)));
   }
 
@@ -157,17 +159,17 @@ export class NameServer {
   }
 
   /** Runs the additions and removals of one sandbox one after the other, because two listeners cannot share its port. */
-  #inTurn(taskId: string, work: () => Promise<void>): Promise<void> {
-    const turn = (this.#turns.get(taskId) ?? Promise.resolve()).then(work);
-    const settled = turn.then(
+  #serialize(taskId: string, work: () => Promise<void>): Promise<void> {
+    const operation = (this.#pendingOperations.get(taskId) ?? Promise.resolve()).then(work);
+    const settled = operation.then(
       () => undefined,
       () => undefined,
     );
-    this.#turns.set(taskId, settled);
+    this.#pendingOperations.set(taskId, settled);
     void settled.then(() => {
-      if (this.#turns.get(taskId) === settled) this.#turns.delete(taskId);
+      if (this.#pendingOperations.get(taskId) === settled) this.#pendingOperations.delete(taskId);
     });
-    return turn;
+    return operation;
   }
 
   #answer(

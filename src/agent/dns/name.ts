@@ -12,6 +12,7 @@ import { DnsFormatError } from "./format-error.js";
 
 const DOT = 0x2e;
 const BACKSLASH = 0x5c;
+/** The limit on compression pointers in one name: 255 bytes hold at most 127 labels, so no name needs more. */
 const MAX_POINTERS = 127;
 
 export interface ReadName {

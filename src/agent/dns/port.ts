@@ -1,3 +1,5 @@
+/** The address and port of the resolver in every sandbox. */
+
 /** The address of the resolver in every sandbox. */
 export const RESOLVER_ADDRESS = "127.0.0.11";
 

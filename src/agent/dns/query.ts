@@ -46,14 +46,14 @@ export interface BadQuery {
 }
 
 const SCRATCH = Buffer.alloc(256);
-/** How many records a query may have after the question; a packet with more is rejected. */
+/** The limit on records after the question. Real queries have at most an OPT and a TSIG record, so this only bounds the work for a malformed packet. */
 const MAX_EXTRA_RECORDS = 16;
 
 export function isBadQuery(query: Query | BadQuery): query is BadQuery {
   return !("key" in query);
 }
 
-/** Reads a query. Total: never throws. */
+/** Parses a query. Malformed input yields a {@link BadQuery} instead of an exception. */
 export function readQuery(bytes: Buffer): Query | BadQuery {
   if (bytes.length < HEADER_BYTES) return { bytes, rcode: undefined, questionEnd: 0, edns: false };
   const flags = bytes.readUInt16BE(2);

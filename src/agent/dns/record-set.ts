@@ -10,6 +10,7 @@ import { ipToBytes } from "../../../native-bindings/address-text.js";
 import { CLASS_IN, TYPE } from "./constants.js";
 import { QUESTION_POINTER } from "./message-writer.js";
 
+/** The size of a record without its address: name pointer, type, class, TTL and data length (RFC 1035 §4.1.3). */
 const HEAD_BYTES = 12;
 const ADDRESS_BYTES = { 4: 4, 6: 16 } as const;
 

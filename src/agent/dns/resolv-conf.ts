@@ -2,8 +2,9 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 
-/** The C library has the same limit: further name servers are not used. */
+/** The number of name servers that are used, which is MAXNS of the C library (resolv.conf(5)). */
 const MAX_SERVERS = 3;
+/** The minimum time between two checks of the file, which saves a stat(2) for every forwarded query and still picks up changes promptly. */
 const POLL_INTERVAL_MS = 1000;
 const HOST_FILE = "/etc/resolv.conf";
 
@@ -59,7 +60,10 @@ export class ResolvConfFile {
   #version: string | undefined;
   #checkedAt = Number.NEGATIVE_INFINITY;
 
-  /** @param now returns monotonic time in milliseconds */
+  /**
+   * Creates the cache; the file is first read when the servers are needed.
+   * @param now returns monotonic time in milliseconds
+   */
   constructor(path: string, now: () => number) {
     this.#path = path;
     this.#now = now;

@@ -4,13 +4,14 @@
  */
 import { formatIp, type IpFamily, type IpRange } from "../../model/address.js";
 
-const FOUR = ".in-addr.arpa";
-const SIX = ".ip6.arpa";
+const IPV4_SUFFIX = ".in-addr.arpa";
+const IPV6_SUFFIX = ".ip6.arpa";
 
 /** Returns the range of addresses that a reverse name covers. @param key in lower case */
 export function readReverseName(key: string): IpRange | undefined {
-  if (key.endsWith(FOUR)) return readLabels(key.slice(0, -FOUR.length), 4, /^(0|[1-9][0-9]{0,2})$/, 10, 8);
-  if (key.endsWith(SIX)) return readLabels(key.slice(0, -SIX.length), 6, /^[0-9a-f]$/, 16, 4);
+  if (key.endsWith(IPV4_SUFFIX))
+    return readLabels(key.slice(0, -IPV4_SUFFIX.length), 4, /^(0|[1-9][0-9]{0,2})$/, 10, 8);
+  if (key.endsWith(IPV6_SUFFIX)) return readLabels(key.slice(0, -IPV6_SUFFIX.length), 6, /^[0-9a-f]$/, 16, 4);
   return undefined;
 }
 

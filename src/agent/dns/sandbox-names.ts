@@ -69,7 +69,10 @@ export class SandboxNames {
   readonly #own = new Map<string, NameRecords>();
   readonly #zone: (networkId: string) => NetworkZone;
 
-  /** @param zone returns the current zone of a network; an empty one for an unknown network */
+  /**
+   * Creates the view of the zones that one task has.
+   * @param zone returns the current zone of a network; an empty one for an unknown network
+   */
   constructor(task: SandboxTask, networks: readonly SandboxNetwork[], zone: (networkId: string) => NetworkZone) {
     this.#zone = zone;
     this.#networks = networks

@@ -12,10 +12,10 @@ export class ZoneTable {
   /** The network of each endpoint row, because the removal of a row names only the endpoint. */
   readonly #networkOf = new Map<string, string>();
 
-  readonly #means: ZoneCapabilities;
+  readonly #capabilities: ZoneCapabilities;
 
-  constructor(means: ZoneCapabilities) {
-    this.#means = means;
+  constructor(capabilities: ZoneCapabilities) {
+    this.#capabilities = capabilities;
   }
 
   zone(networkId: string): NetworkZone {
@@ -68,7 +68,7 @@ export class ZoneTable {
   #make(networkId: string): NetworkZone {
     let zone = this.#zones.get(networkId);
     if (!zone) {
-      zone = new NetworkZone(this.#means);
+      zone = new NetworkZone(this.#capabilities);
       this.#zones.set(networkId, zone);
     }
     return zone;

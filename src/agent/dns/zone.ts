@@ -15,9 +15,9 @@ import type { ClusterView, Endpoint, ServiceRow } from "../cluster-view.js";
 import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
 
-/** Docker uses the same value: a virtual address stays the same for as long as the service exists. */
+/** The TTL of a service's virtual address, which is long because the address never changes. Docker uses the same value. */
 const SERVICE_TTL_SECONDS = 600;
-/** This is short because tasks come and go, and resolvers in programs cache an answer for this long. */
+/** The TTL of task addresses, which is short because tasks come and go while clients cache the answer. */
 export const TASK_TTL_SECONDS = 5;
 
 interface NameEntry {
@@ -47,10 +47,10 @@ export class NetworkZone {
   /** The tasks by their addresses of either family, in the notation of RFC 5952. */
   readonly #taskByAddress = new Map<string, Endpoint>();
   readonly #serviceByAddress = new Map<string, ServiceRow>();
-  readonly #means: ZoneCapabilities;
+  readonly #capabilities: ZoneCapabilities;
 
-  constructor(means: ZoneCapabilities) {
-    this.#means = means;
+  constructor(capabilities: ZoneCapabilities) {
+    this.#capabilities = capabilities;
   }
 
   /** Looks up a name. @returns its records, which are empty for a known name without addresses; undefined for an unknown name */
@@ -148,7 +148,7 @@ export class NetworkZone {
         const isDnsrr = row.resolution === ServiceResolution.SERVICE_DNSRR;
         if (isDnsrr) four.addTasks(active(serviceId), ({ address }) => address);
         else four.add(row.virtualAddress);
-        const isVirtual6 = !isDnsrr && this.#means.balancesIpv6 && row.virtualAddress6 !== "";
+        const isVirtual6 = !isDnsrr && this.#capabilities.balancesIpv6 && row.virtualAddress6 !== "";
         if (isVirtual6) six.add(row.virtualAddress6);
         else six.addTasks(active(serviceId), ({ address6 }) => address6);
       }
@@ -219,9 +219,9 @@ class AddressCollector {
 export function buildZone(
   view: Pick<ClusterView, "endpoints" | "services">,
   networkId: string,
-  means: ZoneCapabilities,
+  capabilities: ZoneCapabilities,
 ): NetworkZone {
-  const zone = new NetworkZone(means);
+  const zone = new NetworkZone(capabilities);
   for (const row of view.services.values()) if (row.networkId === networkId) zone.putService(row);
   for (const endpoint of view.endpoints.values()) if (endpoint.networkId === networkId) zone.putEndpoint(endpoint);
   return zone;

@@ -20,6 +20,7 @@ export interface HealthSpec {
   readonly times: HealthTimes;
 }
 
+/** The defaults of Docker's HEALTHCHECK instruction. */
 const DEFAULTS: HealthTimes = {
   intervalMs: 30_000,
   timeoutMs: 30_000,

@@ -1,6 +1,7 @@
 /** The health of a task by Docker's rules: how a check changes it, and when the next one is due. Pure. */
 import type { HealthTimes } from "./health-spec.js";
 
+/** The health of a task, with the number of consecutive failed checks. */
 export type HealthState =
   /** The task has not been healthy yet. */
   | { readonly phase: "starting"; readonly failures: number }

@@ -8,20 +8,21 @@ export interface CheckResult {
   readonly output: string;
 }
 
+/** The number of characters of a check's output that go into the task's status. It is small because statuses are stored in the Raft log and shown in tables. */
 const MAX_OUTPUT = 400;
 
 /** Explains why a task is unhealthy. @param last the failed check that reached the limit */
 export function unhealthyText(failures: number, last: CheckResult, timeoutMs: number): string {
   const which = failures === 1 ? "the check" : `${failures} checks in a row failed, the last`;
-  return `task: unhealthy: ${which} ${howItEnded(last, timeoutMs)}`;
+  return `task: unhealthy: ${which} ${describeResult(last, timeoutMs)}`;
 }
 
 /** Explains why a task that is still starting is not healthy yet. */
 export function notYetText(last: CheckResult, timeoutMs: number): string {
-  return `task: not healthy yet: the last check ${howItEnded(last, timeoutMs)}`;
+  return `task: not healthy yet: the last check ${describeResult(last, timeoutMs)}`;
 }
 
-function howItEnded({ status, output }: CheckResult, timeoutMs: number): string {
+function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
   const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `ended with ${status}`;
   const line = oneLine(output);
   return line ? `${how}: ${line}` : how;

@@ -1,6 +1,6 @@
 /**
- * Checks a running task repeatedly, one check at a time. It reports once when the task is healthy for the first time, and once
- * when it is unhealthy, which ends the checks.
+ * Runs a task's health checks one at a time, and derives its health by Docker's rules. It reports once when the task first becomes healthy, and once when it
+ * becomes unhealthy, which ends the checks.
  */
 import type { HealthMonitor } from "../runtime/contract.js";
 import type { Clock } from "../worker/clock.js";
@@ -14,10 +14,10 @@ export interface HealthCheck {
   /** Returns how long the task's command has been running. */
   runsForMs(): number;
   /**
-   * Runs one check. Once `over` is aborted, everything that the check has started is killed.
+   * Runs one check. Once `cancellation` is aborted, everything that the check has started is killed.
    * @throws Error when it could not run, which counts as a failure
    */
-  check(over: AbortSignal): Promise<CheckResult>;
+  check(cancellation: AbortSignal): Promise<CheckResult>;
   /** Releases what the checks need. */
   close(): void;
 }
@@ -29,10 +29,11 @@ export class HealthWatch implements HealthMonitor {
   readonly #clock: Clock;
   readonly #stopped = new AbortController();
   readonly #onNotYet: (reason: string) => void;
-  #sayHealthy!: () => void;
-  #sayUnhealthy!: (reason: string) => void;
+  #resolveHealthy!: () => void;
+  #resolveUnhealthy!: (reason: string) => void;
 
   /**
+   * Starts the periodic checks.
    * @param phase "healthy" for a task that an earlier agent found healthy
    * @param onNotYet gets a reason in one line after each check, as long as the task has never been healthy
    */
@@ -46,12 +47,12 @@ export class HealthWatch implements HealthMonitor {
     this.#onNotYet = onNotYet;
     this.#clock = clock;
     this.healthy = new Promise((resolve) => {
-      this.#sayHealthy = resolve;
+      this.#resolveHealthy = resolve;
     });
     this.unhealthy = new Promise((resolve) => {
-      this.#sayUnhealthy = resolve;
+      this.#resolveUnhealthy = resolve;
     });
-    if (phase === "healthy") this.#sayHealthy();
+    if (phase === "healthy") this.#resolveHealthy();
     void this.#run({ phase, failures: 0 }).finally(() => check.close());
   }
 
@@ -68,26 +69,26 @@ export class HealthWatch implements HealthMonitor {
       await this.#clock.pause(pauseMs(state, times, now()), stopped);
       if (stopped.aborted) return;
       const beganMs = now();
-      const result = await this.#once();
+      const result = await this.#checkOnce();
       if (stopped.aborted) return;
       state = afterCheck(state, times, result.status === 0, beganMs);
-      if (state.phase === "healthy") this.#sayHealthy();
+      if (state.phase === "healthy") this.#resolveHealthy();
       if (state.phase === "starting") this.#onNotYet(notYetText(result, times.timeoutMs));
       if (state.phase === "unhealthy") {
-        this.#sayUnhealthy(unhealthyText(state.failures, result, times.timeoutMs));
+        this.#resolveUnhealthy(unhealthyText(state.failures, result, times.timeoutMs));
         return;
       }
     }
   }
 
-  async #once(): Promise<CheckResult> {
+  async #checkOnce(): Promise<CheckResult> {
     const done = new AbortController();
-    const over = new AbortController();
-    const stop = () => over.abort();
+    const cancellation = new AbortController();
+    const stop = () => cancellation.abort();
     this.#stopped.signal.addEventListener("abort", stop, { once: true });
-    void this.#clock.pause(this.#check.times.timeoutMs, done.signal).then(() => over.abort());
+    void this.#clock.pause(this.#check.times.timeoutMs, done.signal).then(() => cancellation.abort());
     try {
-      return await this.#check.check(over.signal);
+      return await this.#check.check(cancellation.signal);
     } catch (error) {
       return { status: CANNOT_RUN, output: (error as Error).message };
     } finally {
@@ -97,5 +98,5 @@ export class HealthWatch implements HealthMonitor {
   }
 }
 
-/** A shell uses the same status for a command that exists but cannot be run. */
+/** The status of a check that could not be run; a shell uses it for a command that exists but is not executable. */
 const CANNOT_RUN = 126;

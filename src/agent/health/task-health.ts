@@ -4,12 +4,13 @@
 import type { HealthMonitor, HealthOptions, TaskController } from "../runtime/contract.js";
 import type { Clock } from "../worker/clock.js";
 
+/** Owns the health monitor of one task, from the task's start or adoption until its end. */
 export class TaskHealth {
   readonly #clock: Clock;
   readonly #onNotYet: (reason: string) => void;
   #watch: HealthMonitor | undefined;
 
-  /** @param onNotYet the callback that is described at {@link HealthOptions} */
+  /** Creates the tracker. `onNotYet` is called with the reason after each failed check of a task that has never been healthy. */
   constructor(clock: Clock, onNotYet: (reason: string) => void) {
     this.#clock = clock;
     this.#onNotYet = onNotYet;

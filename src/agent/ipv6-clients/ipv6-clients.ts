@@ -1,4 +1,4 @@
-/** Keeps the proxy for IPv6 clients in sync with the published ports, while this host has an address that such clients can reach. */
+/** Keeps the userland proxy for IPv6 clients in sync with the published ports, while this host has an address that such clients can reach. */
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import type { Log } from "../../api/log/log.js";
@@ -13,11 +13,12 @@ export interface Ipv6ClientsOptions {
   readonly log: Log;
 }
 
+/** The interval for polling the published ports and the host's addresses. A poll is cheap, and IPv6 clients reach a new port at most this late. */
 const POLL_INTERVAL_MS = 1000;
 const ADDRESSES = "/proc/net/if_inet6";
 /** The scope of an address that is valid beyond its link, see IPV6_ADDR_SCOPE_MASK of include/net/ipv6.h. */
 const GLOBAL_SCOPE = "00";
-/** The thread forwards streams, which leave little garbage. V8 takes a third of this for each half of the young generation. */
+/** The size of the proxy thread's young generation (1 MB for each semi-space). It is small to save memory: forwarding streams leaves little garbage. */
 const YOUNG_HEAP_MB = 3;
 const NONE: ProxiedPorts = { tcp: [], udp: [] };
 

@@ -12,9 +12,11 @@ export interface ProxiedPorts {
 }
 
 const HOST = "127.0.0.1";
+/** The limit on connections to one TCP port. Each takes two of the agent's file descriptors, so remote clients must not open them without bound. */
 const MAX_CONNECTIONS = 4096;
-/** The most clients of one UDP port, and how long a client may be silent. */
+/** The limit on clients of one UDP port. Each needs a socket of its own, so this bounds the file descriptors that remote senders can use up. */
 const MAX_CLIENTS = 1024;
+/** The idle timeout of a UDP client, which lies between conntrack's defaults for UDP flows (30 and 120 seconds). */
 const CLIENT_IDLE_MS = 60_000;
 
 interface Listener {

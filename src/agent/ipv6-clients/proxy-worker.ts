@@ -4,8 +4,8 @@ import { PortProxy, type ProxiedPorts } from "./port-proxy.js";
 
 const port = parentPort!;
 const proxy = new PortProxy();
-let turn: Promise<void> = Promise.resolve();
+let pendingUpdate: Promise<void> = Promise.resolve();
 
 port.on("message", (ports: ProxiedPorts) => {
-  turn = turn.then(async () => port.postMessage(await proxy.update(ports)));
+  pendingUpdate = pendingUpdate.then(async () => port.postMessage(await proxy.update(ports)));
 });

@@ -32,26 +32,27 @@ export interface LinkClientOptions {
   readonly log: Log;
 }
 
-const FIRST_PAUSE_MS = 100;
-const LAST_PAUSE_MS = 8000;
-/**
- * For this long after a link broke, the pauses between attempts are short, because a new leader takes only a second or two to be elected.
- */
-const HASTE_MS = 10_000;
-const HASTY_PAUSE_MS = 1000;
-const CONNECT_LIMIT_MS = 3000;
+/** The bounds of the reconnection backoff, which are those of the dispatcher session and of SwarmKit's agent. */
+const INITIAL_BACKOFF_MS = 100;
+const MAX_BACKOFF_MS = 8000;
+/** For this long after a link broke, the backoff is capped at a lower value, because a new leader takes only a second or two to be elected. */
+const FAST_RETRY_WINDOW_MS = 10_000;
+/** The backoff cap right after a link broke, so that a new leader is found within a second of its election. */
+const FAST_RETRY_MAX_BACKOFF_MS = 1000;
+/** The timeout for connecting. It allows for one retransmitted SYN, and then moves on to another manager. */
+const CONNECT_TIMEOUT_MS = 3000;
 
-interface Current {
+interface ActiveLink {
   readonly link: OpenLink;
   readonly end: (reason: string, failure: ManagerFailure) => void;
 }
 
 export class LinkClient {
   readonly #options: LinkClientOptions;
-  #current: Current | undefined;
+  #current: ActiveLink | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #pauseMs = FIRST_PAUSE_MS;
-  #withoutSinceMs = 0;
+  #backoffMs = INITIAL_BACKOFF_MS;
+  #disconnectedAtMs = 0;
   #isStarted = false;
   #stopped = false;
 
@@ -63,7 +64,7 @@ export class LinkClient {
   start(): void {
     if (this.#isStarted || this.#stopped) return;
     this.#isStarted = true;
-    this.#withoutSinceMs = performance.now();
+    this.#disconnectedAtMs = performance.now();
     this.#dial();
   }
 
@@ -93,18 +94,18 @@ export class LinkClient {
     const { stream } = link;
     let ended = false;
     let answered = false;
-    const patience = setTimeout(() => {
+    const connectTimer = setTimeout(() => {
       if (!answered && !link.isConnected()) end("no connection", "silent");
-    }, CONNECT_LIMIT_MS);
+    }, CONNECT_TIMEOUT_MS);
     const end = (reason: string, failure: ManagerFailure) => {
       if (ended) return;
       ended = true;
-      clearTimeout(patience);
+      clearTimeout(connectTimer);
       if (this.#stopped) return;
       // An unreachable manager is tried again and again, so only the end of an established link is logged.
       if (answered) {
         log(`the link to the manager at ${link.address} broke: ${reason}`, "warning");
-        this.#withoutSinceMs = performance.now();
+        this.#disconnectedAtMs = performance.now();
       }
       this.#current = undefined;
       directory.linkDown();
@@ -116,7 +117,7 @@ export class LinkClient {
     stream.on("data", (message: ManagerMessage) => {
       if (ended) return;
       answered = true;
-      this.#pauseMs = FIRST_PAUSE_MS;
+      this.#backoffMs = INITIAL_BACKOFF_MS;
       if (message.message?.$case === "call") calls.take(message.message.value, () => link.connect());
       else directory.received(message);
     });
@@ -126,10 +127,11 @@ export class LinkClient {
   }
 
   #redial(): void {
-    const isHasty = performance.now() - this.#withoutSinceMs < HASTE_MS;
+    const isFastRetry = performance.now() - this.#disconnectedAtMs < FAST_RETRY_WINDOW_MS;
     const pauseMs =
-      Math.min(this.#pauseMs, isHasty ? HASTY_PAUSE_MS : LAST_PAUSE_MS) * (0.5 + this.#options.random() / 2);
-    this.#pauseMs = Math.min(this.#pauseMs * 2, LAST_PAUSE_MS);
+      Math.min(this.#backoffMs, isFastRetry ? FAST_RETRY_MAX_BACKOFF_MS : MAX_BACKOFF_MS) *
+      (0.5 + this.#options.random() / 2);
+    this.#backoffMs = Math.min(this.#backoffMs * 2, MAX_BACKOFF_MS);
     this.#timer = setTimeout(() => this.#dial(), pauseMs);
   }
 }

@@ -1,4 +1,4 @@
-/** Provides the logs of tasks whose output is in files. */
+/** Provides the logs of tasks whose output is in files, with one source for each output stream. */
 import { LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { FileSource } from "./file-source.js";
 import type { OutputRecorder } from "./output-recorder.js";

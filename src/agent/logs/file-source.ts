@@ -20,15 +20,16 @@ export interface FileSourceOptions {
   readonly wake: () => void;
 }
 
+/** Reads one output stream of one task from its file. */
 export class FileSource implements LogSource {
   readonly #options: FileSourceOptions;
   #reader: OutputReader | undefined;
-  #endWatch: () => void = () => {};
+  #unsubscribe: () => void = () => {};
   /** The offset to stop at when the reader does not follow: output that is written later is not waited for. */
   #untilOffset: number | undefined;
   /** Whether the task has ended; its last bytes may not have been noticed yet. */
   #isTaskOver = false;
-  #isLastLook = false;
+  #hasFinalSize = false;
 
   constructor(options: FileSourceOptions) {
     this.#options = options;
@@ -55,8 +56,8 @@ export class FileSource implements LogSource {
       else lane.rest();
       return;
     }
-    if (this.#isTaskOver && !this.#isLastLook) {
-      this.#isLastLook = true;
+    if (this.#isTaskOver && !this.#hasFinalSize) {
+      this.#hasFinalSize = true;
       await reader.look();
     }
     while (reader.hasMore(this.#untilOffset)) {
@@ -76,7 +77,7 @@ export class FileSource implements LogSource {
   }
 
   async close(): Promise<void> {
-    this.#endWatch();
+    this.#unsubscribe();
     const reader = this.#reader;
     this.#reader = undefined;
     await reader?.close();
@@ -88,7 +89,7 @@ export class FileSource implements LogSource {
     const output = file();
     this.#reader = output && (await OutputReader.open(output, await from()));
     if (!output || !this.#reader) return undefined;
-    if (follow) this.#endWatch = output.onGrowth(wake);
+    if (follow) this.#unsubscribe = output.onGrowth(wake);
     else this.#untilOffset = output.sizeBytes;
     return this.#reader;
   }

@@ -30,26 +30,23 @@ export interface LogListenerOptions {
   readonly log: Log;
 }
 
-/**
- * The limit exists because each subscription holds some files open. A manager that asks for more gets nothing for those, and
- * tells the reader so.
- */
+/** The limit on concurrent subscriptions, because each holds files open. Further ones get no output from this node, and the manager tells their readers so. */
 const MAX_SUBSCRIPTIONS = 64;
-/** A stream that lasted this long counts as a success, so the backoff starts anew. */
+/** A stream that lasted this long resets the backoff. A manager that rejects the stream ends it much sooner. */
 const STABLE_MS = 5000;
-/** When a leader is lost, all nodes reconnect: this random delay spreads them. */
-const SPREAD_MS = 1000;
-/** A manager without a log broker may be replaced by one that has it, so it is tried again after this time. */
-const UNKNOWN_PAUSE_MS = 600_000;
+/** The jitter that is added to each reconnection, so that the nodes do not all reconnect at once when a leader is lost. */
+const JITTER_MS = 1000;
+/** The retry interval for a manager without a log broker. It is long because only an upgrade of the manager changes the answer. */
+const UNIMPLEMENTED_RETRY_MS = 600_000;
 
-interface Running {
+interface ActiveSubscription {
   readonly subscription: LogSubscription;
   readonly abort: AbortController;
 }
 
 export class LogListener {
   readonly #options: LogListenerOptions;
-  readonly #running = new Map<string, Running>();
+  readonly #running = new Map<string, ActiveSubscription>();
   /** The address of the manager that the node listens at. */
   #address: string | undefined;
   readonly #stop = new AbortController();
@@ -88,12 +85,12 @@ export class LogListener {
       const begunMs = clock.steady();
       const failure = await this.#listenOnce(this.#move.signal).catch((error: Error) => error);
       if (this.#stop.signal.aborted) return;
-      const isUnknown = (failure as Partial<ServiceError>).code === status.UNIMPLEMENTED;
+      const isUnimplemented = (failure as Partial<ServiceError>).code === status.UNIMPLEMENTED;
       attempt = clock.steady() - begunMs > STABLE_MS ? 0 : attempt + 1;
-      if (attempt === MANY_FAILURES)
+      if (attempt === WARN_AFTER_FAILURES)
         log(`logs of this node cannot be asked for at present: ${failure.message}`, "warning");
       // After a move the next attempt follows at once; otherwise it waits for a random time.
-      const pauseMs = isUnknown ? UNKNOWN_PAUSE_MS : backOffMs(attempt, random()) + random() * SPREAD_MS;
+      const pauseMs = isUnimplemented ? UNIMPLEMENTED_RETRY_MS : backOffMs(attempt, random()) + random() * JITTER_MS;
       if (!this.#move.signal.aborted) await clock.pause(pauseMs, this.#move.signal);
     }
   }
@@ -160,4 +157,5 @@ export class LogListener {
   }
 }
 
-const MANY_FAILURES = 5;
+/** The number of consecutive failures at which a warning is logged; fewer are normal during an election. */
+const WARN_AFTER_FAILURES = 5;

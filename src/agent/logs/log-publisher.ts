@@ -21,10 +21,10 @@ export interface LogPublisher {
 
 export function openPublisher(client: Client, subscriptionId: string): LogPublisher {
   const { path, requestSerialize, responseDeserialize } = LOG_SERVICES.broker.publishLogs;
-  let over: Error | undefined;
-  let noticeEnd: () => void = () => {};
+  let closeReason: Error | undefined;
+  let resolveEnded: () => void = () => {};
   const ended = new Promise<void>((resolve) => {
-    noticeEnd = resolve;
+    resolveEnded = resolve;
   });
   const call = client.makeClientStreamRequest<PublishLogsMessage, PublishLogsResponse>(
     path,
@@ -33,12 +33,12 @@ export function openPublisher(client: Client, subscriptionId: string): LogPublis
     new Metadata(),
     {},
     (error: ServiceError | null) => {
-      over = error ?? new Error("the manager has ended the subscription");
-      noticeEnd();
+      closeReason = error ?? new Error("the manager has ended the subscription");
+      resolveEnded();
     },
   );
   const write = async (message: PublishLogsMessage): Promise<void> => {
-    if (over) throw over;
+    if (closeReason) throw closeReason;
     if (call.write(message)) return;
     let drained: () => void = () => {};
     const drain = new Promise<void>((resolve) => {
@@ -47,7 +47,7 @@ export function openPublisher(client: Client, subscriptionId: string): LogPublis
     call.once("drain", drained);
     await Promise.race([drain, ended]);
     call.off("drain", drained);
-    if (over) throw over;
+    if (closeReason) throw closeReason;
   };
   return {
     send: (messages) => write({ subscriptionId, messages, close: false }),

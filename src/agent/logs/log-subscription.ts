@@ -23,23 +23,25 @@ export interface LogSubscriptionOptionsHere {
   readonly publisher: LogPublisher;
 }
 
+/** The target size of a published batch. It amortises the cost of a gRPC message, yet keeps small what the manager buffers for each node. */
 const BATCH_BYTES = 16 * 1024;
+/** The number of lines that are taken between two checks of the batch's size. It is small, so that long lines do not overshoot the target by much. */
 const BATCH_LINES = 8;
 const ALL: LogSubscriptionOptions = { streams: [], follow: false, tail: TAIL_ALL, since: undefined };
 const NOTHING: LogSelector = { serviceIds: [], nodeIds: [], taskIds: [] };
 
 export class LogSubscription {
-  readonly #here: LogSubscriptionOptionsHere;
+  readonly #deps: LogSubscriptionOptionsHere;
   readonly #selector: LogSelector;
   readonly #options: LogSubscriptionOptions;
   readonly #merge = new OrderedMerge<LogMessage>((a, b) => compareTimes(a.timestamp, b.timestamp));
   readonly #sources = new Map<string, readonly LogSource[]>();
-  #isBegun = false;
+  #hasStarted = false;
   #isWoken = false;
-  #deadlineTimer: () => void = () => {};
+  #resolveSleep: () => void = () => {};
 
-  constructor({ selector, options }: SubscriptionMessage, here: LogSubscriptionOptionsHere) {
-    this.#here = here;
+  constructor({ selector, options }: SubscriptionMessage, dependencies: LogSubscriptionOptionsHere) {
+    this.#deps = dependencies;
     this.#selector = selector ?? NOTHING;
     this.#options = options ?? ALL;
   }
@@ -47,7 +49,7 @@ export class LogSubscription {
   /** Must be called when there may be more to publish. */
   wake = (): void => {
     this.#isWoken = true;
-    this.#deadlineTimer();
+    this.#resolveSleep();
   };
 
   /**
@@ -57,23 +59,23 @@ export class LogSubscription {
   async run(signal: AbortSignal): Promise<void> {
     signal.addEventListener("abort", this.wake, { once: true });
     try {
-      await this.#readLogs();
-      while (!signal.aborted && (await this.#turn())) {
+      await this.#pollLogs();
+      while (!signal.aborted && (await this.#publishAvailable())) {
         if (!this.#isWoken) await this.#sleep();
         this.#isWoken = false;
       }
-      if (!signal.aborted) await this.#here.publisher.close();
+      if (!signal.aborted) await this.#deps.publisher.close();
     } finally {
       await Promise.all([...this.#sources.values()].flat().map((source) => source.close()));
     }
   }
 
   /** Publishes what is available. @returns whether more may come */
-  async #turn(): Promise<boolean> {
-    const { publisher } = this.#here;
-    await this.#seeTasks();
-    let hasSent = !this.#isBegun;
-    this.#isBegun = true;
+  async #publishAvailable(): Promise<boolean> {
+    const { publisher } = this.#deps;
+    await this.#syncSources();
+    let hasSent = !this.#hasStarted;
+    this.#hasStarted = true;
     await this.#fill();
     while (this.#merge.isReady) {
       await publisher.send(this.#batch());
@@ -97,12 +99,12 @@ export class LogSubscription {
     return taskIds.some((id) => this.#sources.has(id));
   }
 
-  async #seeTasks(): Promise<void> {
-    const { tasks, logsOf } = this.#here;
+  async #syncSources(): Promise<void> {
+    const { tasks, logsOf } = this.#deps;
     const present = new Map(tasks().map((task) => [task.id, task]));
     for (const task of present.values()) {
-      if (!this.#sources.has(task.id) && isSelected(this.#selector, this.#here.nodeId, task)) {
-        if (this.#isBegun && !this.#options.follow) continue;
+      if (!this.#sources.has(task.id) && isSelected(this.#selector, this.#deps.nodeId, task)) {
+        if (this.#hasStarted && !this.#options.follow) continue;
         this.#sources.set(task.id, this.#open(task));
       }
     }
@@ -118,23 +120,23 @@ export class LogSubscription {
         if (!this.#selector.taskIds.includes(id)) this.#sources.delete(id);
       }
     }
-    if (isUnknown) await this.#readLogs();
+    if (isUnknown) await this.#pollLogs();
   }
 
-  async #readLogs(): Promise<void> {
-    const { tasks, logsOf } = this.#here;
+  async #pollLogs(): Promise<void> {
+    const { tasks, logsOf } = this.#deps;
     await Promise.all([...new Set(tasks().map(logsOf))].map((logs) => logs.poll()));
   }
 
   #open(task: Task): readonly LogSource[] {
-    const { nodeId, logsOf } = this.#here;
+    const { nodeId, logsOf } = this.#deps;
     const { streams, follow, tail, since } = this.#options;
     return logsOf(task).open({
       task,
       nodeId,
       streams: outputStreams(streams),
       // All output of tasks that begin later is new.
-      lines: this.#isBegun ? undefined : linesOfTail(tail),
+      lines: this.#hasStarted ? undefined : linesOfTail(tail),
       sinceNanos: nanosOf(since),
       follow,
       openLane: () => this.#merge.open(() => {}),
@@ -146,12 +148,12 @@ export class LogSubscription {
     for (const source of [...this.#sources.values()].flat()) {
       await source.fill();
       const lost = source.takeLost();
-      if (lost > 0) await this.#tellLost(source.taskId, lost);
+      if (lost > 0) await this.#reportLost(source.taskId, lost);
     }
   }
 
-  async #tellLost(taskId: string, bytes: number): Promise<void> {
-    const { nodeId, publisher } = this.#here;
+  async #reportLost(taskId: string, bytes: number): Promise<void> {
+    const { nodeId, publisher } = this.#deps;
     const text = `task ${taskId}: ${bytes} bytes of its output were dropped on node ${nodeId} before they could be read`;
     await publisher.send([notice({ serviceId: "", nodeId, taskId: "" }, text, Date.now())]);
   }
@@ -168,7 +170,7 @@ export class LogSubscription {
 
   async #sleep(): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.#deadlineTimer = resolve;
+      this.#resolveSleep = resolve;
     });
   }
 }

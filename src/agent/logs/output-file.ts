@@ -1,4 +1,4 @@
-/** One output file of a task, and the marks beside it that record when each part of it was written. */
+/** One output file of a task, and its time index: the marks that record when each part of the file was written. */
 
 import { type BigIntStats, statSync } from "node:fs";
 import { appendFile, mkdir, open, readFile, writeFile } from "node:fs/promises";
@@ -7,11 +7,13 @@ import type { Log } from "../../api/log/log.js";
 import { replaceStateFile } from "../state-file.js";
 import { decodeMarks, encodeMarks, MARK_BYTES, type Mark, thinMarks } from "./time-marks.js";
 
+/** The delay that batches new marks into one append. A crash meanwhile costs only the precision of a second's timestamps. */
 const WRITE_DELAY_MS = 1000;
+/** The number of buffered marks that forces a write: they fill one 4 KiB page. */
 const MAX_UNWRITTEN = 256;
 /** The most marks on disk for each file, which take a quarter of a megabyte. */
 const MAX_MARKS = 16_384;
-/** The number of newest marks that stay in memory for each file. */
+/** The number of newest marks that stay in memory for each file, so that a reader that follows the output needs no disk access for its timestamps. */
 const MAX_RECENT = 64;
 
 export class OutputFile {
@@ -26,12 +28,15 @@ export class OutputFile {
   #unwritten: Mark[] = [];
   #written = 0;
   #isLoaded = false;
-  #hasComplained = false;
+  #hasWarned = false;
   #sizeBytes = 0;
-  #turn: Promise<void> = Promise.resolve();
-  #writing: NodeJS.Timeout | undefined;
+  #queue: Promise<void> = Promise.resolve();
+  #flushTimer: NodeJS.Timeout | undefined;
 
-  /** @param keptBytes how much of the newest output is kept */
+  /**
+   * Creates the handle of an output file; its marks are loaded on first use.
+   * @param keptBytes how much of the newest output is kept
+   */
   constructor(path: string, marksPath: string, keptBytes: number, log: Log) {
     this.path = path;
     this.#marksPath = marksPath;
@@ -50,23 +55,23 @@ export class OutputFile {
   }
 
   /**
-   * Checks how long the file is and when it was last written. Errors are logged: what is not marked now is marked by the next check.
+   * Polls the file's size and modification time, and adds a mark if it has grown. Errors are logged: what is not marked now is marked by the next check.
    * @returns whether the file has grown
    */
   async look(): Promise<boolean> {
     const before = this.#sizeBytes;
-    await this.#inTurn(async () => {
+    await this.#serialize(async () => {
       // A synchronous call takes some microseconds on a local disk; through the thread pool it takes many times that, and there
       // are hundreds of calls a second.
-      const found = statSync(this.path, { bigint: true, throwIfNoEntry: false });
-      if (found) await this.#note(found);
+      const stats = statSync(this.path, { bigint: true, throwIfNoEntry: false });
+      if (stats) await this.#recordSize(stats);
     });
     return this.#sizeBytes !== before;
   }
 
-  /** Does the same with a result from a caller that holds the file open, because the file may be unlinked. */
-  seen(found: BigIntStats): Promise<void> {
-    return this.#inTurn(() => this.#note(found));
+  /** Records a size and modification time from the caller's own fstat(2), which also works for a file that was unlinked. */
+  seen(stats: BigIntStats): Promise<void> {
+    return this.#serialize(() => this.#recordSize(stats));
   }
 
   /** Calls the listener whenever the file has grown. @returns a function that removes the listener */
@@ -86,10 +91,10 @@ export class OutputFile {
    * @throws Error of the file system
    */
   async marks(from: number): Promise<readonly Mark[]> {
-    if (this.#unwritten.length > 0) await this.#inTurn(() => this.#write());
+    if (this.#unwritten.length > 0) await this.#serialize(() => this.#write());
     if (from >= this.#recentFrom) return this.#recent;
     let marks: readonly Mark[] = [];
-    await this.#inTurn(async () => {
+    await this.#serialize(async () => {
       marks = await this.#read();
     });
     return marks;
@@ -97,22 +102,22 @@ export class OutputFile {
 
   /** Writes the marks that are not on disk yet. */
   async close(): Promise<void> {
-    clearTimeout(this.#writing);
-    await this.#inTurn(() => this.#write());
+    clearTimeout(this.#flushTimer);
+    await this.#serialize(() => this.#write());
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    this.#turn = this.#turn.then(async () => {
+  #serialize(work: () => Promise<void>): Promise<void> {
+    this.#queue = this.#queue.then(async () => {
       if (!this.#isLoaded) await this.#load();
       await work();
     });
-    this.#turn = this.#turn.catch((error: Error) => this.#complain(error));
-    return this.#turn;
+    this.#queue = this.#queue.catch((error: Error) => this.#warnOnce(error));
+    return this.#queue;
   }
 
-  #complain({ message }: Error): void {
-    if (this.#hasComplained) return;
-    this.#hasComplained = true;
+  #warnOnce({ message }: Error): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
     this.#log(`${this.path}: when it was written cannot be kept: ${message}`, "warning");
   }
 
@@ -146,9 +151,9 @@ export class OutputFile {
     return marks;
   }
 
-  async #note({ size, mtimeNs }: BigIntStats): Promise<void> {
+  async #recordSize({ size, mtimeNs }: BigIntStats): Promise<void> {
     const sizeBytes = Number(size);
-    if (sizeBytes < this.#sizeBytes) await this.#emptied();
+    if (sizeBytes < this.#sizeBytes) await this.#resetAfterTruncation();
     if (sizeBytes <= this.#sizeBytes) return;
     const last = this.#recent.at(-1)?.nanos ?? 0n;
     const mark = { offset: sizeBytes, nanos: mtimeNs > last ? mtimeNs : last };
@@ -157,7 +162,7 @@ export class OutputFile {
     if (this.#recent.length > 2 * MAX_RECENT) this.#setRecent(this.#recent, false);
     this.#unwritten.push(mark);
     if (this.#unwritten.length >= MAX_UNWRITTEN) await this.#write();
-    else this.#writing ??= setTimeout(() => void this.#inTurn(() => this.#write()), WRITE_DELAY_MS).unref();
+    else this.#flushTimer ??= setTimeout(() => void this.#serialize(() => this.#write()), WRITE_DELAY_MS).unref();
     for (const listener of this.#listeners) listener();
   }
 
@@ -170,7 +175,7 @@ export class OutputFile {
   }
 
   /** Starts anew after the file was truncated: where holes cannot be punched, that is how it is kept within bounds. */
-  async #emptied(): Promise<void> {
+  async #resetAfterTruncation(): Promise<void> {
     this.#unwritten = [];
     this.#written = 0;
     this.#sizeBytes = 0;
@@ -179,8 +184,8 @@ export class OutputFile {
   }
 
   async #write(): Promise<void> {
-    clearTimeout(this.#writing);
-    this.#writing = undefined;
+    clearTimeout(this.#flushTimer);
+    this.#flushTimer = undefined;
     const marks = this.#unwritten.splice(0);
     if (marks.length === 0) return;
     const bytes = encodeMarks(marks);
@@ -193,10 +198,10 @@ export class OutputFile {
       await appendFile(this.#marksPath, bytes, { mode: 0o600 }).catch(unlessMissing);
     }
     this.#written += marks.length;
-    if (this.#written > MAX_MARKS) await this.#thin();
+    if (this.#written > MAX_MARKS) await this.#compact();
   }
 
-  async #thin(): Promise<void> {
+  async #compact(): Promise<void> {
     const marks = thinMarks(await this.#read(), this.keptFrom, MAX_MARKS / 2);
     await replaceStateFile(this.#marksPath, encodeMarks(marks));
     this.#written = marks.length;

@@ -5,9 +5,11 @@ import { type FileHandle, open } from "node:fs/promises";
 import type { OutputFile } from "./output-file.js";
 import { type Mark, offsetSince, timeOf } from "./time-marks.js";
 
-/** Longer lines come in pieces: a piece that does not end in a line break continues in the next one. */
+/** The length at which lines are split, as in Docker's logs. A piece that does not end in a line break continues in the next one. */
 const MAX_LINE_BYTES = 16 * 1024;
+/** The size of one read. It holds two lines of the maximum length, and bounds the memory of each open reader. */
 const CHUNK_BYTES = 32 * 1024;
+/** The block size for scanning backwards for line breaks, large enough for a typical `--tail` to need a single read. */
 const SEARCH_BYTES = 64 * 1024;
 const LINE_BREAK = 10;
 
@@ -31,7 +33,7 @@ export class OutputReader {
   /** The marks that were last read from disk. */
   #marks: readonly Mark[] = [];
   /** The part of an incomplete line that has been read already; it ends at the position. */
-  #begun: Buffer = Buffer.alloc(0);
+  #partialLine: Buffer = Buffer.alloc(0);
   #position = 0;
   /** Whether reading began in the middle of a line, whose rest is left out. */
   #isInLine = false;
@@ -61,7 +63,7 @@ export class OutputReader {
     return reader;
   }
 
-  /** Checks how long the file is by now, even when it has been unlinked. */
+  /** Refreshes the file's size through the open descriptor, which also works after the file was unlinked. */
   async look(): Promise<void> {
     await this.#file.seen(await this.#handle.stat({ bigint: true }));
   }
@@ -94,8 +96,8 @@ export class OutputReader {
 
   /** Returns what follows the last line break, when the file will not grow any more. */
   async rest(): Promise<OutputLine | undefined> {
-    const data = this.#begun;
-    this.#begun = Buffer.alloc(0);
+    const data = this.#partialLine;
+    this.#partialLine = Buffer.alloc(0);
     if (data.length === 0 || this.#isInLine) return undefined;
     const nanos = timeOf(await this.#marksFor(this.#position - data.length, this.#position), this.#position);
     return nanos < this.#sinceNanos ? undefined : { data, nanos };
@@ -113,13 +115,13 @@ export class OutputReader {
 
   #jump(position: number, isInLine: boolean): void {
     this.#position = position;
-    this.#begun = Buffer.alloc(0);
+    this.#partialLine = Buffer.alloc(0);
     this.#isInLine = isInLine;
   }
 
   async #split(read: Buffer): Promise<readonly OutputLine[]> {
-    const start = this.#position - this.#begun.length;
-    const bytes = this.#begun.length > 0 ? Buffer.concat([this.#begun, read]) : read;
+    const start = this.#position - this.#partialLine.length;
+    const bytes = this.#partialLine.length > 0 ? Buffer.concat([this.#partialLine, read]) : read;
     const marks = await this.#marksFor(start, start + bytes.length);
     const lines: OutputLine[] = [];
     let from = 0;
@@ -141,7 +143,7 @@ export class OutputReader {
     }
     this.#position += read.length;
     // This is a copy, so that a few bytes do not keep the whole buffer in memory.
-    this.#begun = Buffer.from(bytes.subarray(from));
+    this.#partialLine = Buffer.from(bytes.subarray(from));
     return lines;
   }
 

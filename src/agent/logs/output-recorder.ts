@@ -23,9 +23,10 @@ export interface OutputRecorderOptions {
 
 /** The folder for the marks, inside a task's folder. */
 const MARKS_FOLDER = "times";
-/** The interval between listings, which find the folders that were added and removed. */
-const LIST_EVERY_MS = 5000;
-const LIST_DELAY_MS = 20;
+/** The interval between rescans for task folders that were added or removed. Seconds are enough, because inotify normally reports them at once. */
+const RESCAN_INTERVAL_MS = 5000;
+/** The debounce delay of a rescan. It merges the events of tasks that start together, and is short so that their first lines get accurate timestamps. */
+const RESCAN_DEBOUNCE_MS = 20;
 
 interface TaskRecord {
   readonly files: Readonly<Record<StreamName, OutputFile>>;
@@ -35,12 +36,12 @@ interface TaskRecord {
 export class OutputRecorder {
   readonly #options: OutputRecorderOptions;
   readonly #records = new Map<string, TaskRecord>();
-  readonly #pace = new LookPace();
+  readonly #pollInterval = new LookPace();
   #folderWatcher: FSWatcher | undefined;
   #listing: Promise<void> | undefined;
-  #due: NodeJS.Timeout | undefined;
+  #debounceTimer: NodeJS.Timeout | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #hasComplained = false;
+  #hasWarned = false;
   #isStopped = false;
 
   constructor(options: OutputRecorderOptions) {
@@ -50,14 +51,14 @@ export class OutputRecorder {
   /** Starts to watch. @returns once all existing files are watched */
   async start(): Promise<void> {
     await mkdir(this.#options.folder, { recursive: true, mode: 0o700 });
-    this.#timer = setInterval(() => void this.#list(), LIST_EVERY_MS).unref();
+    this.#timer = setInterval(() => void this.#list(), RESCAN_INTERVAL_MS).unref();
     await this.#list();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearInterval(this.#timer);
-    clearTimeout(this.#due);
+    clearTimeout(this.#debounceTimer);
     this.#folderWatcher?.close();
     await this.#listing;
     await Promise.all([...this.#records.keys()].map((id) => this.#drop(id)));
@@ -68,7 +69,7 @@ export class OutputRecorder {
     return this.#records.get(taskId)?.files[stream];
   }
 
-  /** Finds the tasks whose files are new. */
+  /** Rescans the folder for the output files of new tasks. */
   async look(): Promise<void> {
     // A listing that is in progress may have started too early.
     await this.#listing;
@@ -77,7 +78,7 @@ export class OutputRecorder {
 
   #list(): Promise<void> {
     this.#listing ??= this.#listFolder()
-      .catch((error: Error) => this.#complain(error))
+      .catch((error: Error) => this.#warnOnce(error))
       .finally(() => {
         this.#listing = undefined;
       });
@@ -112,15 +113,15 @@ export class OutputRecorder {
       watcher.on("error", lose);
       this.#folderWatcher = watcher;
     } catch (error) {
-      this.#complain(error as Error);
+      this.#warnOnce(error as Error);
     }
   }
 
   #listSoon(): void {
-    this.#due ??= setTimeout(() => {
-      this.#due = undefined;
+    this.#debounceTimer ??= setTimeout(() => {
+      this.#debounceTimer = undefined;
       void this.look();
-    }, LIST_DELAY_MS).unref();
+    }, RESCAN_DEBOUNCE_MS).unref();
   }
 
   async #adopt(id: string): Promise<void> {
@@ -132,8 +133,8 @@ export class OutputRecorder {
     const watch = new TaskWatch({
       folder: join(folder, id),
       look: async () => (await Promise.all(STREAMS.map((stream) => files[stream].look()))).some(Boolean),
-      pace: this.#pace,
-      onBlind: (error) => this.#complain(error),
+      pace: this.#pollInterval,
+      onBlind: (error) => this.#warnOnce(error),
     });
     this.#records.set(id, { files, watch });
     await watch.start();
@@ -146,9 +147,9 @@ export class OutputRecorder {
     await Promise.all(STREAMS.map((stream) => record?.files[stream].close()));
   }
 
-  #complain({ message }: Error): void {
-    if (this.#hasComplained) return;
-    this.#hasComplained = true;
+  #warnOnce({ message }: Error): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
     this.#options.log(
       `the kernel does not tell of what tasks write, so times in logs are coarse: ${message}`,
       "warning",

@@ -12,7 +12,7 @@ export interface LogRequest {
   /** The time before which output is left out, in nanoseconds since 1970. */
   readonly sinceNanos: bigint;
   readonly follow: boolean;
-  /** Opens a lane of the merge, for one source. */
+  /** Opens one input (a lane) of the ordered merge; each source needs its own. */
   readonly openLane: () => MergeLane<LogMessage>;
   /** To be called when there is more to read. */
   readonly wake: () => void;
@@ -24,7 +24,7 @@ export interface LogSource {
   readonly isClosed: boolean;
   /** Notes that the task has ended and writes no more. */
   taskIsOver(): void;
-  /** Offers the available output, unless an earlier offer is not used up; lets the lane rest, or closes it, when there is none. */
+  /** Offers the available output to the merge, unless the previous offer is still pending. Without output it marks the source's lane as idle, or closes it. */
   fill(): Promise<void>;
   /** Returns how many bytes were dropped before they could be read, since the last call. */
   takeLost(): number;

@@ -4,7 +4,7 @@
  */
 import { type FSWatcher, watch } from "node:fs";
 
-/** Says how often the files of writing tasks are polled: the more tasks write, the less often. */
+/** The adaptive polling interval that all output files share: it grows with the number of tasks that are writing. */
 export class LookPace {
   #writing = 0;
 
@@ -15,24 +15,28 @@ export class LookPace {
 
   /** The time between two checks of the files of one task. */
   get gapMs(): number {
-    return Math.min(MAX_GAP_MS, Math.max(MIN_GAP_MS, this.#writing * GAP_PER_TASK_MS));
+    return Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, this.#writing * INTERVAL_PER_TASK_MS));
   }
 }
 
-const MIN_GAP_MS = 10;
-const MAX_GAP_MS = 1000;
-/** This amounts to 250 checks a second in total. */
-const GAP_PER_TASK_MS = 4;
-/** The polling interval where the kernel has no notifications left to give. */
-const POLL_MS = 1000;
+/** The bounds of the polling interval, which are also the best and the worst precision of log timestamps: finer ones would cost more CPU time. */
+const MIN_INTERVAL_MS = 10;
+const MAX_INTERVAL_MS = 1000;
+/** The interval grows by this much for each writing task, which keeps the total at about 250 polls a second. */
+const INTERVAL_PER_TASK_MS = 4;
+/** The polling interval of an idle task when inotify is unavailable. It trades the precision of timestamps against the cost of polling every task. */
+const FALLBACK_INTERVAL_MS = 1000;
 
 export interface TaskWatchOptions {
   /** The task's folder. */
   readonly folder: string;
-  /** Checks the task's files. @returns whether one has grown */
+  /**
+   * Polls the task's output files.
+   * @returns whether one has grown
+   */
   readonly look: () => Promise<boolean>;
   readonly pace: LookPace;
-  /** Called when the kernel gives no notifications for this folder. */
+  /** Called when no inotify watch can be added for this folder. */
   readonly onBlind: (error: Error) => void;
 }
 
@@ -49,7 +53,7 @@ export class TaskWatch {
 
   /** Starts to watch. @returns after the first check */
   async start(): Promise<void> {
-    await this.#beQuiet();
+    await this.#enterIdle();
   }
 
   close(): void {
@@ -59,19 +63,19 @@ export class TaskWatch {
     clearTimeout(this.#timer);
   }
 
-  async #beQuiet(): Promise<void> {
-    const isTold = this.#watch();
+  async #enterIdle(): Promise<void> {
+    const isWatching = this.#watch();
     // This finds what was written before the watch was in place.
     const hasGrown = await this.#options.look();
     if (this.#isClosed) return;
-    if (hasGrown) this.#noticed();
+    if (hasGrown) this.#startPolling();
     else {
       this.#setWriting(false);
-      if (!isTold) this.#pollIn(POLL_MS);
+      if (!isWatching) this.#pollIn(FALLBACK_INTERVAL_MS);
     }
   }
 
-  #noticed(): void {
+  #startPolling(): void {
     if (this.#isWriting && this.#timer) return;
     this.#unwatch();
     this.#setWriting(true);
@@ -91,7 +95,7 @@ export class TaskWatch {
       this.#setWriting(true);
       this.#pollIn(this.#options.pace.gapMs);
     } else {
-      await this.#beQuiet();
+      await this.#enterIdle();
     }
   }
 
@@ -107,7 +111,7 @@ export class TaskWatch {
     const { folder, onBlind } = this.#options;
     try {
       const watcher = watch(folder, { persistent: false }, (_event, name) => {
-        if (this.#watcher === watcher && OUTPUT_FILES.has(name ?? "")) this.#noticed();
+        if (this.#watcher === watcher && OUTPUT_FILES.has(name ?? "")) this.#startPolling();
       });
       watcher.on("error", () => this.#unwatch());
       this.#watcher = watcher;

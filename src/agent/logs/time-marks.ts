@@ -53,10 +53,10 @@ export function offsetSince(marks: readonly Mark[], nanos: bigint): number {
  * Reduces the number of marks: those for dropped output are removed and, if needed, every second one of the older half.
  * @param from the offset where the kept output begins
  */
-export function thinMarks(marks: readonly Mark[], from: number, most: number): Mark[] {
+export function thinMarks(marks: readonly Mark[], from: number, maxMarks: number): Mark[] {
   const before = firstAt(marks, ({ offset }) => offset > from) - 1;
   const kept = marks.slice(Math.max(0, before));
-  if (kept.length <= most) return kept;
+  if (kept.length <= maxMarks) return kept;
   const half = Math.floor(kept.length / 2);
   return kept.filter((_mark, at) => at >= half || at % 2 === 0);
 }

@@ -55,9 +55,11 @@ export interface AgentNetworkOptions extends SandboxSockets {
   readonly log: Log;
 }
 
-/** How long a task waits for the other nodes to apply its row. */
+/** How long a starting task waits for the other nodes to apply its row. It is short, so that one slow node does not delay every start. */
 const CONNECT_DEADLINE_MS = 1000;
+/** How long a task waits for the other nodes to put it into rotation. It is short, because a late node merely sends the task no traffic yet. */
 const ACTIVATE_DEADLINE_MS = 1000;
+/** How long a stopping task waits for the other nodes to take it out of rotation. It is longer, because a late node would send requests to a dead task. */
 const DRAIN_DEADLINE_MS = 5000;
 
 export class AgentNetwork implements TaskNetwork {
@@ -66,7 +68,7 @@ export class AgentNetwork implements TaskNetwork {
   readonly #networks: NodeNetworks;
   readonly #checkpoint: NetworkCheckpoint;
   readonly #tasks = new Map<string, StoredTask>();
-  #endChanges: () => void = () => {};
+  #unsubscribe: () => void = () => {};
 
   constructor(options: AgentNetworkOptions) {
     const { directory, owner, now, stateDir, log } = options;
@@ -79,7 +81,7 @@ export class AgentNetwork implements TaskNetwork {
   /** Restores what an earlier run left: sandboxes, rows, resolvers. */
   async start(): Promise<void> {
     const { directory, dataPlane } = this.#options;
-    this.#endChanges = directory.onChange((update) => {
+    this.#unsubscribe = directory.onChange((update) => {
       const { revision } = update;
       this.#change({ kind: "rows", update }, (problems) => {
         // The data plane retries a row that the kernel refused; a drain must not wait for it for ever.
@@ -100,7 +102,7 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async stop(): Promise<void> {
-    this.#endChanges();
+    this.#unsubscribe();
     await this.#checkpoint.stop();
     await Promise.all([...this.#tasks.keys()].map((id) => this.#options.names.remove(id)));
   }

@@ -20,7 +20,7 @@ export interface DataPlaneOptions {
   readonly bridgeName: string;
   readonly loadBalancer: LoadBalancerChoice;
   readonly packetFilter: PacketFilterChoice;
-  /** The pause between two resyncs of the whole kernel state, in milliseconds. */
+  /** The interval between two resyncs of the whole kernel state, in milliseconds. */
   readonly lookIntervalMs: number;
 }
 
@@ -81,7 +81,7 @@ export type FromDataPlane =
   | { readonly kind: "log"; readonly line: string };
 
 export interface DataPlaneProblem {
-  /** The place of the problem: a sandbox, a network or `host`. */
+  /** Where the problem occurred: the id of a sandbox or network, or `host`. */
   readonly place: string;
   readonly text: string;
 }

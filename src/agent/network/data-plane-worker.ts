@@ -16,6 +16,7 @@ import { NetworkKeyStore } from "./network-key-store.js";
 import { observeNode } from "./observation.js";
 import { threadCpuMs } from "./thread-cpu.js";
 
+/** The retry interval for changes that the kernel rejected: soon enough for a transient error, without spinning on a permanent one. */
 const RETRY_MS = 1000;
 /**
  * The share of a core that resyncs may take at most: on a full node they run less often. Time in which other processes of the
@@ -28,15 +29,14 @@ const RESYNC_SHARE = 0.1;
  * be too late.
  */
 const ENCRYPTION_CHECK_MS = 1000;
-/** The share of a core that these checks may take, and the longest interval between them. With hundreds of peers the kernel has thousands of objects. */
+/** The share of a core that IPsec checks may take, because with hundreds of peers each check reads thousands of kernel objects. */
 const ENCRYPTION_SHARE = 0.02;
+/** The longest interval between IPsec checks, whatever they cost, because it bounds the outage after the kernel's state was flushed. */
 const MAX_ENCRYPTION_CHECK_MS = 5000;
 
-/**
- * A resync waits until no change has arrived for the first of these times, because a burst of changes needs the core, but it
- * waits no longer than the second.
- */
+/** A resync is deferred until no change has arrived for this long, because a burst of changes needs the core. */
 const QUIET_MS = 500;
+/** The longest time that a resync is deferred, so that a steady stream of changes cannot starve it. */
 const MAX_DELAY_MS = 2000;
 
 /**
@@ -46,7 +46,7 @@ const NICE = 5;
 
 const port = parentPort!;
 const options = workerData as DataPlaneOptions;
-const say = (message: FromDataPlane) => port.postMessage(message);
+const post = (message: FromDataPlane) => port.postMessage(message);
 
 function start(): void {
   // On Linux a process id of 0 means the calling thread.
@@ -57,29 +57,29 @@ function start(): void {
     chooseBridgeSubnet(options.bridgeName),
   );
   const keys = new NetworkKeyStore(join(options.stateDir, "network", "keys.json"), (line) =>
-    say({ kind: "log", line }),
+    post({ kind: "log", line }),
   );
   const plane = new DataPlane(options, kernel, addresses, keys);
   let newest = 0;
   let scheduled = false;
   let lastFlush = 0;
-  let pendingLook: string[] = [];
-  let lookStarted = 0;
-  let lookSpentMs = 0;
+  let pendingResync: string[] = [];
+  let resyncStarted = 0;
+  let resyncSpentMs = 0;
   let retryScheduled = false;
   let announcedKey = 0;
   let encryptionProblems = "";
   const shortestCheckMs = Math.min(ENCRYPTION_CHECK_MS, options.lookIntervalMs);
 
   const report = (problems: readonly DataPlaneProblem[]) => {
-    for (const { place, text } of problems) say({ kind: "log", line: `data plane, ${place}: ${text}` });
+    for (const { place, text } of problems) post({ kind: "log", line: `data plane, ${place}: ${text}` });
   };
 
   const announceKey = () => {
     const lamportTime = plane.receivingKey;
     if (lamportTime === announcedKey) return;
     announcedKey = lamportTime;
-    say({ kind: "network-key", lamportTime });
+    post({ kind: "network-key", lamportTime });
   };
 
   const flush = () => {
@@ -88,7 +88,7 @@ function start(): void {
     const problems = plane.flush();
     announceKey();
     lastFlush = performance.now();
-    say({ kind: "done", sequence, problems });
+    post({ kind: "done", sequence, problems });
     if (problems.length > 0) scheduleRetry();
   };
 
@@ -106,33 +106,36 @@ function start(): void {
   const timed = (work: () => readonly DataPlaneProblem[]) => {
     const started = threadCpuMs();
     report(work());
-    lookSpentMs += threadCpuMs() - started;
+    resyncSpentMs += threadCpuMs() - started;
   };
 
-  const lookWhenQuiet = (dueSince = performance.now()) => {
+  const resyncWhenIdle = (dueSince = performance.now()) => {
     const now = performance.now();
-    if (now - lastFlush > QUIET_MS || now - dueSince > MAX_DELAY_MS) beginLook();
-    else setTimeout(lookWhenQuiet, QUIET_MS, dueSince);
+    if (now - lastFlush > QUIET_MS || now - dueSince > MAX_DELAY_MS) beginResync();
+    else setTimeout(resyncWhenIdle, QUIET_MS, dueSince);
   };
 
-  const beginLook = () => {
-    lookStarted = performance.now();
-    lookSpentMs = 0;
+  const beginResync = () => {
+    resyncStarted = performance.now();
+    resyncSpentMs = 0;
     timed(() => plane.lookAtNode());
     announceKey();
-    pendingLook = [...plane.sandboxIds()];
-    setImmediate(continueLook);
+    pendingResync = [...plane.sandboxIds()];
+    setImmediate(continueResync);
   };
 
-  const continueLook = () => {
-    const sandboxId = pendingLook.pop();
+  const continueResync = () => {
+    const sandboxId = pendingResync.pop();
     if (sandboxId !== undefined) {
       timed(() => plane.lookAtSandbox(sandboxId));
-      setImmediate(continueLook);
+      setImmediate(continueResync);
       return;
     }
-    const restMs = Math.max(options.lookIntervalMs - (performance.now() - lookStarted), lookSpentMs / RESYNC_SHARE);
-    setTimeout(lookWhenQuiet, restMs);
+    const delayMs = Math.max(
+      options.lookIntervalMs - (performance.now() - resyncStarted),
+      resyncSpentMs / RESYNC_SHARE,
+    );
+    setTimeout(resyncWhenIdle, delayMs);
   };
 
   const checkEncryption = () => {
@@ -157,23 +160,23 @@ function start(): void {
         }
         return;
       case "observe":
-        say({
+        post({
           kind: "observed",
           sequence: message.sequence,
           result: observeNode(plane, kernel, message.request, options),
         });
         return;
       case "teardown":
-        say({ kind: "done", sequence: message.sequence, problems: plane.teardown() });
+        post({ kind: "done", sequence: message.sequence, problems: plane.teardown() });
     }
   });
-  say({ kind: "ready", facts: { ...kernel.facts, gatewaySubnet: addresses.subnet } });
-  setTimeout(lookWhenQuiet, options.lookIntervalMs);
+  post({ kind: "ready", facts: { ...kernel.facts, gatewaySubnet: addresses.subnet } });
+  setTimeout(resyncWhenIdle, options.lookIntervalMs);
   setTimeout(checkEncryption, shortestCheckMs);
 }
 
 try {
   start();
 } catch (error) {
-  say({ kind: "failed", error: error instanceof Error ? error.message : String(error) });
+  post({ kind: "failed", error: error instanceof Error ? error.message : String(error) });
 }

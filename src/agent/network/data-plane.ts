@@ -41,7 +41,7 @@ export class DataPlane {
   #phase: "restoring" | "running" | "down" = "restoring";
   #hostRules: PacketRules = [];
   /** The MTU of each network's links, by network id. */
-  #networksHere: ReadonlyMap<string, number> = new Map();
+  #localNetworks: ReadonlyMap<string, number> = new Map();
   #dirty = new DirtyState();
   #receivingKey = 0;
 
@@ -99,28 +99,29 @@ export class DataPlane {
     if (this.#phase !== "running") return [];
     const dirty = this.#dirty;
     this.#dirty = new DirtyState();
-    const problems = this.#pass(dirty, false);
+    const problems = this.#reconcile(dirty, false);
     if (problems.length > 0) this.#dirty.add(dirty);
     return problems;
   }
 
-  /** Does the first part of a resync: links, entries and the host's rules. */
+  /** Resyncs the node-wide state: links, FDB and neighbour entries, and the host's rules. */
   lookAtNode(): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
     const dirty = new DirtyState();
     dirty.everything = true;
-    return this.#pass(dirty, true);
+    return this.#reconcile(dirty, true);
   }
 
-  /** Returns the sandboxes, each of which is one of the other parts of a resync. */
+  /** Returns the ids of all sandboxes, each of which is resynced separately. */
   sandboxIds(): readonly string[] {
     return [...this.#sandboxes.keys()];
   }
 
+  /** Resyncs the packet-filter rules and load-balancer services of one sandbox. */
   lookAtSandbox(sandboxId: string): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
     const sandbox = this.#sandboxes.get(sandboxId);
-    return sandbox ? this.#attempt(sandboxId, () => this.#healSandbox(sandboxId, sandbox)) : [];
+    return sandbox ? this.#attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
   }
 
   /** Repairs what keeps encrypted networks encrypted and connected: the part of a resync that cannot wait. */
@@ -221,7 +222,7 @@ export class DataPlane {
     this.#dirty.goneSandboxIds.add(taskId);
   }
 
-  #pass(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
+  #reconcile(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
     if (!dirty.any) return [];
     const wanted = this.wanted.node();
     const scope = this.#scope(dirty, wanted);
@@ -238,7 +239,7 @@ export class DataPlane {
         this.#kernel.overlay.extend(node, this.#withoutGone(scope)),
       ),
     );
-    if (!verify) problems.push(...this.#passSandboxes(dirty));
+    if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
     problems.push(...this.#applyHostRules(hostWanted, verify));
     if (dirty.everything) {
       const { hostFirewall, inside } = this.#kernel;
@@ -262,16 +263,16 @@ export class DataPlane {
    * Returns the part of the overlay to reconcile. Networks that are added or removed are reconciled as a whole, others only where they changed.
    */
   #scope(dirty: DirtyState, wanted: NodeWanted): OverlayScope {
-    const before = this.#networksHere;
-    this.#networksHere = new Map(wanted.networks.map(({ id, mtu }) => [id, mtu]));
+    const before = this.#localNetworks;
+    this.#localNetworks = new Map(wanted.networks.map(({ id, mtu }) => [id, mtu]));
     // A changed MTU concerns links everywhere, also in sandboxes.
     const isResized = wanted.networks.some(({ id, mtu }) => (before.get(id) ?? mtu) !== mtu);
     if (dirty.everything || isResized) return "all";
-    const networkIds = new Set([...dirty.wholeNetworkIds, ...symmetricDifference(before, this.#networksHere)]);
+    const networkIds = new Set([...dirty.wholeNetworkIds, ...symmetricDifference(before, this.#localNetworks)]);
     // If the kernel refuses a part of these networks now, they are reconciled as a whole again.
     for (const id of networkIds) dirty.wholeNetworkIds.add(id);
     const entryNetworkIds = new Set(
-      [...dirty.networkIds].filter((id) => this.#networksHere.has(id) && !networkIds.has(id)),
+      [...dirty.networkIds].filter((id) => this.#localNetworks.has(id) && !networkIds.has(id)),
     );
     return { networkIds, entryNetworkIds, sandboxIds: dirty.sandboxIds };
   }
@@ -283,7 +284,7 @@ export class DataPlane {
     return { ...scope, sandboxIds: new Set([...scope.sandboxIds].filter(wanted)) };
   }
 
-  #passSandboxes(dirty: DirtyState): readonly DataPlaneProblem[] {
+  #reconcileSandboxes(dirty: DirtyState): readonly DataPlaneProblem[] {
     const problems: DataPlaneProblem[] = [];
     for (const [sandboxId, sandbox] of this.#sandboxes) {
       const whole = dirty.everything || dirty.sandboxIds.has(sandboxId);
@@ -292,7 +293,7 @@ export class DataPlane {
         ...this.#attempt(sandboxId, () => {
           if (whole) {
             sandbox.rebuild();
-            this.#healSandbox(sandboxId, sandbox);
+            this.#repairSandbox(sandboxId, sandbox);
           } else if (sandbox.update(dirty.serviceKeys)) {
             this.#kernel.inside({ sandboxId }, () => sandbox.apply());
           }
@@ -302,7 +303,7 @@ export class DataPlane {
     return problems;
   }
 
-  #healSandbox(sandboxId: string, sandbox: SandboxServices): void {
+  #repairSandbox(sandboxId: string, sandbox: SandboxServices): void {
     this.#kernel.inside({ sandboxId }, () => {
       this.#kernel.packetFilter?.apply(this.wanted.sandboxRules(sandboxId));
       sandbox.heal();

@@ -1,7 +1,7 @@
 /** The set of what changed since the kernel was last brought up to date. */
 export class DirtyState {
   everything = false;
-  /** Whether encrypted networks have other keys. */
+  /** Whether the keys of encrypted networks have changed. */
   networkKeys = false;
   readonly networkIds = new Set<string>();
   readonly wholeNetworkIds = new Set<string>();

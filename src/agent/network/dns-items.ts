@@ -19,7 +19,10 @@ export interface AnswersByName {
   answers(networkId: string, name: string, family: 4 | 6): readonly string[] | undefined;
 }
 
-/** @param balancesIpv6 whether virtual IPv6 addresses are balanced on this node */
+/**
+ * Returns one item for each service name and address family, with the wanted and the actual answer.
+ * @param balancesIpv6 whether virtual IPv6 addresses are balanced on this node
+ */
 export function dnsItems(
   view: ClusterView,
   names: AnswersByName,

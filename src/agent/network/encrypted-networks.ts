@@ -1,13 +1,13 @@
 /**
- * Keeps a node's encrypted networks encrypted: at each change of links, so that what keeps clear text apart is there first, and by checks of the kernel in
- * between.
+ * Applies the IPsec state of encrypted networks. Their isolation from plaintext traffic is installed before their links come up, and is verified
+ * periodically.
  */
 import type { IpsecWanted } from "../../../ipsec/index.js";
 import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { DataPlaneProblem } from "./data-plane-protocol.js";
 import type { IpsecPort } from "./kernel-port.js";
 
-/** The place of problems with encrypted networks. */
+/** The location that is reported for problems with encrypted networks. */
 export const ENCRYPTION = "encryption";
 
 export class EncryptedNetworks {
@@ -15,7 +15,7 @@ export class EncryptedNetworks {
   /** The wanted state that the kernel last accepted without a problem. */
   #applied = "";
   #trimmed = "";
-  /** Ids of the networks whose frames are marked as the associations ask for. */
+  /** Ids of the networks whose outgoing frames carry the mark that the security associations match. */
   readonly #marked = new Set<string>();
 
   constructor(ipsec: IpsecPort) {
@@ -23,7 +23,7 @@ export class EncryptedNetworks {
   }
 
   /**
-   * Runs `bringUp` with the links that may come up: those of encrypted networks only where clear text is kept apart from them.
+   * Runs `bringUp` with the links that may come up: those of encrypted networks only once they are isolated from plaintext traffic.
    * @param verify whether to compare with the kernel also what has not changed
    */
   bringUpEncrypted(
@@ -33,7 +33,8 @@ export class EncryptedNetworks {
     bringUp: (node: NodeWanted) => readonly DataPlaneProblem[],
   ): readonly DataPlaneProblem[] {
     const summary = summaryOf(wanted);
-    if (!verify && summary === this.#applied) return [...bringUp(node), ...this.#markHere(wanted, node, false)];
+    if (!verify && summary === this.#applied)
+      return [...bringUp(node), ...this.#markLocalNetworks(wanted, node, false)];
     this.#applied = "";
     let refused: readonly string[];
     try {
@@ -46,10 +47,10 @@ export class EncryptedNetworks {
       return [...problems, ...bringUp(withoutNetworks(node, new Set(refusedNetworks.map(({ id }) => id))))];
     }
     if (refused.length === 0) this.#applied = summary;
-    return [...refused.map(problem), ...bringUp(node), ...this.#markHere(wanted, node, verify)];
+    return [...refused.map(problem), ...bringUp(node), ...this.#markLocalNetworks(wanted, node, verify)];
   }
 
-  /** Repairs what protects and carries the networks that are up. */
+  /** Repairs the isolation, the security associations and the marks of the networks that are up. */
   repair(wanted: IpsecWanted): readonly DataPlaneProblem[] {
     if (wanted.vnis.length === 0) return [];
     return [...attempt(() => this.#ipsec.extend(wanted)), ...this.#mark([...this.#marked])];
@@ -68,10 +69,10 @@ export class EncryptedNetworks {
     return attempt(() => this.#ipsec.clear());
   }
 
-  #markHere({ vnis }: IpsecWanted, { networks }: NodeWanted, verify: boolean): readonly DataPlaneProblem[] {
-    const here = networks.filter(({ vni }) => vnis.includes(vni)).map(({ id }) => id);
-    for (const id of this.#marked) if (!here.includes(id)) this.#marked.delete(id);
-    return this.#mark(here.filter((id) => verify || !this.#marked.has(id)));
+  #markLocalNetworks({ vnis }: IpsecWanted, { networks }: NodeWanted, verify: boolean): readonly DataPlaneProblem[] {
+    const localIds = networks.filter(({ vni }) => vnis.includes(vni)).map(({ id }) => id);
+    for (const id of this.#marked) if (!localIds.includes(id)) this.#marked.delete(id);
+    return this.#mark(localIds.filter((id) => verify || !this.#marked.has(id)));
   }
 
   #mark(networkIds: readonly string[]): readonly DataPlaneProblem[] {

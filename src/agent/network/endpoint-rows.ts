@@ -14,7 +14,7 @@ export interface RowOwner {
   readonly wireguardKey?: Buffer;
 }
 
-/** The owner with what it announces now. */
+/** The node that owns a row, with the network key that it currently announces. */
 export interface RowAnnouncer extends RowOwner {
   /** The Lamport time of the newest key of encrypted networks with which the node receives; 0 without any. */
   readonly networkKey: number;

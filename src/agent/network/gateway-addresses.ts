@@ -26,6 +26,7 @@ export class GatewayAddresses {
   #isChanged = false;
 
   /**
+   * Loads the allocations of an earlier run, or chooses a subnet and starts without any.
    * @param file where the addresses are kept
    * @param chooseSubnet chooses the bridge's subnet ("172.18.0.0/16") the first time
    */

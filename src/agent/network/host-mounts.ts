@@ -1,10 +1,9 @@
 /**
- * Gives access to the host's mounts, for a daemon whose unit has a mount namespace of its own. Names of network namespaces are
- * mounts: if they were made in there, nobody else would see them, and they would disappear with the daemon, along with all networks
- * and sandboxes.
+ * Enters the host's mount namespace, for a daemon whose unit has one of its own. Names of network namespaces are mounts: if they were made in there, nobody
+ * else would see them, and they would disappear with the daemon, along with all networks and sandboxes.
  *
- * Systemd starts a process that has the host's mounts and no capabilities at all. The daemon may open the namespace of such a process
- * without the right to inspect arbitrary processes (ptrace(2), "access mode checking"). The process is ended right afterwards.
+ * Systemd starts a process that has the host's mounts and no capabilities at all. The daemon may open the namespace of such a process without the right to
+ * inspect arbitrary processes (ptrace(2), "access mode checking"). The process is ended right afterwards.
  */
 import { execFileSync } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
@@ -13,18 +12,21 @@ import { mountState } from "../../../netns/mount-point.js";
 import { NAMESPACE_FOLDER } from "../../../netns/namespace.js";
 
 const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
-/** The lifetime of the process if the daemon dies before it ends it. */
-const LIFE_SECONDS = 60;
-const PATIENCE_MS = 30_000;
+/** The lifetime of the helper process if the daemon dies before stopping it. It exceeds the command timeout, so that the helper outlives a slow systemctl. */
+const LIFETIME_SECONDS = 60;
+/** The timeout of systemd-run and systemctl. It is generous, because systemd may be busy during boot and a failure keeps the data plane from starting. */
+const COMMAND_TIMEOUT_MS = 30_000;
 
 /**
- * Moves the calling thread, and all programs that it starts from now on, to the host's mounts.
+ * Moves the calling thread, and all programs that it starts from now on, to the host's mounts. Names of network namespaces are mounts: in the unit's own
+ * mount namespace nobody else would see them, and they would disappear with the daemon. The namespace is taken from a short-lived helper that systemd starts
+ * without capabilities, which the daemon may open without CAP_SYS_PTRACE (ptrace(2), "access mode checking").
  * @throws Error that says what systemd answered
  */
 export function seeHostMounts(): void {
   const unit = `tswarm-host-mounts-${process.pid}.service`;
   const properties = ["Type=exec", "CapabilityBoundingSet=", "NoNewPrivileges=yes"].map((one) => `--property=${one}`);
-  run("systemd-run", "--quiet", "--collect", `--unit=${unit}`, ...properties, "--", "sleep", String(LIFE_SECONDS));
+  run("systemd-run", "--quiet", "--collect", `--unit=${unit}`, ...properties, "--", "sleep", String(LIFETIME_SECONDS));
   try {
     const pid = Number(run("systemctl", "show", "--property=MainPID", "--value", "--", unit));
     const fd = openSync(`/proc/${pid}/ns/mnt`, "r");
@@ -46,10 +48,10 @@ export function seeHostMounts(): void {
  * @throws Error that says what to do
  */
 export function checkPropagation(mountInfo: string): void {
-  const place = [NAMESPACE_FOLDER, "/run", "/"].find((folder) => mountState(mountInfo, folder) !== "none");
-  if (place !== undefined && mountState(mountInfo, place) === "private") {
+  const mountPoint = [NAMESPACE_FOLDER, "/run", "/"].find((folder) => mountState(mountInfo, folder) !== "none");
+  if (mountPoint !== undefined && mountState(mountInfo, mountPoint) === "private") {
     throw new Error(
-      `mounts below ${place} reach no other mount namespace: "mount --make-rshared ${place}" before tswarmd`,
+      `mounts below ${mountPoint} reach no other mount namespace: "mount --make-rshared ${mountPoint}" before tswarmd`,
     );
   }
 }
@@ -59,6 +61,6 @@ function run(program: string, ...args: readonly string[]): string {
     encoding: "utf8",
     env: { PATH: SETUP_PATH },
     stdio: ["ignore", "pipe", "pipe"],
-    timeout: PATIENCE_MS,
+    timeout: COMMAND_TIMEOUT_MS,
   });
 }

@@ -67,8 +67,9 @@ function tunnels(port: number): PacketRule[] {
 
 function hostPort(port: PublishedPort & { readonly address: string }): PacketRule[] {
   const { protocol, publishedPort, hostAddress } = port;
-  const place = hostAddress === undefined ? { destinationLocal: true } : { destination: `${hostAddress}/32` };
-  const match = { protocol, ...place, destinationPorts: [publishedPort] };
+  const destinationMatch =
+    hostAddress === undefined ? { destinationLocal: true } : { destination: `${hostAddress}/32` };
+  const match = { protocol, ...destinationMatch, destinationPorts: [publishedPort] };
   const action = { kind: "dnat", address: port.address, port: port.targetPort } as const;
   const name = `${protocol}/${publishedPort}${hostAddress === undefined ? "" : `/${hostAddress}`}`;
   // The kernel drops what comes from outside for a loopback address, but only after this hook.

@@ -13,7 +13,7 @@ export interface IpsecState {
   readonly ring: NetworkKeyRing;
 }
 
-/** Returns what the other nodes of encrypted networks have announced of their keys. */
+/** Returns the newest key that each peer on an encrypted network has announced. */
 export function keyAnnouncements({ networks, nodeId: self }: IpsecState, rows: RowTable): Announcements {
   const announcements = new Map<string, number>();
   for (const { nodeId, networkKey } of endpoints(networks, rows)) {

@@ -1,4 +1,4 @@
-/** Decides on which networks this node carries IPv6. Pure. */
+/** Decides on which networks this node supports IPv6, and computes their MTU. Pure. */
 import { BEET_OVERHEAD_BYTES } from "../../../ipsec/index.js";
 import { IPV6_MTU_MIN } from "../../../overlay/ipv6.js";
 import { overlayMtu } from "../../../overlay/mtu.js";
@@ -26,8 +26,8 @@ export function ipv6Blocker(
 }
 
 /** Returns whether the network has IPv6 and the node carries it. */
-export function carriesIpv6(network: NetworkFacts, means: Ipv6Capabilities): boolean {
-  return network.gatewayPrefix6 !== undefined && ipv6Blocker(network, means) === undefined;
+export function carriesIpv6(network: NetworkFacts, capabilities: Ipv6Capabilities): boolean {
+  return network.gatewayPrefix6 !== undefined && ipv6Blocker(network, capabilities) === undefined;
 }
 
 /** Returns the MTU of a network's links, in bytes. */
@@ -48,8 +48,8 @@ export function networkMtu(
  * has no IPv6 at all.
  */
 export function ipv6Support(
-  means: Ipv6Capabilities & { readonly balancesIpv6: boolean },
+  capabilities: Ipv6Capabilities & { readonly balancesIpv6: boolean },
 ): "balanced" | "unbalanced" | "none" {
-  if (ipv6Blocker({}, means) !== undefined) return "none";
-  return means.balancesIpv6 ? "balanced" : "unbalanced";
+  if (ipv6Blocker({}, capabilities) !== undefined) return "none";
+  return capabilities.balancesIpv6 ? "balanced" : "unbalanced";
 }

@@ -50,12 +50,15 @@ export interface HostFirewallPort {
 /** The IPsec of encrypted networks. The thread must be in the host's namespace. */
 export interface IpsecPort {
   /**
-   * Creates what keeps the networks apart from clear text, and what leads to their peers, before their links are created.
+   * Installs the networks' isolation from plaintext traffic, and the security associations with their peers, before their links are created.
    * @returns what the kernel refused, one line each
-   * @throws Error when the networks cannot be kept apart: then their links cannot be created
+   * @throws Error when the networks cannot be isolated: then their links cannot be created
    */
   extend(wanted: IpsecWanted): readonly string[];
-  /** Marks what leaves a network's bridge for other nodes, or no longer does, as the associations ask for since {@link extend}. @throws Error */
+  /**
+   * Sets or clears the mark on frames that leave a network's bridge for other nodes, as the security associations of the last {@link extend} require.
+   * @throws Error
+   */
   mark(networkId: string): void;
   /** Removes what is not wanted, after the links that it protected have gone. @returns what the kernel refused, one line each */
   trim(wanted: IpsecWanted): readonly string[];
@@ -95,7 +98,7 @@ export interface KernelPort {
    */
   canIsolatePorts(): boolean;
   readonly overlay: OverlayPort;
-  /** Absent where the kernel has no WireGuard. */
+  /** The WireGuard device; absent where the kernel has no WireGuard. */
   readonly tunnel?: TunnelPort;
   /** The packet filter; absent where no back-end works. */
   readonly packetFilter?: PacketFilter;

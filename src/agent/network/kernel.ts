@@ -131,6 +131,7 @@ function pickPacketFilter(options: DataPlaneOptions): { choice?: PacketFilterCho
  * new connections a second fill 262,144 entries.
  */
 const BYTES_PER_CONNECTION = 16 * 1024;
+/** The upper bound of the conntrack table's size, which limits a full table to 320 MiB on large hosts. */
 const MAX_CONNECTIONS = 1_048_576;
 
 /** Returns the wanted size of the connection table. Only the initial network namespace may change it. */

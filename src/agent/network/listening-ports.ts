@@ -7,7 +7,7 @@ import type { PublishedPort } from "./local-task.js";
 const ESTABLISHED = "01";
 
 /** TCP_LISTEN and, for UDP, TCP_CLOSE of include/net/tcp_states.h: the values of `st` for a socket that accepts new flows. */
-const TAKES_NEW = { tcp: "0A", udp: "07" } as const;
+const LISTENING = { tcp: "0A", udp: "07" } as const;
 
 /**
  * Checks ports of a sandbox.
@@ -26,7 +26,7 @@ export function isServing(namespaceName: string): boolean {
   using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
     const tables = ["tcp", "tcp6"].map((file) => readTable(`/proc/thread-self/net/${file}`));
-    const listening = new Set(tables.flatMap((table) => parseSockets(table, TAKES_NEW.tcp)));
+    const listening = new Set(tables.flatMap((table) => parseSockets(table, LISTENING.tcp)));
     return tables.some((table) => parseSockets(table, ESTABLISHED).some((port) => listening.has(port)));
   });
 }
@@ -39,7 +39,7 @@ export function hostListeningPorts(protocol: "tcp" | "udp" = "tcp"): ReadonlySet
 const LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range";
 
 /**
- * Returns the same for both protocols, without the ephemeral ports, which clients use only briefly.
+ * Returns the TCP and UDP ports that the host's programs listen on, without the ephemeral range, which clients use only briefly.
  * @param vxlanPort the port of the kernel's own tunnels, which come and go with networks
  */
 export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "udp", readonly number[]>> {
@@ -51,7 +51,7 @@ export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "ud
 function listeningPorts(protocol: "tcp" | "udp"): ReadonlySet<number> {
   const ports = new Set<number>();
   for (const file of [protocol, `${protocol}6`]) {
-    for (const port of parseSockets(readTable(`/proc/thread-self/net/${file}`), TAKES_NEW[protocol])) ports.add(port);
+    for (const port of parseSockets(readTable(`/proc/thread-self/net/${file}`), LISTENING[protocol])) ports.add(port);
   }
   return ports;
 }

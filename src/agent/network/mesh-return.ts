@@ -22,7 +22,9 @@ import type { ReturnRoute } from "../../../overlay/wanted.js";
 import { EndpointKind } from "../../api/generated/tswarm/v1/link.js";
 import type { Endpoint } from "../cluster-view.js";
 
+/** The largest number of nodes for which client addresses are preserved. It bounds the rules and routes in each task's sandbox, which grow with every node. */
 export const RETURN_NODES_MAX = 512;
+/** The bit that identifies the mark of a return path. It lies above the 24 bits that the marks of services use. */
 const RETURN_FLAG = 0x40000000;
 
 /** Returns the ingress sandboxes of all nodes, in the order of their addresses. */
@@ -87,19 +89,19 @@ export function returnNotes(
 ): readonly PacketRule[] {
   if (gateways.length === 0) return [];
   // A load balancer in front of the nodes may send requests to two of them from the same port at once, and both may pick the same task.
-  const apart: PacketRule = {
+  const zoneRule: PacketRule = {
     key: "return/zone",
     hook: "prerouting",
     match: { inInterface: interfaceName },
     action: { kind: "zone" },
   };
-  const notes: PacketRule[] = gateways.slice(0, RETURN_NODES_MAX).map((gateway) => ({
+  const markRules: PacketRule[] = gateways.slice(0, RETURN_NODES_MAX).map((gateway) => ({
     key: `return/note/${gateway.address}`,
     hook: "prerouting",
     match: { inInterface: interfaceName, sourceMac: gateway.mac, connectionState: ["new"] },
     action: { kind: "connection-mark", value: returnMark(gateway.address, ingressSubnet) },
   }));
-  return [apart, ...notes];
+  return [zoneRule, ...markRules];
 }
 
 function returnMark(address: string, subnet: string): number {

@@ -4,6 +4,7 @@ import type { EndpointDirectory } from "../cluster-view.js";
 import { GatheredWrites } from "./gathered-writes.js";
 import { type LocalNetworkState, NetworkStateFile } from "./network-state-file.js";
 
+/** The delay that batches row changes, because each write stores the whole table. Rows that a crash loses meanwhile come from the manager again. */
 const ROWS_WRITE_DELAY_MS = 500;
 
 export class NetworkCheckpoint {
@@ -13,7 +14,10 @@ export class NetworkCheckpoint {
   readonly #log: Log;
   #rowsTimer: NodeJS.Timeout | undefined;
 
-  /** @param local returns the present state of this node's own tasks and networks */
+  /**
+   * Opens the state files in the folder `network` of the state folder.
+   * @param local returns the present state of this node's own tasks and networks
+   */
   constructor(stateDir: string, local: () => LocalNetworkState, directory: EndpointDirectory, log: Log) {
     this.#file = new NetworkStateFile(`${stateDir}/network`);
     this.#writes = new GatheredWrites(() => this.#file.writeLocal(local()));
@@ -21,7 +25,10 @@ export class NetworkCheckpoint {
     this.#log = log;
   }
 
-  /** Gives the directory the other nodes' rows of an earlier run. @returns what that run had of its own */
+  /**
+   * Gives the directory the other nodes' rows of an earlier run.
+   * @returns the node's own tasks and networks of that run
+   */
   restore(): LocalNetworkState {
     const rows = this.#file.readRows();
     if (rows) this.#directory.restore?.(rows);

@@ -1,9 +1,9 @@
 /**
  * Decides with which keys the node sends and receives on encrypted networks. Pure.
  *
- * The managers distribute three keys and replace the oldest one at each turn. Nodes hear of a turn at different times, or miss several. So each
- * node announces the newest key with which its kernel can receive, and others send to it with that one if they have it. Old keys are kept until
- * nobody can use them any more. Keys are ordered by their Lamport times; no rule depends on a node's wall clock.
+ * The managers distribute three keys and replace the oldest one at each rotation. Nodes learn of a rotation at different times, or miss several. So each node
+ * announces the newest key with which its kernel can receive, and others send to it with that one if they have it. Old keys are kept until nobody can use
+ * them any more. Keys are ordered by their Lamport times; no rule depends on a node's wall clock.
  */
 import { isDeepStrictEqual } from "node:util";
 
@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 export interface NetworkKey {
   /** Orders the keys: a later key has a higher Lamport time. */
   readonly lamportTime: number;
-  /** 16 bytes. */
+  /** The key material, 16 bytes. */
   readonly key: Uint8Array;
 }
 
@@ -92,10 +92,13 @@ function isAgreed(ring: NetworkKeyRing, announcements: Announcements): boolean {
   return [...announcements.values()].every((announced) => announced === newest || announced === 0);
 }
 
-/** @param before the key that was used until now */
+/**
+ * Chooses the key for sending to a peer that has announced the given Lamport time.
+ * @param before the key that was used until now
+ */
 function chooseKey({ distributed, keys }: NetworkKeyRing, announced: number, before?: number): number | undefined {
   const times = keys.map(({ lamportTime }) => lamportTime);
-  // Nodes that announce nothing keep to Docker's rule: the newest key is only received with until the next turn.
+  // Nodes that announce nothing follow Docker's rule: the newest key is used only for receiving until the next rotation.
   if (announced === 0) return distributed[1] ?? distributed[0];
   if (times.includes(announced)) return announced;
   // This node has not heard of the announced key yet. The other one still has the key that was used before, but perhaps not those in between.

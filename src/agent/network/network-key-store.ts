@@ -13,6 +13,7 @@ import {
   withDistributed,
 } from "./network-key-ring.js";
 
+/** The size of the keys that the managers distribute. */
 const KEY_BYTES = 16;
 
 interface Stored {
@@ -29,6 +30,7 @@ export class NetworkKeyStore {
   #saved: NetworkKeyRing["keys"];
 
   /**
+   * Loads the keys of an earlier run.
    * @param file where the keys are kept. A damaged one is replaced once a manager has sent the keys again
    * @param log is told of a damaged file
    */

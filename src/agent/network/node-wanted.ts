@@ -105,7 +105,7 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
     vni: facts.vni,
     gatewayPrefix: facts.gatewayPrefix,
     ...(hasIpv6 && { gatewayPrefix6: facts.gatewayPrefix6! }),
-    mtu: Math.max(networkMtu(facts, narrowestPath(facts.id, state, rows)), hasIpv6 ? IPV6_MTU_MIN : 0),
+    mtu: Math.max(networkMtu(facts, minPathMtu(facts.id, state, rows)), hasIpv6 ? IPV6_MTU_MIN : 0),
     vxlanPort: state.vxlanPort,
     ...(state.tunnelAddress === undefined ? {} : { tunnelSource: state.tunnelAddress }),
     ...(facts.encryption === "ipsec" && {
@@ -125,12 +125,12 @@ const MIN_PATH_MTU = 1280;
  * Returns the smallest path MTU of a network's nodes, which all of them use. Otherwise one node would silently drop what another
  * one sends, and what the kernel learns about the path to one task would apply to the whole service that the task belongs to.
  */
-function narrowestPath(networkId: string, { nodeId, underlayMtu }: NodeNetworkState, rows: RowTable): number {
-  let narrowest = underlayMtu;
+function minPathMtu(networkId: string, { nodeId, underlayMtu }: NodeNetworkState, rows: RowTable): number {
+  let minMtu = underlayMtu;
   for (const { nodeId: owner, pathMtu } of rows.endpointsOf(networkId).values()) {
-    if (owner !== nodeId && pathMtu >= MIN_PATH_MTU && pathMtu < narrowest) narrowest = pathMtu;
+    if (owner !== nodeId && pathMtu >= MIN_PATH_MTU && pathMtu < minMtu) minMtu = pathMtu;
   }
-  return narrowest;
+  return minMtu;
 }
 
 /** Returns the endpoints of a network on other nodes. @param hasIpv6 whether to include the IPv6 addresses */
@@ -185,15 +185,15 @@ function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): 
   const names = interfaceNames(task.attachments.length, gatewayPrefix !== undefined);
   const ingress = ingressAttachment(task, state.networks);
   const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
-  const sixOf = ({ networkId, addressPrefix6 }: LocalAttachment) => {
+  const ipv6PrefixOf = ({ networkId, addressPrefix6 }: LocalAttachment) => {
     const facts = state.networks.get(networkId);
     return facts && carriesIpv6(facts, state) ? addressPrefix6 : undefined;
   };
-  const ipv6 = task.attachments.some(sixOf) ? OVERLAY_IPV6 : NO_IPV6;
+  const ipv6 = task.attachments.some(ipv6PrefixOf) ? OVERLAY_IPV6 : NO_IPV6;
   return {
     id: task.id,
     interfaces: task.attachments.map((attachment, index) =>
-      overlayInterface(attachment, names.overlays[index]!, sixOf(attachment)),
+      overlayInterface(attachment, names.overlays[index]!, ipv6PrefixOf(attachment)),
     ),
     ...(gatewayPrefix === undefined
       ? {}
@@ -206,7 +206,7 @@ function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): 
         }),
     returnRoutes: [
       ...(ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : []),
-      ...(gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [wayBack(state, names)] : []),
+      ...(gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [gatewayRoute(state, names)] : []),
     ],
     sysctls: { ...TASK_SYSCTLS, ...(state.hasIpv6 ? ipv6 : {}), ...(ingress ? PUBLISHED_SYSCTLS : {}) },
   };
@@ -220,12 +220,12 @@ function ingressSandbox(state: NodeNetworkState): Sandbox | undefined {
     id: INGRESS_SANDBOX,
     interfaces: [overlayInterface(state.ingress, names.overlays[0]!)],
     gateway: { name: names.gateway!, addressPrefix: gatewayPrefix },
-    returnRoutes: [wayBack(state, names)],
+    returnRoutes: [gatewayRoute(state, names)],
     sysctls: state.hasIpv6 ? { ...INGRESS_SYSCTLS, ...NO_IPV6 } : INGRESS_SYSCTLS,
   };
 }
 
-function wayBack({ bridge }: NodeNetworkState, { gateway }: InterfaceNames): ReturnRoute {
+function gatewayRoute({ bridge }: NodeNetworkState, { gateway }: InterfaceNames): ReturnRoute {
   return gatewayReturn(bareAddress(bridge.addressPrefix), gateway!);
 }
 

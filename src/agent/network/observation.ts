@@ -41,7 +41,7 @@ export function observeNode(
   );
   items.push(
     ...observed(kernel, "host", () =>
-      kernel.ipsec.observe(plane.wanted.ipsec(), ipsecNetworksHere(plane)).map(ipsecItem),
+      kernel.ipsec.observe(plane.wanted.ipsec(), localIpsecNetworks(plane)).map(ipsecItem),
     ),
   );
   for (const sandboxId of plane.sandboxIds()) {
@@ -58,7 +58,7 @@ export function observeNode(
 }
 
 function sandboxItems(plane: DataPlane, kernel: KernelPort, sandboxId: string): readonly ObservedItem[] {
-  const place = placeName(plane, sandboxId);
+  const place = sandboxName(plane, sandboxId);
   const rules = kernel.packetFilter?.observe(plane.wanted.sandboxRules(sandboxId)) ?? [];
   const balanced = plane.balancer(sandboxId)?.observe(plane.wantedServices(sandboxId)) ?? [];
   return [...ruleItems(place, rules), ...balanced.map((drift) => balancerItem(place, drift, plane))];
@@ -109,7 +109,7 @@ function trafficPathItems({ name, obstacles }: TrafficPath): readonly ObservedIt
   );
 }
 
-function ipsecNetworksHere({ wanted }: DataPlane): readonly string[] {
+function localIpsecNetworks({ wanted }: DataPlane): readonly string[] {
   const ids = wanted.node().networks.map(({ id }) => id);
   return ids.filter((id) => wanted.networks.get(id)?.encryption === "ipsec");
 }
@@ -151,7 +151,7 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
   });
 }
 
-/** What is there once for all networks with the same encryption. */
+/** The kinds of items that all networks with the same encryption share, each with that encryption. */
 const ENCRYPTION_OF_KIND: ReadonlyMap<string, Encryption> = new Map([
   ["association", "ipsec"],
   ["policy", "ipsec"],
@@ -177,6 +177,6 @@ function concerns(one: ObservedItem, request: ObserveRequest, plane: DataPlane):
   return task?.attachments.some((attachment) => attachment.networkId === request.networkId) ?? false;
 }
 
-function placeName(plane: DataPlane, sandboxId: string): string {
+function sandboxName(plane: DataPlane, sandboxId: string): string {
   return plane.wanted.tasks.get(sandboxId)?.name ?? sandboxId;
 }

@@ -13,7 +13,10 @@ export class RowPublisher {
   networkKey = 0;
   #revision = 0;
 
-  /** @param now returns the wall-clock time, so that the rows of an earlier run have lower revisions even if nothing is known of that run */
+  /**
+   * Creates a publisher whose revisions are based on the wall clock.
+   * @param now returns the wall-clock time, so that the rows of an earlier run have lower revisions even if nothing is known of that run
+   */
   constructor(directory: EndpointDirectory, owner: RowOwner, now: () => number) {
     this.#directory = directory;
     this.#owner = owner;

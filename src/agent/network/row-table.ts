@@ -92,7 +92,7 @@ export class RowTable implements ClusterView {
 
   #putEndpoint(endpoint: Endpoint, change: ChangeRecorder): void {
     const before = this.endpoints.get(endpoint.id);
-    if (before && !isNews(endpoint, before)) return;
+    if (before && !isNewer(endpoint, before)) return;
     if (before && before.serviceId !== endpoint.serviceId) this.#removeEndpoint(endpoint.id, change);
     this.endpoints.set(endpoint.id, endpoint);
     put(this.#endpointsByNetwork, endpoint.networkId, endpoint.id, endpoint);
@@ -116,7 +116,7 @@ export class RowTable implements ClusterView {
  * Returns whether a row is newer than the known one. A manager of an earlier version relays rows without the fields that it does not know; the
  * next manager may add them to the same revision.
  */
-function isNews(endpoint: Endpoint, before: Endpoint): boolean {
+function isNewer(endpoint: Endpoint, before: Endpoint): boolean {
   if (endpoint.revision !== before.revision) return endpoint.revision > before.revision;
   return (
     (before.address6 === "" && endpoint.address6 !== "") ||

@@ -21,7 +21,7 @@ export function sandboxRules(input: SandboxRulesInput): PacketRules {
   const { ingress, gateway } = input;
   const rules: PacketRule[] = [...resolverRules()];
   if (ingress) rules.push(...portTranslation(ingress.interfaceName, ingress.address, input.ingressPorts));
-  rules.push(...waysBack(input));
+  rules.push(...returnPathRules(input));
   if (!ingress) return rules;
   rules.push(...onlyPublished(ingress.interfaceName, ingress.address, input.ingressPorts));
   if (gateway) {
@@ -38,13 +38,13 @@ export function sandboxRules(input: SandboxRulesInput): PacketRules {
   return rules;
 }
 
-/** Returns the rules that send answers back the way that their requests came. */
-function waysBack({ ingress, gateway, gateways, hostPorts }: SandboxRulesInput): readonly PacketRule[] {
-  const notes = [
+/** Returns the rules that route replies back along the path of their requests. */
+function returnPathRules({ ingress, gateway, gateways, hostPorts }: SandboxRulesInput): readonly PacketRule[] {
+  const markRules = [
     ...(ingress ? returnNotes(gateways, ingress.subnet, ingress.interfaceName) : []),
     ...(gateway && hostPorts.length > 0 ? [gatewayNote(gateway.interfaceName)] : []),
   ];
-  return notes.length === 0 ? [] : [...notes, RESTORE_MARK];
+  return markRules.length === 0 ? [] : [...markRules, RESTORE_MARK];
 }
 
 function resolverRules(): PacketRule[] {

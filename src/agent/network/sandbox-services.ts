@@ -9,7 +9,7 @@ export interface SandboxServicesOptions {
   readonly balancer: LoadBalancer | undefined;
   /** The sandbox's own bare address on each network whose services it calls by virtual address, by network id. */
   readonly sources: ReadonlyMap<string, string>;
-  /** The same for IPv6, on networks where the driver balances it. */
+  /** The sandbox's own IPv6 address on each network where the driver balances IPv6, by network id. */
   readonly sources6: ReadonlyMap<string, string>;
   /** The ingress network, set only in the ingress sandbox, which serves that network's services by published port. */
   readonly meshNetworkId: string | undefined;

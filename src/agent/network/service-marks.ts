@@ -4,6 +4,8 @@
  * A mark is a hash of the service's key, moved on past marks that are taken; nothing is stored. Two keys with the same hash may
  * swap marks over a restart, which costs their open IPVS connections and nothing else.
  */
+
+/** Service marks range from here to the end of 24 bits, which makes hash collisions rare and leaves the upper bits to the marks of return paths. */
 const FIRST_MARK = 0x100;
 const MARKS = 0xffffff - FIRST_MARK;
 

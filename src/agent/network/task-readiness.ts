@@ -12,11 +12,13 @@ export interface SandboxSockets {
   readonly silentPorts: (sandboxId: string, ports: readonly PublishedPort[]) => readonly PublishedPort[];
 }
 
+/** How long to wait for open connections of a draining task. It is short, because an idle keep-alive connection looks like a request in progress. */
 const SERVE_DEADLINE_MS = 500;
-/** How long a task may take until it listens on its published ports, and the pauses between two checks. */
+/** How long to wait for a task to listen on its published ports. It trades refused requests of slow starters against the delay for tasks that never listen. */
 const LISTEN_DEADLINE_MS = 5000;
-const FIRST_PAUSE_MS = 5;
-const MAX_PAUSE_MS = 40;
+/** The bounds of the polling backoff. They are short because the interval adds to the time that every start and stop takes. */
+const INITIAL_POLL_MS = 5;
+const MAX_POLL_MS = 40;
 
 /**
  * Waits until the task listens on the ports that it publishes: a process that has started does not serve yet, and requests that
@@ -46,7 +48,7 @@ async function until(
   holds: (task: LocalTask) => boolean,
 ): Promise<void> {
   const end = performance.now() + limitMs;
-  for (let pauseMs = FIRST_PAUSE_MS; performance.now() < end; pauseMs = Math.min(pauseMs * 2, MAX_PAUSE_MS)) {
+  for (let pauseMs = INITIAL_POLL_MS; performance.now() < end; pauseMs = Math.min(pauseMs * 2, MAX_POLL_MS)) {
     const task = find();
     if (!task || holds(task)) return;
     await pause(pauseMs);

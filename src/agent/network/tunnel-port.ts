@@ -22,7 +22,7 @@ export const WIREGUARD_ITEM = "wireguard";
  */
 export function openTunnelPort({ nodeId, stateDir }: Pick<DataPlaneOptions, "nodeId" | "stateDir">): TunnelPort {
   const key = new WireguardKey(join(stateDir, "network", "wireguard.json"), nodeId);
-  /** What the kernel had when it was last compared, by the part of the work. */
+  /** The state that was last applied successfully, by phase of the reconciliation. */
   const applied = new Map<TunnelPart, string>();
   const withKeys = (needs: TunnelNeeds | undefined) => needs && { ...needs, keys: key.keys };
   const pass = (part: TunnelPart, needs: TunnelNeeds | undefined, verify: boolean) => {

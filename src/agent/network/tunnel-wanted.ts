@@ -16,12 +16,18 @@ export interface TunnelSettings {
   readonly vxlanPort: number;
 }
 
-/** Whether the network's VXLAN packets go through the WireGuard device. Those of networks that IPsec encrypts have a device that sends. */
+/**
+ * Whether the network's VXLAN packets go through the WireGuard device. Networks that IPsec encrypts have an underlay namespace too, but also a separate
+ * sending device.
+ */
 export function usesWireguard({ underlay, sender }: OverlayNetwork): boolean {
   return underlay !== undefined && !sender;
 }
 
-/** @returns undefined when no network of the node needs the device */
+/**
+ * Computes the wanted address, port, MTU and peers of the WireGuard device.
+ * @returns undefined when no network of the node needs the device
+ */
 export function tunnelNeeds(
   { networks }: NodeWanted,
   rows: RowTable,
@@ -40,11 +46,12 @@ export function tunnelNeeds(
   };
 }
 
+/** The size of a Curve25519 public key: WG_KEY_LEN of include/uapi/linux/wireguard.h. */
 const KEY_BYTES = 32;
 
 /**
- * Returns one peer for each address and for each key: the one that the latest row has. A node's rows name different keys while it announces a new
- * one, and a node that has joined anew may still have rows of its earlier life.
+ * Returns one peer for each address and for each key: the one that the latest row has. A node's rows name different keys while it announces a new one, and a
+ * node that has joined anew may still have rows of its earlier membership.
  */
 function peersOf(endpoints: readonly Endpoint[]): readonly TunnelPeer[] {
   const byAddress = new Map<string, TunnelPeer>();

@@ -27,7 +27,7 @@ export function destinations(endpoints: Iterable<Endpoint>): readonly Destinatio
     .sort((a, b) => addressNumber(a.address) - addressNumber(b.address));
 }
 
-/** Returns the same with IPv6 addresses, without the backends that have none. */
+/** Returns the IPv6 backends in the order of their addresses; endpoints without an IPv6 address are left out. */
 function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
   return [...endpoints]
     .filter((endpoint) => isDestination(endpoint) && isIpv6(endpoint.address6))
@@ -86,6 +86,7 @@ export class NamespaceServices {
   #list: readonly VirtualService[] = [];
 
   /**
+   * Creates an empty set of services.
    * @param make builds the service of a row, or returns undefined when it does not belong in this namespace
    * @param make6 the same for IPv6; absent where none is balanced
    */

@@ -7,8 +7,8 @@ import { dirname } from "node:path";
 import { type KeyPair, keyPairOf, newKeyPair } from "../../../wireguard/index.js";
 import { replaceStateFileSync } from "../state-file.js";
 
-/** The interval at which the file's modification time is updated. */
-const USE_MS = 60_000;
+/** The interval at which the file's modification time is updated. It avoids a write in every pass; a clock that goes back by less may go unnoticed. */
+const TOUCH_INTERVAL_MS = 60_000;
 
 export class WireguardKey {
   readonly keys: KeyPair;
@@ -39,7 +39,7 @@ export class WireguardKey {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
       const privateKey = Buffer.from(this.keys.privateKey).toString("base64");
       replaceStateFileSync(this.#path, `${JSON.stringify({ nodeId: this.#nodeId, privateKey } satisfies SavedKey)}\n`);
-    } else if (nowMs - this.#usedMs < USE_MS) {
+    } else if (nowMs - this.#usedMs < TOUCH_INTERVAL_MS) {
       return;
     }
     // The file is not created again: an administrator who removes it wants another key at the next start.
@@ -50,7 +50,7 @@ export class WireguardKey {
 
 interface SavedKey {
   readonly nodeId: string;
-  /** In Base64. */
+  /** The private key in Base64. */
   readonly privateKey: string;
 }
 

@@ -21,15 +21,20 @@ import { createOutsideHost } from "./outside-host.js";
 import { resolveIn } from "./resolve.js";
 import { datagramWays, halfClosedSeconds, outlivesLateSegment } from "./tracking.js";
 
+/** The limit on probes in one request, which bounds it to some three minutes if all of them time out. */
 const MAX_PROBES = 4096;
+/** The timeout of one probe. It allows for one retransmitted SYN or ARP request, while a user waits for the result. */
 const TIMEOUT_MS = 3000;
-/** A host that refuses a datagram does so at once. */
+/** How long to wait for an ICMP port unreachable. It is short because a host sends it at once, and a probe of an open port always waits this long. */
 const REFUSAL_MS = 300;
-const AT_ONCE = 64;
+/** The number of concurrent probes, which lets their timeouts overlap while it bounds the open sockets. */
+const MAX_CONCURRENT_PROBES = 64;
 const IPPROTO_TCP = 6;
+/** The range of explicit source ports, which lies below Linux's default ephemeral range (from 32768) so that collisions are rare. */
 const FIRST_SOURCE_PORT = 20_000;
 const SOURCE_PORTS = 10_000;
 
+/** The value of a probe's `from` that selects a simulated host outside the cluster. */
 export const OUTSIDE_HOST = "stranger";
 
 /** Implements tswarm.v1.NetworkProbe on the node that sends the probes. */
@@ -47,19 +52,19 @@ async function runProbes(
   probes: readonly Probe[],
   namespaceOf: (sandboxId: string) => string,
 ): Promise<readonly ProbeResult[]> {
-  const places = new Map<string, number | Error>();
+  const namespaces = new Map<string, number | Error>();
   const closing: (() => void)[] = [];
   try {
-    for (const { from } of probes) if (!places.has(from)) places.set(from, open(from, namespaceOf, closing));
+    for (const { from } of probes) if (!namespaces.has(from)) namespaces.set(from, open(from, namespaceOf, closing));
     const results: ProbeResult[] = [];
     let next = 0;
     const work = async () => {
       for (let index = next++; index < probes.length; index = next++) {
         const probe = probes[index]!;
-        results[index] = await outcomeOf(probe, places.get(probe.from)!);
+        results[index] = await outcomeOf(probe, namespaces.get(probe.from)!);
       }
     };
-    await Promise.all(Array.from({ length: AT_ONCE }, work));
+    await Promise.all(Array.from({ length: MAX_CONCURRENT_PROBES }, work));
     return results;
   } finally {
     for (const close of closing) close();
@@ -82,10 +87,10 @@ function open(from: string, namespaceOf: (sandboxId: string) => string, closing:
   }
 }
 
-async function outcomeOf(probe: Probe, place: number | Error): Promise<ProbeResult> {
+async function outcomeOf(probe: Probe, namespace: number | Error): Promise<ProbeResult> {
   try {
-    if (place instanceof Error) throw place;
-    return await SENDERS[probe.kind](place, probe);
+    if (namespace instanceof Error) throw namespace;
+    return await SENDERS[probe.kind](namespace, probe);
   } catch (error) {
     return result(ProbeOutcome.PROBE_FAILED, { found: (error as Error).message });
   }
@@ -137,11 +142,11 @@ const SENDERS: Readonly<Record<ProbeKind, Send>> = {
   },
   [ProbeKind.PROBE_LATE_SEGMENT]: async (namespace, to) => {
     let first = result(ProbeOutcome.PROBE_SILENT);
-    const isHeld = await outlivesLateSegment(namespace, to, async (connection) => {
+    const hasSurvived = await outlivesLateSegment(namespace, to, async (connection) => {
       first = await connect(connection, true);
       return first.outcome === ProbeOutcome.PROBE_ANSWERED;
     });
-    return isHeld ? first : result(ProbeOutcome.PROBE_RESET);
+    return hasSurvived ? first : result(ProbeOutcome.PROBE_RESET);
   },
   [ProbeKind.PROBE_HALF_CLOSED]: async (namespace) => {
     const seconds = await halfClosedSeconds(namespace);

@@ -21,7 +21,7 @@ export async function resolveIn(
   timeoutMs: number,
 ): Promise<readonly string[] | undefined> {
   const udp = await openUdpSocket(namespace, { address: "0.0.0.0", port: 0 });
-  const over = new AbortController();
+  const cancellation = new AbortController();
   try {
     const id = randomInt(0x10000);
     const header = {
@@ -29,22 +29,22 @@ export async function resolveIn(
       ...{ recursionAvailable: false, authenticData: false, checkingDisabled: false, rcode: RCODE.NOERROR },
     };
     const questions = [{ name, type: TYPE.A, class: CLASS_IN }];
-    const answer = once(udp, "message", { signal: over.signal });
+    const answer = once(udp, "message", { signal: cancellation.signal });
     udp.send(
       encodeMessage({ header, questions, answers: [], authorities: [], additionals: [] }),
       DNS_PORT,
       RESOLVER_ADDRESS,
     );
-    const late = sleep(timeoutMs, undefined, { signal: over.signal });
-    const got = (await Promise.race([answer, late])) as readonly [Buffer] | undefined;
+    const timeout = sleep(timeoutMs, undefined, { signal: cancellation.signal });
+    const got = (await Promise.race([answer, timeout])) as readonly [Buffer] | undefined;
     answer.catch(() => undefined);
-    late.catch(() => undefined);
+    timeout.catch(() => undefined);
     if (!got) return undefined;
     return parseMessage(got[0]).answers.flatMap(({ type, data }) =>
       type === TYPE.A && data.kind === "address" ? [formatIpv4(data.bytes.readUInt32BE(0))] : [],
     );
   } finally {
-    over.abort();
+    cancellation.abort();
     udp.close();
   }
 }

@@ -13,19 +13,20 @@ const IPPROTO_TCP = 6;
 const IPPROTO_UDP = 17;
 /** TCP_CONNTRACK_CLOSE_WAIT of include/uapi/linux/netfilter/nf_conntrack_tcp.h. */
 const CLOSE_WAIT = 5;
+/** The interval for polling a conntrack entry. It is short because the awaited ACK only crosses the loopback device. */
 const POLL_INTERVAL_MS = 10;
 const LOOPBACK = "127.0.0.1";
+/** The timeout of the loopback connection, the same as that of other probes. It is meant for a packet filter that drops loopback traffic. */
 const LOOPBACK_TIMEOUT_MS = 3000;
-/**
- * Programs that speak first have done so after this time: data that arrives later would change the sequence number that a reset must have.
- */
+/** The wait for the greeting of a server that speaks first: data that arrives later would change the sequence number that a reset must have. */
 const GREETING_MS = 100;
-/** A reset comes at once, or over a slow path as late as an answer. */
+/** How long to wait for a reset, which takes one round trip; this allows for a slow path. */
 const RESET_MS = 500;
 /** IP_VS_TCP_S_CLOSE_WAIT of net/netfilter/ipvs/ip_vs_proto_tcp.c, a timeout that nothing changes. */
 const IPVS_CLOSE_WAIT_SECONDS = 60;
 const IPVS_SERVICES = "/proc/thread-self/net/ip_vs";
-const IPVS_TITLE_LINES = 3;
+/** The number of header lines in /proc/net/ip_vs. */
+const IPVS_HEADER_LINES = 3;
 
 /**
  * Tests a connection with a late segment.
@@ -108,6 +109,6 @@ function entriesOf(namespace: number, original: Partial<Tuple>): readonly Conntr
 
 function balancesByIpvs(): boolean {
   return (
-    existsSync(IPVS_SERVICES) && readFileSync(IPVS_SERVICES, "utf8").trimEnd().split("\n").length > IPVS_TITLE_LINES
+    existsSync(IPVS_SERVICES) && readFileSync(IPVS_SERVICES, "utf8").trimEnd().split("\n").length > IPVS_HEADER_LINES
   );
 }

@@ -170,7 +170,10 @@ export interface RuntimeDescription {
 
 /** The secrets and configs that this node received. They are kept in memory only. */
 export interface Payloads {
-  /** @returns the secret's data; undefined when the node has no secret with this id */
+  /**
+   * Looks up a secret.
+   * @returns the secret's data; undefined when the node has no secret with this id
+   */
   secret(id: string): Uint8Array | undefined;
   config(id: string): Uint8Array | undefined;
   /** Whether a manager has sent everything that this node should have since the agent started: what is missing then will not arrive. */
@@ -188,17 +191,17 @@ export interface Executor {
    */
   controller(task: Task, payloads?: Payloads): TaskController;
   /**
-   * Returns the ids of all tasks that left traces in this runtime, running or not: after a restart, orphaned ones are removed. Resolves
-   * once the list is known, which may take long while an engine is unavailable.
+   * Returns the ids of all tasks that have resources (containers, cgroups, files) in this runtime, running or not: after a restart, orphaned ones are
+   * removed. Resolves once the list is known, which may take long while an engine is unavailable.
    */
   list(): Promise<readonly string[]>;
   /**
-   * Calls the listener periodically with the ids of tasks that have traces. An engine may create one for a task that was removed in the
-   * meantime, or for an agent that no longer exists.
+   * Calls the listener periodically with the ids of tasks that have resources in this runtime. An engine may create a container for a task that was removed
+   * in the meantime, or for an agent that no longer exists.
    * @returns a function that removes the listener
    */
   onTraces?(listener: (taskIds: readonly string[]) => void): () => void;
-  /** Removes all traces of a task that is no longer known, and kills its remaining processes. */
+  /** Removes all resources of a task that is no longer known, and kills its remaining processes. */
   purge(taskId: string): Promise<void>;
   describe(): RuntimeDescription;
   /** Calls the listener after the result of {@link describe} has changed. @returns a function that removes the listener */

@@ -1,6 +1,7 @@
 /** Looks up the data of a task's secrets and configs. */
 import { type Payloads, TaskError } from "./contract.js";
 
+/** A task's reference to a secret or config. */
 export interface PayloadReference {
   readonly kind: "secret" | "config";
   readonly id: string;
@@ -9,6 +10,7 @@ export interface PayloadReference {
 }
 
 /**
+ * Looks up the data of a task's secrets and configs.
  * @returns the data of the secrets and configs, in the same order
  * @throws TaskError when the node does not have it: fatal when it will not arrive
  */

@@ -1,4 +1,6 @@
-/** A wait that all callers share. After one that failed, the next caller begins another. */
+/** Sharing of a pending operation. */
+
+/** Shares one pending promise among all callers (single flight). A result is kept; after a failure, the next caller starts a new attempt. */
 export class SharedWait<Result> {
   readonly #begin: () => Promise<Result>;
   #current: Promise<Result> | undefined;

@@ -49,12 +49,12 @@ export interface DispatcherSessionOptions {
 }
 
 /** A single shared error, because creating one each time would cost more than setting the timer. */
-const SET_ANEW = new Error("the alarm is set to another time");
+const TIMER_RESET = new Error("the alarm is set to another time");
 const UNKNOWN_FAILURE = { sessionInvalid: false, silent: false };
-/** The node may get a new label, more memory or another driver while it runs, so its description is compared this often. */
-const DESCRIBE_EVERY_MS = 20_000;
+/** The interval for checking whether the node's description (labels, memory, drivers) has changed. SwarmKit's agent uses the same. */
+const DESCRIBE_INTERVAL_MS = 20_000;
 const WRAPPED = /No connection established\. Last error: (?:Error: )?(.*?)\. Resolution note: ?/;
-const BY_CLOCK = /certificate is not yet valid|certificate has expired/;
+const VALIDITY_ERROR = /certificate is not yet valid|certificate has expired/;
 
 interface OpenSession {
   readonly epoch: number;
@@ -69,9 +69,9 @@ export class DispatcherSession {
   readonly #machine: SessionMachine;
   #open: OpenSession | undefined;
   #announced: Uint8Array | undefined;
-  #alarm = new AbortController();
+  #timer = new AbortController();
   /** The time that the timer is set to. */
-  #alarmAtMs: number | undefined;
+  #timerAtMs: number | undefined;
   #describing = new AbortController();
 
   constructor(options: DispatcherSessionOptions) {
@@ -86,13 +86,13 @@ export class DispatcherSession {
 
   start(): void {
     this.#step({ kind: "start" });
-    void this.#describeNowAndThen();
+    void this.#pollDescription();
   }
 
   stop(): void {
     this.#describing.abort();
     this.#step({ kind: "stop" });
-    this.#alarm.abort();
+    this.#timer.abort();
   }
 
   /** Checks the node's description at once, because it may have changed. */
@@ -108,25 +108,25 @@ export class DispatcherSession {
   }
 
   #step(input: SessionInput): void {
-    for (const command of this.#machine.step(this.#clock.steady(), input)) this.#carryOut(command);
-    void this.#setAlarm();
+    for (const command of this.#machine.step(this.#clock.steady(), input)) this.#execute(command);
+    void this.#resetTimer();
   }
 
-  async #setAlarm(): Promise<void> {
+  async #resetTimer(): Promise<void> {
     const { wakeAtMs } = this.#machine;
-    if (wakeAtMs === this.#alarmAtMs) return;
-    this.#alarmAtMs = wakeAtMs;
-    this.#alarm.abort(SET_ANEW);
+    if (wakeAtMs === this.#timerAtMs) return;
+    this.#timerAtMs = wakeAtMs;
+    this.#timer.abort(TIMER_RESET);
     if (wakeAtMs === undefined) return;
-    const alarm = new AbortController();
-    this.#alarm = alarm;
-    await this.#clock.pause(Math.max(0, wakeAtMs - this.#clock.steady()), alarm.signal);
-    if (alarm.signal.aborted) return;
-    this.#alarmAtMs = undefined;
+    const timer = new AbortController();
+    this.#timer = timer;
+    await this.#clock.pause(Math.max(0, wakeAtMs - this.#clock.steady()), timer.signal);
+    if (timer.signal.aborted) return;
+    this.#timerAtMs = undefined;
     this.#step({ kind: "tick" });
   }
 
-  #carryOut(command: SessionCommand): void {
+  #execute(command: SessionCommand): void {
     const { assignments, log, onRegistered } = this.#options;
     switch (command.kind) {
       case "open":
@@ -252,10 +252,10 @@ export class DispatcherSession {
     if (message.RootCA.length > 0) onRootCa?.(message.RootCA);
   }
 
-  async #describeNowAndThen(): Promise<void> {
+  async #pollDescription(): Promise<void> {
     const { signal } = this.#describing;
     while (!signal.aborted) {
-      await this.#clock.pause(DESCRIBE_EVERY_MS, signal);
+      await this.#clock.pause(DESCRIBE_INTERVAL_MS, signal);
       if (!signal.aborted) this.describeAnew();
     }
   }
@@ -267,5 +267,5 @@ export class DispatcherSession {
  */
 export function connectionTrouble(message: string, now: Date): string {
   const text = message.replace(WRAPPED, "$1").trim();
-  return BY_CLOCK.test(text) ? `${text}: this host's clock says ${now.toISOString().slice(0, 16)}Z` : text;
+  return VALIDITY_ERROR.test(text) ? `${text}: this host's clock says ${now.toISOString().slice(0, 16)}Z` : text;
 }

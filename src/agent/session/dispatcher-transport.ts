@@ -65,6 +65,7 @@ export interface SessionFailure {
 }
 
 const NONE_REFUSED: readonly RefusedStatus[] = [];
+/** The largest value of a 32-bit channel option, which in effect lifts the limit: one message carries all tasks, secrets and configs of the node. */
 const MAX_MESSAGE_BYTES = 2 ** 31 - 1;
 const REFUSALS = new Set([
   status.PERMISSION_DENIED,
@@ -124,32 +125,32 @@ export function grpcDispatcher(
 }
 
 function follow<T>(stream: ClientReadableStream<T>, handlers: StreamHandlers<T>): DispatcherStream {
-  let over = false;
+  let hasEnded = false;
   const end = (error: DispatcherError) => {
-    if (over) return;
-    over = true;
+    if (hasEnded) return;
+    hasEnded = true;
     handlers.end(error);
   };
   stream.on("data", (message: T) => {
-    if (!over) handlers.message(message);
+    if (!hasEnded) handlers.message(message);
   });
   stream.on("error", (error: ServiceError) => end(dispatcherError("stream", error)));
   stream.on("end", () => end(new DispatcherError("the dispatcher closed the stream", false, false)));
   return {
     cancel() {
-      over = true;
+      hasEnded = true;
       stream.cancel();
     },
   };
 }
 
 export function dispatcherError(what: string, error: ServiceError): DispatcherError {
-  const words = error.details || error.message;
-  const sessionInvalid = SESSION_INVALID.test(words);
+  const details = error.details || error.message;
+  const sessionInvalid = SESSION_INVALID.test(details);
   return new DispatcherError(
-    `${what}: ${status[error.code] ?? error.code}: ${words}`,
+    `${what}: ${status[error.code] ?? error.code}: ${details}`,
     sessionInvalid,
-    !sessionInvalid && REFUSALS.has(error.code) && !LEADERLESS.test(words),
-    error.code === status.DEADLINE_EXCEEDED || (error.code === status.UNAVAILABLE && NOT_CONNECTED.test(words)),
+    !sessionInvalid && REFUSALS.has(error.code) && !LEADERLESS.test(details),
+    error.code === status.DEADLINE_EXCEEDED || (error.code === status.UNAVAILABLE && NOT_CONNECTED.test(details)),
   );
 }

@@ -15,7 +15,7 @@ export interface ManagerConnection {
   release(dead?: boolean): void;
 }
 
-interface Shared {
+interface SharedChannel {
   readonly channel: Channel;
   uses: number;
   /** The timer that closes the connection when it has been unused for a while. */
@@ -40,10 +40,13 @@ const OPTIONS = {
 };
 
 export class ManagerChannels {
-  readonly #shared = new Map<string, Shared>();
+  readonly #shared = new Map<string, SharedChannel>();
   readonly #credentials: ChannelCredentials;
 
-  /** @param credentials prove who this node is, and require the same of managers */
+  /**
+   * Creates an empty connection pool.
+   * @param credentials prove who this node is, and require the same of managers
+   */
   constructor(credentials: ChannelCredentials) {
     this.#credentials = credentials;
   }
@@ -80,20 +83,20 @@ export class ManagerChannels {
     }
   }
 
-  #open(address: string): Shared {
+  #open(address: string): SharedChannel {
     const channel = new Channel(grpcTarget(address), this.#credentials, OPTIONS);
-    const shared: Shared = { channel, uses: 0, linger: undefined };
+    const shared: SharedChannel = { channel, uses: 0, linger: undefined };
     this.#shared.set(address, shared);
     return shared;
   }
 
-  #close(address: string, shared: Shared): void {
+  #close(address: string, shared: SharedChannel): void {
     clearTimeout(shared.linger);
     this.#forget(address, shared);
     shared.channel.close();
   }
 
-  #forget(address: string, shared: Shared): void {
+  #forget(address: string, shared: SharedChannel): void {
     if (this.#shared.get(address) === shared) this.#shared.delete(address);
   }
 }

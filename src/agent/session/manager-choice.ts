@@ -5,15 +5,16 @@
 
 /** The managers that a node knows of; everything that uses the list sees each change. */
 export class ManagerList {
-  readonly #told: readonly string[];
+  readonly #joinAddresses: readonly string[];
   #local: string | undefined;
   #known: readonly string[] = [];
 
   /**
-   * @param told the addresses that the node was given to join the cluster; they are kept as a last resort, whatever the cluster says
+   * Creates the list from the join addresses.
+   * @param joinAddresses the addresses that the node was given to join the cluster; they are kept as a last resort, whatever the cluster says
    */
-  constructor(told: readonly string[]) {
-    this.#told = told;
+  constructor(joinAddresses: readonly string[]) {
+    this.#joinAddresses = joinAddresses;
   }
 
   /** Sets the address of the manager on this host, while it runs. */
@@ -29,7 +30,7 @@ export class ManagerList {
   /** Returns the addresses in order of preference; those of the same rank are grouped. */
   ranks(): readonly (readonly string[])[] {
     const local = this.#local === undefined ? [] : [this.#local];
-    return [local, this.#known, this.#told.filter((address) => !this.#known.includes(address))];
+    return [local, this.#known, this.#joinAddresses.filter((address) => !this.#known.includes(address))];
   }
 }
 
@@ -40,10 +41,10 @@ export type ManagerFailure =
   /** The manager did not answer: it is down, cut off, or hangs. */
   | "silent";
 
-/** A manager that did not answer is retried this much later than one that refused, while there are others. */
-const SILENT_PENALTY_MS = 5000;
-/** A failure that is older than this says nothing about the manager any more. */
-const FORGIVEN_AFTER_MS = 15_000;
+/** A manager that did not answer is retried this much later than one that refused, because each attempt at it costs a whole timeout. */
+const UNREACHABLE_PENALTY_MS = 5000;
+/** A failure is forgotten after this time, which is longer than an election, so that a preferred manager is used again once it has recovered. */
+const FAILURE_TTL_MS = 15_000;
 
 /** Remembers which managers failed for one of their users, and picks the next one. */
 export class ManagerChoice {
@@ -60,7 +61,7 @@ export class ManagerChoice {
   /** Picks the manager to connect to next. @throws Error when no manager is known */
   pick(nowMs: number): string {
     for (const [address, failedAtMs] of this.#failures) {
-      if (nowMs - failedAtMs > FORGIVEN_AFTER_MS) this.#failures.delete(address);
+      if (nowMs - failedAtMs > FAILURE_TTL_MS) this.#failures.delete(address);
     }
     const ranks = this.#list.ranks();
     for (const rank of ranks) {
@@ -73,6 +74,6 @@ export class ManagerChoice {
   }
 
   failed(address: string, failure: ManagerFailure, nowMs: number): void {
-    this.#failures.set(address, failure === "silent" ? nowMs + SILENT_PENALTY_MS : nowMs);
+    this.#failures.set(address, failure === "silent" ? nowMs + UNREACHABLE_PENALTY_MS : nowMs);
   }
 }

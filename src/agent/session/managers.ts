@@ -20,12 +20,13 @@ export interface ManagersOptions {
   readonly onSilent: (address: string) => void;
 }
 
+/** How long SwarmKit's calls are used with a manager that lacks tswarm's stream. It is long because only an upgrade of the manager changes that. */
 const TRY_STREAM_AGAIN_MS = 600_000;
 
 export class Managers {
   readonly #options: ManagersOptions;
   readonly #channels: ManagerChannels;
-  readonly #endRenewals: () => void;
+  readonly #unsubscribe: () => void;
   readonly #forSession: ManagerChoice;
   readonly #forLink: ManagerChoice;
   #sessionAddress: string | undefined;
@@ -38,7 +39,7 @@ export class Managers {
     this.#options = options;
     const { identity } = options;
     this.#channels = new ManagerChannels(identity.channelCredentials());
-    this.#endRenewals = identity.onChange(() => this.#channels.renew());
+    this.#unsubscribe = identity.onChange(() => this.#channels.renew());
     this.#forSession = new ManagerChoice(options.list, options.random);
     this.#forLink = new ManagerChoice(options.list, options.random);
   }
@@ -95,7 +96,7 @@ export class Managers {
   }
 
   close(): void {
-    this.#endRenewals();
+    this.#unsubscribe();
     this.#channels.close();
   }
 }

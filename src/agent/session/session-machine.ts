@@ -65,23 +65,25 @@ type Phase =
       readonly describeAtMs: number | undefined;
     };
 
+/** The timeout of a call to the dispatcher, the same as in SwarmKit's agent. */
 export const RPC_TIMEOUT_MS = 5000;
-/**
- * For this long after a session was lost, pauses and timeouts are short, because a new leader takes only a second or two to be elected.
- */
-const HASTE_MS = 10_000;
-const HASTY_PAUSE_MS = 1000;
-const HASTY_ANSWER_MS = 2000;
-/** A session that lasted this long counts as a success, so the backoff starts anew with the next failure. */
+/** For this long after a session was lost, the backoff and timeouts are short, because a new leader takes only a second or two to be elected. */
+const FAST_RETRY_WINDOW_MS = 10_000;
+/** The backoff cap right after a session was lost, so that a new leader is found within a second of its election. */
+const FAST_RETRY_MAX_BACKOFF_MS = 1000;
+/** The registration timeout right after a session was lost. It is short, so that an attempt at the failed manager does not delay the failover for long. */
+const FAST_RETRY_TIMEOUT_MS = 2000;
+/** A session that lasted this long resets the backoff. It equals the maximum backoff, so a flapping session never reconnects more often than a failing one. */
 const STABLE_MS = 8000;
 /** Streams that lose messages again within this time do not recover by themselves, so the session is opened anew. */
-const RESYNC_AGAIN_MS = 1000;
+const MIN_RESYNC_INTERVAL_MS = 1000;
+/** The lower bound of the heartbeat period, so that a misconfigured dispatcher cannot make the agent spin. */
 const MIN_PERIOD_MS = 100;
 /**
  * The least time between two sessions that are opened for a new description: a dispatcher accepts three sessions from a node
  * within 8 s, and others may break meanwhile.
  */
-const DESCRIBE_GAP_MS = 4000;
+const MIN_DESCRIBE_INTERVAL_MS = 4000;
 
 export class SessionMachine {
   readonly #random: () => number;
@@ -91,7 +93,7 @@ export class SessionMachine {
   #sessionId = "";
   #failures = 0;
   /** The time since which there is no session. */
-  #withoutSinceMs = 0;
+  #disconnectedAtMs = 0;
   #periodMs = RPC_TIMEOUT_MS;
   /** The time at which a session was last opened only to send the node's new description. */
   #describedAtMs = Number.NEGATIVE_INFINITY;
@@ -119,7 +121,7 @@ export class SessionMachine {
     switch (input.kind) {
       case "start":
         if (this.#phase.kind !== "idle") return [];
-        this.#withoutSinceMs = nowMs;
+        this.#disconnectedAtMs = nowMs;
         return this.#open(nowMs);
       case "stop":
         return this.#stop();
@@ -149,7 +151,10 @@ export class SessionMachine {
 
   #open(nowMs: number): readonly SessionCommand[] {
     this.#epoch++;
-    this.#phase = { kind: "opening", deadlineMs: nowMs + (this.#isHasty(nowMs) ? HASTY_ANSWER_MS : RPC_TIMEOUT_MS) };
+    this.#phase = {
+      kind: "opening",
+      deadlineMs: nowMs + (this.#isFastRetry(nowMs) ? FAST_RETRY_TIMEOUT_MS : RPC_TIMEOUT_MS),
+    };
     return [{ kind: "open", epoch: this.#epoch, sessionId: this.#sessionId }];
   }
 
@@ -160,8 +165,8 @@ export class SessionMachine {
     return [{ kind: "close", epoch: this.#epoch, ...(failure ? { failure } : {}) }, ...lost];
   }
 
-  #isHasty(nowMs: number): boolean {
-    return nowMs - this.#withoutSinceMs < HASTE_MS;
+  #isFastRetry(nowMs: number): boolean {
+    return nowMs - this.#disconnectedAtMs < FAST_RETRY_WINDOW_MS;
   }
 
   #stop(): readonly SessionCommand[] {
@@ -203,11 +208,11 @@ export class SessionMachine {
   #broken(nowMs: number, reason: string, silent = false): readonly SessionCommand[] {
     if (this.#phase.kind === "idle" || this.#phase.kind === "pausing") return [];
     if (this.#phase.kind === "registered") {
-      this.#withoutSinceMs = nowMs;
+      this.#disconnectedAtMs = nowMs;
       if (nowMs - this.#phase.sinceMs >= STABLE_MS) this.#failures = 0;
     }
-    const longestMs = this.#isHasty(nowMs) ? HASTY_PAUSE_MS : LONGEST_PAUSE_MS;
-    const pauseMs = backOffMs(this.#failures++, this.#random(), longestMs);
+    const maxBackoffMs = this.#isFastRetry(nowMs) ? FAST_RETRY_MAX_BACKOFF_MS : LONGEST_PAUSE_MS;
+    const pauseMs = backOffMs(this.#failures++, this.#random(), maxBackoffMs);
     const commands = this.#close({ silent });
     this.#phase = { kind: "pausing", untilMs: nowMs + pauseMs };
     const line = `session with the dispatcher ended: ${reason}; next try in ${Math.round(pauseMs)} ms`;
@@ -219,7 +224,7 @@ export class SessionMachine {
    */
   #descriptionChanged(nowMs: number): readonly SessionCommand[] {
     if (this.#phase.kind !== "registered") return [];
-    const atMs = this.#describedAtMs + DESCRIBE_GAP_MS;
+    const atMs = this.#describedAtMs + MIN_DESCRIBE_INTERVAL_MS;
     if (nowMs < atMs) {
       this.#phase = { ...this.#phase, describeAtMs: atMs };
       return [];
@@ -231,7 +236,7 @@ export class SessionMachine {
   #resync(nowMs: number): readonly SessionCommand[] {
     if (this.#phase.kind !== "registered") return [];
     const { resyncedAtMs } = this.#phase;
-    if (resyncedAtMs !== undefined && nowMs - resyncedAtMs < RESYNC_AGAIN_MS) {
+    if (resyncedAtMs !== undefined && nowMs - resyncedAtMs < MIN_RESYNC_INTERVAL_MS) {
       return this.#broken(nowMs, "assignments were lost again and again");
     }
     this.#phase = { ...this.#phase, resyncedAtMs: nowMs };

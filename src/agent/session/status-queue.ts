@@ -13,26 +13,28 @@ export interface StatusUpdate {
 }
 export type StatusBatch = readonly StatusUpdate[];
 
+/** How long the statuses of a burst are collected into one batch. It trades fewer calls against the delay until a manager learns of a change. */
 export const GATHER_MS = 15;
-/** A status that comes after a pause this long comes alone, and somebody may be waiting for it, so it is sent at once. */
+/** A status that follows an idle period of this length is not part of a burst, so it is sent at once: batching would only add latency. */
 export const QUIET_MS = 100;
+/** The limit on statuses in one call, which bounds the size of the message and the work of resending a rejected batch one by one. */
 const MAX_BATCH = 1000;
 
 export class StatusQueue {
   readonly #waiting = new Map<string, TaskStatus>();
-  #underWay: StatusBatch = [];
+  #inFlight: StatusBatch = [];
   /** The statuses of a refused batch, which are sent one by one before everything else. */
-  #alone: StatusUpdate[] = [];
+  #singleRetries: StatusUpdate[] = [];
   #sendAtMs: number | undefined;
   #lastPutMs = Number.NEGATIVE_INFINITY;
 
   /** When {@link take} next returns a batch; undefined when nothing waits or a batch is in flight. */
   get sendAtMs(): number | undefined {
-    return this.#underWay.length > 0 ? undefined : this.#sendAtMs;
+    return this.#inFlight.length > 0 ? undefined : this.#sendAtMs;
   }
 
   put(nowMs: number, taskId: string, status: TaskStatus): void {
-    this.#alone = this.#alone.filter((update) => update.taskId !== taskId);
+    this.#singleRetries = this.#singleRetries.filter((update) => update.taskId !== taskId);
     this.#waiting.set(taskId, status);
     this.#sendAtMs ??= nowMs + (nowMs - this.#lastPutMs >= QUIET_MS ? 0 : GATHER_MS);
     this.#lastPutMs = nowMs;
@@ -40,41 +42,41 @@ export class StatusQueue {
 
   take(nowMs: number): StatusBatch | undefined {
     if (this.sendAtMs === undefined || nowMs < this.sendAtMs) return undefined;
-    const alone = this.#alone.shift();
-    if (alone) {
-      this.#underWay = [alone];
+    const retry = this.#singleRetries.shift();
+    if (retry) {
+      this.#inFlight = [retry];
     } else {
-      this.#underWay = [...this.#waiting].slice(0, MAX_BATCH).map(([taskId, status]) => ({ taskId, status }));
-      for (const { taskId } of this.#underWay) this.#waiting.delete(taskId);
+      this.#inFlight = [...this.#waiting].slice(0, MAX_BATCH).map(([taskId, status]) => ({ taskId, status }));
+      for (const { taskId } of this.#inFlight) this.#waiting.delete(taskId);
     }
-    if (this.#alone.length === 0 && this.#waiting.size === 0) this.#sendAtMs = undefined;
-    return this.#underWay.length > 0 ? this.#underWay : undefined;
+    if (this.#singleRetries.length === 0 && this.#waiting.size === 0) this.#sendAtMs = undefined;
+    return this.#inFlight.length > 0 ? this.#inFlight : undefined;
   }
 
   /** Notes that the batch in flight arrived. */
   taken(): void {
-    this.#underWay = [];
+    this.#inFlight = [];
   }
 
   /**
    * Notes that the batch in flight may or may not have arrived: its statuses are queued again, unless newer ones have replaced them.
    */
   returned(): void {
-    for (const { taskId, status } of [...this.#underWay, ...this.#alone]) {
+    for (const { taskId, status } of [...this.#inFlight, ...this.#singleRetries]) {
       if (!this.#waiting.has(taskId)) this.#waiting.set(taskId, status);
     }
-    this.#underWay = [];
-    this.#alone = [];
+    this.#inFlight = [];
+    this.#singleRetries = [];
     if (this.#waiting.size > 0) this.#sendAtMs ??= 0;
   }
 
   /** Notes that the dispatcher refused the batch in flight. @returns a log line for each status that was given up */
   refused(reason: string): readonly string[] {
-    const batch = this.#underWay;
-    this.#underWay = [];
+    const batch = this.#inFlight;
+    this.#inFlight = [];
     if (batch.length === 1) return [`the dispatcher refuses the status of task ${batch[0]!.taskId}: ${reason}`];
-    this.#alone.push(...batch.filter(({ taskId }) => !this.#waiting.has(taskId)));
-    if (this.#alone.length > 0) this.#sendAtMs = 0;
+    this.#singleRetries.push(...batch.filter(({ taskId }) => !this.#waiting.has(taskId)));
+    if (this.#singleRetries.length > 0) this.#sendAtMs = 0;
     return [];
   }
 }

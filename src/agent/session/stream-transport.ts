@@ -23,67 +23,71 @@ const INSTANCE = randomUUID();
 
 /**
  * Creates a transport that prefers tswarm's own stream.
- * @param calls takes over, from the beginning, where the stream is not known; closes the connection in any case
- * @param unknown called when the manager does not know the stream
+ * @param fallback takes over, from the beginning, where the stream is not known; closes the connection in any case
+ * @param onUnimplemented called when the manager does not know the stream
  */
-export function streamTransport(client: Client, calls: DispatcherTransport, unknown: () => void): DispatcherTransport {
-  return new StreamTransport(client, calls, unknown);
+export function streamTransport(
+  client: Client,
+  fallback: DispatcherTransport,
+  onUnimplemented: () => void,
+): DispatcherTransport {
+  return new StreamTransport(client, fallback, onUnimplemented);
 }
 
-interface Waiting<T> {
+interface PendingCall<T> {
   resolve(answer: T): void;
   reject(error: DispatcherError): void;
 }
 
 class StreamTransport implements DispatcherTransport {
   readonly #client: Client;
-  readonly #calls: DispatcherTransport;
-  readonly #unknown: () => void;
+  readonly #fallback: DispatcherTransport;
+  readonly #onUnimplemented: () => void;
   #stream: ClientDuplexStream<NodeReport, NodeOrder> | undefined;
-  #isUnknown = false;
-  #isOver = false;
+  #isUnimplemented = false;
+  #isClosed = false;
   #assignments: StreamHandlers<AssignmentsMessage> | undefined;
   /** Set from a request for all assignments until its COMPLETE message arrives; messages before that belong to an earlier request. */
   #isStale = false;
   /** The first heartbeat, which waits until the manager has said how often it wants one. */
-  #beat: Waiting<{ readonly periodMs: number }> | undefined;
+  #firstHeartbeat: PendingCall<{ readonly periodMs: number }> | undefined;
   #periodMs: number | undefined;
-  #report: { readonly number: number; readonly waiting: Waiting<readonly RefusedStatus[]> } | undefined;
-  #number = 0;
+  #report: { readonly number: number; readonly waiting: PendingCall<readonly RefusedStatus[]> } | undefined;
+  #sequence = 0;
 
-  constructor(client: Client, calls: DispatcherTransport, unknown: () => void) {
+  constructor(client: Client, fallback: DispatcherTransport, onUnimplemented: () => void) {
     this.#client = client;
-    this.#calls = calls;
-    this.#unknown = unknown;
+    this.#fallback = fallback;
+    this.#onUnimplemented = onUnimplemented;
   }
 
   session(sessionId: string, description: NodeDescription, handlers: StreamHandlers<SessionMessage>): DispatcherStream {
     const { path, requestSerialize, responseDeserialize } = NodeSessionService.hold;
     const stream = this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     this.#stream = stream;
-    let after: DispatcherStream | undefined;
+    let fallbackStream: DispatcherStream | undefined;
     const end = (error: DispatcherError) => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       this.#end(error);
       handlers.end(error);
     };
     stream.on("data", (message: NodeOrder) => {
-      if (!this.#isOver) this.#received(message, handlers);
+      if (!this.#isClosed) this.#received(message, handlers);
     });
     stream.on("error", (error: ServiceError) => {
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
       if (error.code !== status.UNIMPLEMENTED) {
         end(dispatcherError("stream", error));
         return;
       }
-      this.#isUnknown = true;
-      this.#unknown();
-      after = this.#calls.session(sessionId, description, handlers);
+      this.#isUnimplemented = true;
+      this.#onUnimplemented();
+      fallbackStream = this.#fallback.session(sessionId, description, handlers);
     });
     stream.on("end", () => {
       // The error that says how the stream ended is emitted only after "end".
       setImmediate(() => {
-        if (!this.#isUnknown) end(new DispatcherError("the dispatcher closed the stream", false, false));
+        if (!this.#isUnimplemented) end(new DispatcherError("the dispatcher closed the stream", false, false));
       });
     });
     stream.write({ report: { $case: "begin", value: { sessionId, description, instance: INSTANCE } } });
@@ -91,16 +95,16 @@ class StreamTransport implements DispatcherTransport {
       cancel: () => {
         this.#end(new DispatcherError("the session was ended here", false, false));
         stream.cancel();
-        after?.cancel();
+        fallbackStream?.cancel();
       },
     };
   }
 
   assignments(sessionId: string, handlers: StreamHandlers<AssignmentsMessage>): DispatcherStream {
-    if (this.#isUnknown) return this.#calls.assignments(sessionId, handlers);
+    if (this.#isUnimplemented) return this.#fallback.assignments(sessionId, handlers);
     this.#assignments = handlers;
     this.#isStale = true;
-    this.#say({ $case: "assignments", value: {} });
+    this.#send({ $case: "assignments", value: {} });
     return {
       cancel: () => {
         if (this.#assignments === handlers) this.#assignments = undefined;
@@ -109,34 +113,34 @@ class StreamTransport implements DispatcherTransport {
   }
 
   heartbeat(sessionId: string, timeoutMs: number): Promise<{ readonly periodMs: number }> {
-    if (this.#isUnknown) return this.#calls.heartbeat(sessionId, timeoutMs);
+    if (this.#isUnimplemented) return this.#fallback.heartbeat(sessionId, timeoutMs);
     if (this.#periodMs !== undefined) {
       // Later heartbeats are not answered: a session that is over ends the stream, and a manager that is lost ends the connection.
-      this.#say({ $case: "heartbeat", value: {} });
+      this.#send({ $case: "heartbeat", value: {} });
       return Promise.resolve({ periodMs: this.#periodMs });
     }
-    return answered("heartbeat", timeoutMs, (waiting) => {
-      this.#beat = waiting;
-      this.#say({ $case: "heartbeat", value: {} });
+    return callWithTimeout("heartbeat", timeoutMs, (waiting) => {
+      this.#firstHeartbeat = waiting;
+      this.#send({ $case: "heartbeat", value: {} });
     });
   }
 
   updateTaskStatus(sessionId: string, updates: StatusBatch, timeoutMs: number): Promise<readonly RefusedStatus[]> {
-    if (this.#isUnknown) return this.#calls.updateTaskStatus(sessionId, updates, timeoutMs);
-    return answered("status update", timeoutMs, (waiting) => {
-      this.#number++;
-      this.#report = { number: this.#number, waiting };
-      this.#say({ $case: "tasks", value: { number: this.#number, updates } });
+    if (this.#isUnimplemented) return this.#fallback.updateTaskStatus(sessionId, updates, timeoutMs);
+    return callWithTimeout("status update", timeoutMs, (waiting) => {
+      this.#sequence++;
+      this.#report = { number: this.#sequence, waiting };
+      this.#send({ $case: "tasks", value: { number: this.#sequence, updates } });
     });
   }
 
   close(failure?: SessionFailure): void {
     this.#end(new DispatcherError("the session was ended here", false, false));
-    this.#calls.close(failure);
+    this.#fallback.close(failure);
   }
 
-  #say(report: NodeReport["report"]): void {
-    if (!this.#isOver) this.#stream?.write({ report });
+  #send(report: NodeReport["report"]): void {
+    if (!this.#isClosed) this.#stream?.write({ report });
   }
 
   #received({ order }: NodeOrder, session: StreamHandlers<SessionMessage>): void {
@@ -150,8 +154,8 @@ class StreamTransport implements DispatcherTransport {
       case "heartbeat": {
         const { seconds = 0, nanos = 0 } = order.value.period ?? {};
         this.#periodMs = seconds * 1000 + nanos / 1e6;
-        this.#beat?.resolve({ periodMs: this.#periodMs });
-        this.#beat = undefined;
+        this.#firstHeartbeat?.resolve({ periodMs: this.#periodMs });
+        this.#firstHeartbeat = undefined;
         return;
       }
       case "taken":
@@ -160,7 +164,7 @@ class StreamTransport implements DispatcherTransport {
         this.#report = undefined;
         return;
       default:
-      // Orders that only a newer manager knows are ignored.
+      // Messages that only a newer manager knows are ignored.
     }
   }
 
@@ -171,16 +175,16 @@ class StreamTransport implements DispatcherTransport {
   }
 
   #end(error: DispatcherError): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#assignments = undefined;
-    this.#beat?.reject(error);
+    this.#firstHeartbeat?.reject(error);
     this.#report?.waiting.reject(error);
-    this.#beat = undefined;
+    this.#firstHeartbeat = undefined;
     this.#report = undefined;
   }
 }
 
-function answered<T>(what: string, timeoutMs: number, ask: (waiting: Waiting<T>) => void): Promise<T> {
+function callWithTimeout<T>(what: string, timeoutMs: number, ask: (waiting: PendingCall<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       reject(new DispatcherError(`${what}: no answer within ${timeoutMs} ms`, false, false, true));

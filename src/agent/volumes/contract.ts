@@ -54,7 +54,7 @@ export type VolumeProblem =
   | "used"
   /** Such a volume is impossible, here or anywhere. */
   | "refused"
-  /** The engine does not answer: the same request may succeed later. */
+  /** The engine is unavailable: the same request may succeed later. */
   | "away";
 
 export class VolumeError extends Error {
@@ -79,7 +79,8 @@ export async function forTask<Result>(label: string, work: Promise<Result>): Pro
 
 export const LOCAL_DRIVER = "local";
 
-/** The messages are Docker's, because programs look for them. */
+/** Returns the error for a missing volume. The text is Docker's, because clients match on it. */
 export const noSuchVolume = (name: string) => new VolumeError(`get ${name}: no such volume`, "missing");
+/** Returns the error for a volume that is in use. The text is Docker's, because clients match on it. */
 export const volumeInUse = (name: string, users: readonly string[]) =>
   new VolumeError(`remove ${name}: volume is in use - [${users.join(", ")}]`, "used");

@@ -32,16 +32,19 @@ interface ContainerUse {
   readonly Mounts?: readonly { readonly Type: string; readonly Name?: string }[] | null;
 }
 
-/** The limit exists because each call creates a container, and more at once do not make an engine faster. */
-const HOLDS_AT_ONCE = 8;
+/** The limit on concurrent mounts for tasks: each creates a container, and more at once do not make an engine faster. */
+const MAX_CONCURRENT_HOLDS = 8;
 
 export class EngineVolumes implements VolumeStore {
   readonly #client: EngineClient;
   readonly #nodeId: string;
   readonly #tasks: string;
-  readonly #holds = new Slots(HOLDS_AT_ONCE);
+  readonly #holds = new Slots(MAX_CONCURRENT_HOLDS);
 
-  /** @param tasks a folder with a file for each task that holds volumes: without such a file the engine need not be asked */
+  /**
+   * Creates the store of a Docker Engine's volumes.
+   * @param tasks a folder with a file for each task that holds volumes: without such a file the engine need not be asked
+   */
   constructor(client: EngineClient, nodeId: string, tasks: string) {
     this.#client = client;
     this.#nodeId = nodeId;
@@ -51,12 +54,12 @@ export class EngineVolumes implements VolumeStore {
   async create({ name, driver, options, labels }: VolumeDraft): Promise<Volume> {
     const body = { Name: name, Driver: driver, DriverOpts: options, Labels: labels };
     const request = { method: "POST", path: "/volumes/create", body } as const;
-    const volume = await asked(this.#client.json<EngineVolume>(request));
+    const volume = await withVolumeErrors(this.#client.json<EngineVolume>(request));
     return volumeOf(volume, await this.#users());
   }
 
   async list(name?: string): Promise<readonly Volume[]> {
-    const found = await asked(name === undefined ? this.#all() : this.#one(name));
+    const found = await withVolumeErrors(name === undefined ? this.#all() : this.#one(name));
     if (found.length === 0) return [];
     const users = await this.#users();
     return found.map((volume) => volumeOf(volume, users));
@@ -75,12 +78,12 @@ export class EngineVolumes implements VolumeStore {
   async hold(user: VolumeUser, drafts: readonly VolumeDraft[]): Promise<readonly string[]> {
     mkdirSync(this.#tasks, { recursive: true, mode: 0o700 });
     writeFileSync(join(this.#tasks, user.taskId), "", { mode: 0o600 });
-    return asked(this.#holds.run(() => holdVolumes(this.#client, this.#nodeId, user, drafts)));
+    return withVolumeErrors(this.#holds.run(() => holdVolumes(this.#client, this.#nodeId, user, drafts)));
   }
 
   async release(taskId: string): Promise<void> {
     if (!existsSync(join(this.#tasks, taskId))) return;
-    await asked(releaseVolumes(this.#client, taskId));
+    await withVolumeErrors(releaseVolumes(this.#client, taskId));
     rmSync(join(this.#tasks, taskId), { force: true });
   }
 
@@ -108,7 +111,7 @@ export class EngineVolumes implements VolumeStore {
 
   /** Returns the users of each volume. Containers that have ended use their volumes too. */
   async #users(): Promise<ReadonlyMap<string, readonly string[]>> {
-    const containers = await asked(
+    const containers = await withVolumeErrors(
       this.#client.json<readonly ContainerUse[]>({ path: "/containers/json", query: { all: "1" } }),
     );
     const users = new Map<string, readonly string[]>();
@@ -134,7 +137,7 @@ function volumeOf(volume: EngineVolume, users: ReadonlyMap<string, readonly stri
   };
 }
 
-async function asked<Answer>(answer: Promise<Answer>): Promise<Answer> {
+async function withVolumeErrors<Answer>(answer: Promise<Answer>): Promise<Answer> {
   try {
     return await answer;
   } catch (error) {

@@ -43,6 +43,7 @@ export class FolderVolumes implements VolumeStore {
   readonly #tasks: string;
 
   /**
+   * Creates the store; its folders are created on first use.
    * @param folder the folder of the volumes
    * @param tasks a folder that has a folder for each task that holds volumes
    */

@@ -45,7 +45,9 @@ export class NodeVolumes {
 
   /** Creates a volume, unless it exists: then it stays as it is. @throws VolumeError */
   async create(draft: VolumeDraft): Promise<Volume> {
-    return this.#placeOf(draft) === "folder" ? this.#folder.create(draft) : this.#ask((engine) => engine.create(draft));
+    return this.#storeOf(draft) === "folder"
+      ? this.#folder.create(draft)
+      : this.#withEngine((engine) => engine.create(draft));
   }
 
   /** Lists the volumes. @param name lists only this one. @throws VolumeError */
@@ -53,7 +55,7 @@ export class NodeVolumes {
     const own = await this.#folder.list(name);
     if (!this.#hasEngine() || (name !== undefined && own.length > 0)) return { volumes: own };
     try {
-      const others = await this.#ask((engine) => engine.list(name));
+      const others = await this.#withEngine((engine) => engine.list(name));
       return { volumes: [...own, ...others.filter((volume) => !this.#folder.has(volume.name))] };
     } catch (error) {
       if (error instanceof VolumeError && error.problem === "away") return { volumes: own, problem: error.message };
@@ -65,7 +67,7 @@ export class NodeVolumes {
   async remove(name: string): Promise<void> {
     if (this.#folder.has(name)) return this.#folder.remove(name);
     if (!this.#hasEngine()) throw noSuchVolume(name);
-    await this.#ask((engine) => engine.remove(name));
+    await this.#withEngine((engine) => engine.remove(name));
   }
 
   /**
@@ -75,12 +77,14 @@ export class NodeVolumes {
    * @throws VolumeError
    */
   async hold(user: VolumeUser, drafts: readonly VolumeDraft[]): Promise<readonly string[]> {
-    const places = drafts.map((draft) => this.#placeOf(draft, true));
+    const stores = drafts.map((draft) => this.#storeOf(draft, true));
     const paths = new Map<VolumeDraft, string>();
-    for (const place of new Set(places)) {
-      const part = drafts.filter((_, at) => places[at] === place);
+    for (const store of new Set(stores)) {
+      const part = drafts.filter((_, at) => stores[at] === store);
       const found =
-        place === "folder" ? await this.#folder.hold(user, part) : await this.#ask((engine) => engine.hold(user, part));
+        store === "folder"
+          ? await this.#folder.hold(user, part)
+          : await this.#withEngine((engine) => engine.hold(user, part));
       for (const [at, path] of found.entries()) paths.set(part[at]!, path);
     }
     return drafts.map((draft) => paths.get(draft)!);
@@ -97,7 +101,7 @@ export class NodeVolumes {
       .filter(isVolume)
       .map(volumeDraft)
       .filter(({ name }) => this.#folder.has(name));
-    for (const draft of own) this.#placeOf(draft);
+    for (const draft of own) this.#storeOf(draft);
     if (own.length === 0) return mounts;
     const paths = await this.#folder.hold(user, own);
     return withOwnVolumes(mounts, new Map(own.map(({ name }, at) => [name, paths[at]!])));
@@ -121,7 +125,7 @@ export class NodeVolumes {
     this.#client?.close();
   }
 
-  #placeOf(draft: VolumeDraft, isForTask = false) {
+  #storeOf(draft: VolumeDraft, isForTask = false) {
     const facts = { hasEngine: this.#hasEngine(), isInFolder: (name: string) => this.#folder.has(name) };
     return volumePlace(draft, facts, isForTask);
   }
@@ -139,9 +143,9 @@ export class NodeVolumes {
     return true;
   }
 
-  async #ask<Answer>(question: (engine: EngineVolumes) => Promise<Answer>): Promise<Answer> {
+  async #withEngine<Answer>(request: (engine: EngineVolumes) => Promise<Answer>): Promise<Answer> {
     try {
-      return await question(this.#engine!);
+      return await request(this.#engine!);
     } catch (error) {
       if (!(error instanceof VolumeError) || error.problem !== "away") throw error;
       const advice = "where there is none any more, start tswarmd with --engine-socket off";

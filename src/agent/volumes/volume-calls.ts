@@ -18,24 +18,24 @@ export function volumeAccess(volumes: NodeVolumes): readonly CallHandler[] {
   const { create, list, remove } = VolumeAccessService;
   return [
     unaryHandler(create, async ({ name, driver, options, labels }) => ({
-      volume: described(await told(volumes.create({ name, driver, options, labels }))),
+      volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))),
     })),
     unaryHandler(list, async ({ name }) => {
-      const { volumes: found, problem = "" } = await told(volumes.list(name || undefined));
-      return { volumes: found.map(described), problem };
+      const { volumes: found, problem = "" } = await withStatusErrors(volumes.list(name || undefined));
+      return { volumes: found.map(toNodeVolume), problem };
     }),
     unaryHandler(remove, async ({ name }) => {
-      await told(volumes.remove(name));
+      await withStatusErrors(volumes.remove(name));
       return {};
     }),
   ];
 }
 
-function described({ createdMs, ...volume }: Volume): NodeVolume {
+function toNodeVolume({ createdMs, ...volume }: Volume): NodeVolume {
   return { ...volume, createdAt: timestampOf(createdMs) };
 }
 
-async function told<Result>(work: Promise<Result>): Promise<Result> {
+async function withStatusErrors<Result>(work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (error) {

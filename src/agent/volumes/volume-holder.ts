@@ -12,6 +12,7 @@ import type { VolumeDraft, VolumeUser } from "./contract.js";
 const TASK_LABEL = "com.tswarm.volumes-of";
 /** The image is created when it is needed, from an empty archive. */
 const IMAGE = "tswarm/volumes:latest";
+/** An empty tar archive, which consists of two zero blocks of 512 bytes. */
 const EMPTY_ARCHIVE = new Uint8Array(1024);
 /** The folders that the host's sleep(1) needs. */
 const PROGRAM_FOLDERS = ["/bin", "/lib", "/lib64", "/usr"];

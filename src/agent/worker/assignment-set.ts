@@ -42,7 +42,10 @@ export class AssignmentSet {
   #revision: string | undefined;
   #isComplete = false;
 
-  /** @param tasks the tasks of an earlier run, which are in force until a manager says otherwise */
+  /**
+   * Creates the set with the tasks that were restored from disk.
+   * @param tasks the tasks of an earlier run, which are in force until a manager says otherwise
+   */
   constructor(tasks: Iterable<Task> = []) {
     for (const task of tasks) this.#sets.tasks.set(task.id, task);
   }

@@ -1,6 +1,8 @@
 import { exponentialBackoffMs } from "../../api/exponential-backoff.js";
 
+/** The initial backoff, the same as that of SwarmKit's agent for its session. */
 export const FIRST_PAUSE_MS = 100;
+/** The maximum backoff, the same as that of SwarmKit's agent for its session. */
 export const LONGEST_PAUSE_MS = 8000;
 
 /**
@@ -8,6 +10,6 @@ export const LONGEST_PAUSE_MS = 8000;
  * @param attempt 0 for the pause after the first failure
  * @param random between 0 and 1
  */
-export function backOffMs(attempt: number, random: number, longestMs = LONGEST_PAUSE_MS): number {
-  return exponentialBackoffMs({ firstMs: FIRST_PAUSE_MS, maxMs: longestMs }, attempt, random);
+export function backOffMs(attempt: number, random: number, maxMs = LONGEST_PAUSE_MS): number {
+  return exponentialBackoffMs({ firstMs: FIRST_PAUSE_MS, maxMs }, attempt, random);
 }

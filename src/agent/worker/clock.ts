@@ -1,4 +1,4 @@
-/** The clock that the parts of the agent are given. */
+/** The clock that is injected into the parts of the agent, and the backoff between their retries. */
 import { pause } from "../../api/timers/timeout.js";
 
 export interface Clock {

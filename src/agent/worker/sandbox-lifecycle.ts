@@ -1,4 +1,4 @@
-/** The network side of one task's life cycle: it tracks which steps are due, so that none is forgotten. */
+/** The network side of a task's life cycle: what a task needs of the node's network, and which of those steps are still due. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../api/log/log.js";
@@ -16,25 +16,28 @@ export interface SandboxTimes {
 
 export class SandboxLifecycle {
   readonly #network: TaskNetwork;
-  readonly #times: SandboxTimes;
+  readonly #deps: SandboxTimes;
   readonly #taskId: string;
   readonly #label: string;
   #connected = false;
   #released: boolean;
   #adopting = false;
-  #over = false;
+  #hasEnded = false;
   #detached = false;
   /** When the task ended by itself while this agent was running. */
   #endedAtMs: number | undefined;
   #releaseFailures = 0;
 
-  /** @param left whether an earlier agent may have left a sandbox behind */
-  constructor(network: TaskNetwork, times: SandboxTimes, taskId: string, label: string, left: boolean) {
+  /**
+   * Creates the life cycle of one task's sandbox.
+   * @param mayExist whether an earlier agent may have left a sandbox behind
+   */
+  constructor(network: TaskNetwork, dependencies: SandboxTimes, taskId: string, label: string, mayExist: boolean) {
     this.#network = network;
-    this.#times = times;
+    this.#deps = dependencies;
     this.#taskId = taskId;
     this.#label = label;
-    this.#released = !left;
+    this.#released = !mayExist;
   }
 
   get connected(): boolean {
@@ -47,7 +50,7 @@ export class SandboxLifecycle {
 
   async connect(task: Task): Promise<TaskSandbox> {
     this.#released = false;
-    this.#over = false;
+    this.#hasEnded = false;
     this.#endedAtMs = undefined;
     const sandbox = await this.#network.connect(task);
     this.#connected = true;
@@ -62,26 +65,26 @@ export class SandboxLifecycle {
   adopt(task: () => Task): void {
     if (this.#adopting) return;
     this.#adopting = true;
-    this.#over = false;
+    this.#hasEnded = false;
     void this.#adopt(task).finally(() => {
       this.#adopting = false;
     });
   }
 
   async #adopt(task: () => Task): Promise<void> {
-    for (let failures = 0; !this.#over; failures++) {
+    for (let failures = 0; !this.#hasEnded; failures++) {
       try {
         await this.#network.connect(task());
-        if (!this.#over) await this.#network.activate(task());
+        if (!this.#hasEnded) await this.#network.activate(task());
         this.#connected = true;
         break;
       } catch (error) {
-        this.#times.log(`${this.#label}: its network cannot be taken over yet: ${(error as Error).message}`, "warning");
-        await this.#times.clock.pause(backOffMs(failures, this.#times.random()));
+        this.#deps.log(`${this.#label}: its network cannot be taken over yet: ${(error as Error).message}`, "warning");
+        await this.#deps.clock.pause(backOffMs(failures, this.#deps.random()));
       }
     }
     // The task may have ended while the network was still adding it back to the rotation.
-    if (this.#over && !this.#detached) this.#network.withdraw(this.#taskId);
+    if (this.#hasEnded && !this.#detached) this.#network.withdraw(this.#taskId);
   }
 
   /** Drains the task. One that cannot be taken out of rotation is stopped all the same. */
@@ -89,34 +92,34 @@ export class SandboxLifecycle {
     try {
       await this.#network.drain(task);
     } catch (error) {
-      this.#times.log(`${this.#label}: not drained before it stops: ${(error as Error).message}`, "warning");
+      this.#deps.log(`${this.#label}: not drained before it stops: ${(error as Error).message}`, "warning");
     }
   }
 
   /** Stops managing the network of a task that is detached from this agent. */
   detach(): void {
-    this.#over = true;
+    this.#hasEnded = true;
     this.#detached = true;
   }
 
   /** Notes that the task ended by itself, or never came up. */
   ended(): void {
     if (this.#released) return;
-    this.#over = true;
-    this.#endedAtMs ??= this.#times.clock.steady();
+    this.#hasEnded = true;
+    this.#endedAtMs ??= this.#deps.clock.steady();
     this.#network.withdraw(this.#taskId);
   }
 
   /** Notes that the task was stopped, and removes its sandbox. */
   async stopped(): Promise<void> {
-    this.#over = true;
+    this.#hasEnded = true;
     this.#network.withdraw(this.#taskId);
     await this.#release();
   }
 
   /** Waits until the sandbox of an ended task has lingered long enough, and removes it; returns early when something changed. */
   async release(change: AbortSignal): Promise<void> {
-    const { clock, lingerMs, random } = this.#times;
+    const { clock, lingerMs, random } = this.#deps;
     const waitMs = this.#endedAtMs === undefined ? 0 : this.#endedAtMs + lingerMs - clock.steady();
     if (waitMs > 0) {
       await clock.pause(waitMs, change);
@@ -132,7 +135,7 @@ export class SandboxLifecycle {
       this.#released = true;
       this.#connected = false;
     } catch (error) {
-      this.#times.log(`${this.#label}: its sandbox cannot be removed yet: ${(error as Error).message}`, "warning");
+      this.#deps.log(`${this.#label}: its sandbox cannot be removed yet: ${(error as Error).message}`, "warning");
     }
   }
 }

@@ -1,4 +1,6 @@
-/** Limits how many operations run at once; the others wait in the order in which they arrived. */
+/** Primitives that limit, share and coalesce asynchronous operations. */
+
+/** A FIFO semaphore that limits how many operations run at once. */
 export class Slots {
   #free: number;
   readonly #waiting: (() => void)[] = [];

@@ -29,7 +29,7 @@ import {
 } from "./task-step.js";
 
 /** How long temporary failures are retried: an engine that restarts, or a host that is busy, has recovered by then. */
-const PATIENCE_MS = 60_000;
+const RETRY_TIMEOUT_MS = 60_000;
 
 export interface TaskDependencies {
   /** Returns the controller for a task. @throws TaskError when nothing on this node can run the task */
@@ -56,13 +56,16 @@ export class TaskManager {
   #facts: ProcessFacts | undefined;
   #preparation: AbortController | undefined;
   /** When the task first failed to prepare or start, if it has made no progress since. */
-  #troubleSince: number | undefined;
+  #failingSinceMs: number | undefined;
   #removing = false;
   #detached = false;
   #change = new AbortController();
   #done: Promise<void> = Promise.resolve();
 
-  /** @param task its status is the last one that this node gave it, or the manager's for a new task */
+  /**
+   * Creates the manager of a task; nothing happens until {@link start}.
+   * @param task its status is the last one that this node gave it, or the manager's for a new task
+   */
   constructor(task: Task, dependencies: TaskDependencies) {
     this.#task = task;
     this.#deps = dependencies;
@@ -102,7 +105,10 @@ export class TaskManager {
     this.#wake();
   }
 
-  /** Ends the task and removes its traces. @returns when nothing is left of it, or when it was detached meanwhile */
+  /**
+   * Ends the task and removes its resources.
+   * @returns when nothing is left of it, or when it was detached meanwhile
+   */
   async remove(): Promise<void> {
     this.#removing = true;
     this.#wake();
@@ -134,26 +140,26 @@ export class TaskManager {
       if (action.kind === "advance") {
         this.#setStatus({ state: action.state, message: action.message, err: "" });
       } else if (action.kind === "call") {
-        const outcome = this.#limited(action.call, await this.#attempt(action.call, change));
+        const outcome = this.#applyRetryTimeout(action.call, await this.#attempt(action.call, change));
         this.#setStatus(applyOutcome(stepStatus(this.#task.status), action.call, outcome).status);
         if (outcome.kind === "temporary") await this.#backOff(failures++, change);
         else failures = 0;
-      } else if (await this.#rest(change)) {
+      } else if (await this.#idle(change)) {
         return;
       }
     }
   }
 
   /** Turns a temporary failure that lasts, such as a full disk, into a fatal one: another node may have what is missing here. */
-  #limited(call: ControllerCall, outcome: CallOutcome): CallOutcome {
-    const isTrouble = outcome.kind === "temporary" && (call === "prepare" || call === "start");
-    if (!isTrouble) {
-      if (outcome.kind !== "interrupted") this.#troubleSince = undefined;
+  #applyRetryTimeout(call: ControllerCall, outcome: CallOutcome): CallOutcome {
+    const isRetryable = outcome.kind === "temporary" && (call === "prepare" || call === "start");
+    if (!isRetryable) {
+      if (outcome.kind !== "interrupted") this.#failingSinceMs = undefined;
       return outcome;
     }
     const now = this.#deps.clock.steady();
-    this.#troubleSince ??= now;
-    return now - this.#troubleSince < PATIENCE_MS ? outcome : { kind: "fatal", error: outcome.error };
+    this.#failingSinceMs ??= now;
+    return now - this.#failingSinceMs < RETRY_TIMEOUT_MS ? outcome : { kind: "fatal", error: outcome.error };
   }
 
   #resolve(): void {
@@ -175,7 +181,7 @@ export class TaskManager {
           return await this.#prepare(controller);
         case "start":
           if (!this.#health.isWatched) await this.#deps.starts.run(() => this.#start(controller));
-          return await this.#comeUp(controller, change);
+          return await this.#awaitHealthy(controller, change);
         case "wait":
           return await this.#wait(controller, change);
         case "shutdown":
@@ -194,20 +200,20 @@ export class TaskManager {
 
   /** Prepares what the task needs. That may take long; it is cancelled when the task is to end, and for no other change. */
   async #prepare(controller: TaskController): Promise<CallOutcome> {
-    const over = new AbortController();
-    this.#preparation = over;
-    let toldMs = Number.NEGATIVE_INFINITY;
+    const cancellation = new AbortController();
+    this.#preparation = cancellation;
+    let reportedAtMs = Number.NEGATIVE_INFINITY;
     const progress = (text: string) => {
       const now = this.#deps.clock.steady();
-      if (over.signal.aborted || now - toldMs < PROGRESS_EVERY_MS) return;
-      toldMs = now;
+      if (cancellation.signal.aborted || now - reportedAtMs < PROGRESS_INTERVAL_MS) return;
+      reportedAtMs = now;
       this.#setStatus({ ...stepStatus(this.#task.status), message: `preparing: ${text}` });
     };
     try {
-      await controller.prepare(over.signal, progress);
+      await controller.prepare(cancellation.signal, progress);
       return { kind: "done" };
     } catch (error) {
-      if (over.signal.aborted) return INTERRUPTED;
+      if (cancellation.signal.aborted) return INTERRUPTED;
       throw error;
     } finally {
       this.#preparation = undefined;
@@ -225,10 +231,10 @@ export class TaskManager {
   }
 
   /** Waits until the task is healthy. One with a health check gets no traffic, and does not count as running, before that. */
-  async #comeUp(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
+  async #awaitHealthy(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
     const watch = this.#health.watch(controller, "starting");
     if (watch) {
-      const outcome = await this.#untilOver(controller, watch, change, watch.healthy);
+      const outcome = await this.#awaitExit(controller, watch, change, watch.healthy);
       if (outcome) return outcome;
     }
     // The task may end while the network waits for it to serve; the next "wait" call reports that.
@@ -243,7 +249,7 @@ export class TaskManager {
       // The runtime has answered, so an error that said why it could not does not apply any more.
       this.#setStatus({ ...stepStatus(this.#task.status), err: "" });
     }
-    return (await this.#untilOver(controller, this.#health.watch(controller, "healthy"), change)) ?? INTERRUPTED;
+    return (await this.#awaitExit(controller, this.#health.watch(controller, "healthy"), change)) ?? INTERRUPTED;
   }
 
   /**
@@ -251,13 +257,13 @@ export class TaskManager {
    * @param up ends the wait early when it resolves
    * @returns undefined when `up` ended the wait
    */
-  async #untilOver(
+  async #awaitExit(
     controller: TaskController,
     watch: HealthMonitor | undefined,
     change: AbortSignal,
     up?: Promise<void>,
   ): Promise<CallOutcome | undefined> {
-    const how = await Promise.race([
+    const result = await Promise.race([
       controller.wait(),
       aborted(change).then(() => null),
       ...(watch ? [watch.unhealthy] : []),
@@ -270,18 +276,18 @@ export class TaskManager {
       }
       throw error;
     });
-    if (how === undefined) return undefined;
-    if (how === null) return INTERRUPTED;
-    const isUnhealthy = typeof how === "string";
+    if (result === undefined) return undefined;
+    if (result === null) return INTERRUPTED;
+    const isUnhealthy = typeof result === "string";
     if (isUnhealthy) {
-      this.#deps.log(`${this.#label}: ${how}`);
+      this.#deps.log(`${this.#label}: ${result}`);
       await this.#stop(controller);
     }
     this.#health.end();
     this.#sandbox.ended();
-    const exit = isUnhealthy ? await controller.wait() : how;
+    const exit = isUnhealthy ? await controller.wait() : result;
     this.#facts = { pid: 0, ...this.#facts, exitCode: exit.code };
-    const error = isUnhealthy ? how : exitError(exit);
+    const error = isUnhealthy ? result : exitError(exit);
     return error === undefined ? { kind: "done" } : { kind: "fatal", error };
   }
 
@@ -300,7 +306,7 @@ export class TaskManager {
    * Does what is left when no action is due: it releases the sandbox, waits for a change, or removes the task.
    * @returns whether nothing is left to do for the task
    */
-  async #rest(change: AbortSignal): Promise<boolean> {
+  async #idle(change: AbortSignal): Promise<boolean> {
     if (this.#state >= TaskState.COMPLETE && this.#desired >= TaskState.SHUTDOWN && !this.#sandbox.released) {
       await this.#sandbox.release(change);
       return false;
@@ -314,7 +320,7 @@ export class TaskManager {
       return true;
     } catch (error) {
       this.#deps.log(`${this.#label}: cannot be removed yet: ${(error as Error).message}`, "warning");
-      await this.#backOff(LATE_ATTEMPT, change);
+      await this.#backOff(REMOVAL_BACKOFF_ATTEMPT, change);
       return false;
     }
   }
@@ -354,9 +360,9 @@ const CHANGED = new Error("something else is wanted of the task");
 /**
  * The backoff starts at this attempt when a removal fails: what is being removed may be busy for a while, so a retry every 100 ms is of no use.
  */
-const LATE_ATTEMPT = 4;
+const REMOVAL_BACKOFF_ATTEMPT = 4;
 /** Progress is reported no more often than this, because each report is an entry in the managers' log. */
-const PROGRESS_EVERY_MS = 5000;
+const PROGRESS_INTERVAL_MS = 5000;
 
 function aborted(signal: AbortSignal): Promise<undefined> {
   if (signal.aborted) return Promise.resolve(undefined);

@@ -3,6 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 
+/** The operations that a task needs of the node's network. */
 export interface TaskNetwork {
   /**
    * Creates (or adopts) the task's sandbox and publishes its endpoints as connected; resolves once the sandbox can be entered and

@@ -14,11 +14,14 @@ import type { Log } from "../../api/log/log.js";
 import { replaceStateFile } from "../state-file.js";
 
 const SUFFIX = ".task";
-/** Gathers the changes of a task that comes up, and of all tasks that come up with it, into one round of writes. */
-const GATHER_MS = 200;
-const WRITES_AT_ONCE = 4;
+/**
+ * The delay that batches the status changes of starting tasks into one round of writes. A change that a crash loses meanwhile is recovered from the executor.
+ */
+const FLUSH_DELAY_MS = 200;
+/** The number of concurrent writes, which is the default size of libuv's thread pool: more would only queue. */
+const MAX_CONCURRENT_WRITES = 4;
 
-/** The place where a node's tasks are recorded while no agent runs. */
+/** The persistent store of a node's tasks, from which a restarted agent continues. */
 export interface TaskRecords {
   load(): Promise<readonly Task[]>;
   save(task: Task): void;
@@ -84,7 +87,7 @@ export class TaskStore implements TaskRecords {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       void this.flush();
-    }, GATHER_MS);
+    }, FLUSH_DELAY_MS);
   }
 
   async #writeAll(): Promise<void> {
@@ -93,7 +96,7 @@ export class TaskStore implements TaskRecords {
     const writer = async () => {
       for (let entry = batch.pop(); entry; entry = batch.pop()) await this.#write(...entry);
     };
-    await Promise.all(Array.from({ length: WRITES_AT_ONCE }, writer));
+    await Promise.all(Array.from({ length: MAX_CONCURRENT_WRITES }, writer));
   }
 
   async #write(id: string, task: Task | undefined): Promise<void> {

@@ -36,12 +36,13 @@ export interface WorkerOptions {
   readonly random?: () => number;
   /** The node's data for the templates of tasks; empty by default. */
   readonly node?: TemplateNode;
-  /** How many tasks are started at once; 16 by default. */
+  /** How many tasks are started at once; 16 by default, so that a large assignment does not overload the host. */
   readonly startsAtOnce?: number;
   /** How long the sandbox of an ended task lingers, in milliseconds; 3,000 by default. See {@link TaskDependencies.lingerMs}. */
   readonly lingerMs?: number;
 }
 
+/** The limit on attempts to remove an orphaned task. With the backoff they span about a minute or more, enough for an engine to restart. */
 const PURGE_ATTEMPTS = 20;
 
 export class Worker {
@@ -49,12 +50,12 @@ export class Worker {
   readonly #deps: TaskDependencies;
   readonly #store: TaskRecords;
   readonly #managers = new Map<string, TaskManager>();
-  /** Managers of tasks that were withdrawn, until the traces of those tasks are removed. */
-  readonly #leaving = new Map<string, { readonly manager: TaskManager; readonly gone: Promise<void> }>();
-  /** Ids of orphaned tasks whose traces are being removed. */
+  /** Managers of tasks that were withdrawn, until the resources of those tasks are removed. */
+  readonly #removing = new Map<string, { readonly manager: TaskManager; readonly gone: Promise<void> }>();
+  /** Ids of orphaned tasks whose resources are being removed. */
   readonly #purging = new Set<string>();
   #assigned = new AssignmentSet();
-  readonly #given: PayloadSpecs = {
+  readonly #payloadSpecs: PayloadSpecs = {
     secret: (id) => this.#assigned.current.secrets.get(id)?.spec,
     config: (id) => this.#assigned.current.configs.get(id)?.spec,
   };
@@ -77,12 +78,12 @@ export class Worker {
     };
   }
 
-  /** Continues with the tasks of the last run. Traces of orphaned tasks are removed in the background. */
+  /** Continues with the tasks of the last run. Resources of orphaned tasks are removed in the background. */
   async start(): Promise<void> {
     const tasks = await this.#store.load();
     this.#assigned = new AssignmentSet(tasks);
     const known = new Set(tasks.map((task) => task.id));
-    for (const executor of this.#options.executors) void this.#purgeFound(executor, known);
+    for (const executor of this.#options.executors) void this.#purgeOrphans(executor, known);
     for (const task of tasks) this.#manage(task);
     for (const executor of this.#options.executors) {
       executor.onTraces?.((ids) => this.#purgeUnknown(executor, ids));
@@ -93,7 +94,7 @@ export class Worker {
    * Removes what an executor still has of unknown tasks. An engine may take long to answer, so tasks that became known meanwhile
    * are not orphans.
    */
-  async #purgeFound(executor: Executor, known: ReadonlySet<string>): Promise<void> {
+  async #purgeOrphans(executor: Executor, known: ReadonlySet<string>): Promise<void> {
     try {
       const ids = await executor.list();
       this.#purgeUnknown(
@@ -109,7 +110,7 @@ export class Worker {
 
   #purgeUnknown(executor: Executor, ids: readonly string[]): void {
     for (const id of ids) {
-      const isKnown = this.#managers.has(id) || this.#leaving.has(id) || this.#purging.has(id);
+      const isKnown = this.#managers.has(id) || this.#removing.has(id) || this.#purging.has(id);
       if (!isKnown && !this.#stopped) void this.#purge(executor, id);
     }
   }
@@ -118,7 +119,7 @@ export class Worker {
   async stop(): Promise<void> {
     this.#stopped = true;
     for (const manager of this.#managers.values()) manager.detach();
-    for (const { manager } of this.#leaving.values()) manager.detach();
+    for (const { manager } of this.#removing.values()) manager.detach();
     await this.#store.flush();
   }
 
@@ -130,7 +131,7 @@ export class Worker {
   /** Applies a message of the assignments stream. @returns "resync" when a message was lost: a new stream must be opened */
   apply(message: AssignmentsMessage): "applied" | "resync" {
     const result = this.#assigned.apply(message);
-    if (result.kind === "applied") this.#follow(result.changes);
+    if (result.kind === "applied") this.#applyChanges(result.changes);
     return result.kind;
   }
 
@@ -156,7 +157,7 @@ export class Worker {
     return result;
   }
 
-  #follow({ updated, removedIds }: TaskChanges): void {
+  #applyChanges({ updated, removedIds }: TaskChanges): void {
     for (const id of removedIds) this.#remove(id);
     for (const task of updated) {
       const manager = this.#managers.get(task.id);
@@ -166,10 +167,10 @@ export class Worker {
   }
 
   #accept(task: Task): void {
-    const leaving = this.#leaving.get(task.id);
-    if (leaving) {
-      // The task was withdrawn and assigned again: the new one begins when the traces of the old one are removed.
-      void leaving.gone.then(() => {
+    const removing = this.#removing.get(task.id);
+    if (removing) {
+      // The task was withdrawn and assigned again: the new one begins when the resources of the old one are removed.
+      void removing.gone.then(() => {
         const wanted = this.#assigned.current.tasks.get(task.id);
         if (wanted && !this.#managers.has(task.id) && !this.#stopped) this.#accept(wanted);
       });
@@ -191,16 +192,16 @@ export class Worker {
     if (!manager) return;
     this.#managers.delete(id);
     const gone = manager.remove().then(() => {
-      this.#leaving.delete(id);
+      this.#removing.delete(id);
       if (!this.#stopped) this.#store.delete(id);
     });
-    this.#leaving.set(id, { manager, gone });
+    this.#removing.set(id, { manager, gone });
   }
 
   #changed(task: Task, statusChanged: boolean): void {
     if (this.#stopped) return;
     this.#store.save(task);
-    if (statusChanged && task.status && !this.#leaving.has(task.id)) this.#options.report(task.id, task.status);
+    if (statusChanged && task.status && !this.#removing.has(task.id)) this.#options.report(task.id, task.status);
   }
 
   #controllerFor(task: Task): TaskController {
@@ -219,8 +220,8 @@ export class Worker {
 
   #payloadsOf(task: Task): Payloads {
     const read = (kind: "secret" | "config") => (id: string) => {
-      const payload = this.#given[kind](id);
-      return payload && withTemplates(task, () => expandPayload(payload, task, this.#node, this.#given));
+      const payload = this.#payloadSpecs[kind](id);
+      return payload && withTemplates(task, () => expandPayload(payload, task, this.#node, this.#payloadSpecs));
     };
     return { secret: read("secret"), config: read("config"), isComplete: () => this.#assigned.isComplete };
   }

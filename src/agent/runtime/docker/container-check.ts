@@ -33,24 +33,24 @@ export class ContainerCheck implements HealthCheck {
     return Math.max(0, this.#clock.now() - this.#startedMs);
   }
 
-  async check(over: AbortSignal): Promise<CheckResult> {
+  async check(signal: AbortSignal): Promise<CheckResult> {
     const session = await this.#container.exec({ command: this.#command, env: [], dir: "", user: "", stdin: false });
     const end = () => session.close();
-    if (over.aborted) end();
-    else over.addEventListener("abort", end, { once: true });
+    if (signal.aborted) end();
+    else signal.addEventListener("abort", end, { once: true });
     try {
-      const outputs = await Promise.all([session.stdout, session.stderr].map(beginning));
+      const outputs = await Promise.all([session.stdout, session.stderr].map(readHead));
       const status = await session.exit;
-      return { status: over.aborted ? undefined : status, output: outputs.join("").slice(0, OUTPUT_BYTES) };
+      return { status: signal.aborted ? undefined : status, output: outputs.join("").slice(0, OUTPUT_BYTES) };
     } finally {
-      over.removeEventListener("abort", end);
+      signal.removeEventListener("abort", end);
     }
   }
 
   close(): void {}
 }
 
-async function beginning(stream: AsyncIterable<Buffer>): Promise<string> {
+async function readHead(stream: AsyncIterable<Buffer>): Promise<string> {
   const parts: Buffer[] = [];
   let bytes = 0;
   for await (const part of stream) {

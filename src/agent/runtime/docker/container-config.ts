@@ -43,6 +43,7 @@ export interface ContainerPlan {
 export const OCI_RUNTIME = "tswarm";
 
 const NANOS = 1e9;
+/** The smallest memory reservation that Docker Engine accepts. */
 const MIN_RESERVATION_BYTES = 6 * 1024 * 1024;
 
 export function containerConfig({ task, spec, hostname, labels, network, files }: ContainerPlan): object {

@@ -59,7 +59,7 @@ export class ContainerController implements TaskController {
   #platformNote: string | undefined;
   readonly #exit = new SharedWait(() => this.#awaitEnd());
   /** True once this controller has told the container to stop. */
-  #isToEnd = false;
+  #isStopping = false;
 
   constructor(task: ContainerTask, files: ContainerFiles, dependencies: ContainerDependencies, payloads: Payloads) {
     this.#task = task;
@@ -72,7 +72,7 @@ export class ContainerController implements TaskController {
     this.#checkPrivileges();
     // Missing secrets and configs are reported before the image is pulled, because they may arrive sooner than the image.
     payloadData(this.#task.payloads, this.#payloads, this.#task.label);
-    await this.#asTask(async () => {
+    await this.#withTaskErrors(async () => {
       if (await this.#find()) return;
       for (const image of this.#task.images) await this.#deps.images.ensure(image, signal, progress);
       signal.throwIfAborted();
@@ -82,7 +82,7 @@ export class ContainerController implements TaskController {
 
   async start(sandbox: TaskSandbox): Promise<StartedTask> {
     const { containers } = this.#deps;
-    return this.#asTask(async () => {
+    return this.#withTaskErrors(async () => {
       const found = this.#isNew ? undefined : await this.#inspect();
       this.#isNew = false;
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
@@ -99,7 +99,7 @@ export class ContainerController implements TaskController {
   health(options: HealthOptions): HealthMonitor | undefined {
     if (this.#task.spec.healthcheck?.test[0] === "NONE") return undefined;
     const source = {
-      until: (isEnough: IsEnough, signal: AbortSignal) => this.#until(isEnough, signal),
+      until: (condition: IsEnough, signal: AbortSignal) => this.#until(condition, signal),
       exec: (spec: ExecSpec) => this.exec(spec),
       mayForgetChecks: () => this.#deps.containers.mayForgetChecks,
     };
@@ -124,21 +124,21 @@ export class ContainerController implements TaskController {
     // The container is removed, so that a start that the engine has not performed yet finds nothing to start.
     if (found.State.Status === "created") return containers.remove(found.Id);
     if (!found.State.Running) return;
-    this.#isToEnd = true;
+    this.#isStopping = true;
     // The image may define a stop signal of its own.
     await containers.kill(found.Id, found.Config.StopSignal || "SIGTERM");
-    const over = new AbortController();
-    void clock.pause(this.#task.stopGraceMs, over.signal).then(() => over.abort());
-    const isOver = await this.#ended(AbortSignal.any([over.signal, this.#detached.signal]));
-    over.abort();
+    const grace = new AbortController();
+    void clock.pause(this.#task.stopGraceMs, grace.signal).then(() => grace.abort());
+    const hasExited = await this.#ended(AbortSignal.any([grace.signal, this.#detached.signal]));
+    grace.abort();
     this.#detached.signal.throwIfAborted();
-    if (!isOver) await this.terminate();
+    if (!hasExited) await this.terminate();
   }
 
   async terminate(): Promise<void> {
     const id = await this.#find();
     if (id === undefined) return;
-    this.#isToEnd = true;
+    this.#isStopping = true;
     await this.#deps.containers.kill(id, "SIGKILL");
     await this.#ended(this.#detached.signal);
   }
@@ -177,7 +177,7 @@ export class ContainerController implements TaskController {
   }
 
   async #whileRunning<Result>(work: (id: string) => Promise<Result>): Promise<Result> {
-    return this.#asTask(async () => {
+    return this.#withTaskErrors(async () => {
       const { Id: id, State: state } = await this.#inspect();
       if (!state.Running) this.#fail("its container does not run");
       return work(id);
@@ -235,7 +235,7 @@ export class ContainerController implements TaskController {
     const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) =>
       !isRunning && status !== "created";
     const found = await this.#until(hasEnded, this.#detached.signal);
-    const by = this.#isToEnd ? "itself" : await containers.whoEnded(found);
+    const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
     const exit = containerExit(found.State, this.#task.memoryLimitBytes, by);
     return exit.code === 0 || this.#platformNote === undefined ? exit : { message: this.#platformNote, ...exit };
   }
@@ -254,13 +254,13 @@ export class ContainerController implements TaskController {
   }
 
   /** Does the same as {@link EngineContainers.until}. @throws TaskError when there is no container */
-  async #until(isEnough: IsEnough, signal: AbortSignal): Promise<ContainerDetails> {
+  async #until(condition: IsEnough, signal: AbortSignal): Promise<ContainerDetails> {
     const id = (await this.#find()) ?? this.#gone();
-    return (await this.#deps.containers.until(id, isEnough, signal).catch(ignoreGone)) ?? this.#gone();
+    return (await this.#deps.containers.until(id, condition, signal).catch(ignoreGone)) ?? this.#gone();
   }
 
   /** Converts errors of the engine into a TaskError that names the task and says whether a retry can help. */
-  async #asTask<Result>(work: () => Promise<Result>): Promise<Result> {
+  async #withTaskErrors<Result>(work: () => Promise<Result>): Promise<Result> {
     try {
       return await work();
     } catch (error) {

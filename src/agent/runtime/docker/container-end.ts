@@ -18,8 +18,8 @@ export type EndedBy =
   /** The host was restarted. */
   | "host";
 
-/** The number of events, of all kinds, that an engine remembers. */
-const REMEMBERED = 256;
+/** The number of events, of all kinds, that a Docker Engine keeps in its buffer. */
+const EVENT_BUFFER_SIZE = 256;
 /** A busy engine may take this long to answer. If systemd holds the socket of a stopped engine, there is no answer at all. */
 const LISTENING_TIMEOUT_MS = 10_000;
 
@@ -39,9 +39,9 @@ export async function whoEnded(
   engine: EngineLifecycle,
 ): Promise<EndedBy> {
   if (!engine.keepsContainers && !(await client.isListening(LISTENING_TIMEOUT_MS))) return "engine";
-  const late = new AbortController();
-  await Promise.race([engine.following(), clock.pause(LISTENING_TIMEOUT_MS, late.signal)]);
-  late.abort();
+  const timeout = new AbortController();
+  await Promise.race([engine.following(), clock.pause(LISTENING_TIMEOUT_MS, timeout.signal)]);
+  timeout.abort();
   const { keepsContainers, backMs } = engine;
   // The events of the current millisecond are included.
   const until = String((clock.now() + 1) / 1000);
@@ -66,11 +66,11 @@ const isEnd = ({ Action: action }: EngineEvent) => action === "die";
  */
 export function endedByEvents(own: readonly EngineEvent[], backMs: number, stopSignal = "SIGTERM"): EndedBy {
   const ending = new Set(["SIGKILL", "SIGTERM", parseSignal(stopSignal)]);
-  const told = own.findLast(
+  const killEvent = own.findLast(
     ({ Action: action, Actor: actor }) => action === "kill" && ending.has(parseSignal(actor.Attributes?.signal ?? "")),
   );
-  if (!told) return "itself";
-  return told.timeNano / 1e6 < backMs ? "engine" : "somebody";
+  if (!killEvent) return "itself";
+  return killEvent.timeNano / 1e6 < backMs ? "engine" : "somebody";
 }
 
 /**
@@ -86,6 +86,6 @@ export function endedUnseen(
 ): EndedBy {
   if (Date.parse(startedAt) < bootedMs) return "host";
   if (keepsContainers) return "itself";
-  const oldestMs = remembered.length < REMEMBERED ? 0 : (remembered[0]?.timeNano ?? 0) / 1e6;
+  const oldestMs = remembered.length < EVENT_BUFFER_SIZE ? 0 : (remembered[0]?.timeNano ?? 0) / 1e6;
   return Date.parse(finishedAt) < oldestMs ? "itself" : "engine";
 }

@@ -13,12 +13,10 @@ interface ExecDetails {
   readonly Pid: number;
 }
 
-/**
- * The outputs may end shortly before the engine has recorded the command's end, or long before it when a command closes them itself. So the
- * engine is polled for the exit status, with pauses that double.
- */
-const FIRST_PAUSE_MS = 20;
-const MAX_PAUSE_MS = 1000;
+/** The initial interval for polling the exit status. It is short because the engine usually records the status right after the outputs end. */
+const INITIAL_POLL_MS = 20;
+/** The longest polling interval, which keeps the load low for a command that closes its outputs long before it exits. */
+const MAX_POLL_MS = 1000;
 /** The exit status of a command that was killed with its container: 128 + SIGKILL. */
 const KILLED = 137;
 
@@ -106,7 +104,7 @@ function inputOf(connection: Duplex): Writable {
 }
 
 async function exitCode(details: () => Promise<ExecDetails>, isClosed: () => boolean): Promise<number> {
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+  for (let pauseMs = INITIAL_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_POLL_MS)) {
     try {
       const { Running: isRunning, ExitCode: code } = await details();
       if (!isRunning && code !== null) return code;

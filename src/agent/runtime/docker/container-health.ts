@@ -12,21 +12,21 @@ import type { ContainerDetails, ContainerHealth, ContainerHealthcheck } from "./
 
 export interface HealthSource {
   /**
-   * Inspects the container now and after each change, and also after as many milliseconds as `isEnough` returns.
+   * Inspects the container now and after each change, and also after as many milliseconds as `condition` returns.
    * @throws when the container no longer exists
    */
-  until(isEnough: IsEnough, signal: AbortSignal): Promise<ContainerDetails>;
+  until(condition: IsEnough, signal: AbortSignal): Promise<ContainerDetails>;
   exec(spec: ExecSpec): Promise<ExecSession>;
   /** Whether the engine may have stopped its health checks, judging by its version and configuration. */
   mayForgetChecks(): boolean;
 }
 
-/** The interval for polling a starting container, which sends no events between its checks. */
+/** The interval for polling a starting container, which sends no events between its checks. It is also the longest delay before a failed check is noticed. */
 const POLL_INTERVAL_MS = 1000;
 /** The engine's default, for when neither the specification nor the image sets a number of retries. */
 const DEFAULT_RETRIES = 3;
 /** What the engine writes for a check that timed out. Like all checks that it could not do, such a check has the status -1. */
-const TOO_LONG = "Health check exceeded timeout";
+const TIMEOUT_OUTPUT = "Health check exceeded timeout";
 /** A shell's exit status for a command that exists but cannot be executed. */
 const CANNOT_RUN = 126;
 
@@ -35,35 +35,35 @@ export class ContainerHealthMonitor implements HealthMonitor {
   readonly unhealthy: Promise<string>;
   readonly #source: HealthSource;
   readonly #options: HealthOptions;
-  readonly #over = new AbortController();
+  readonly #stopped = new AbortController();
   #phase: HealthOptions["phase"];
   /** When the last known check ended, and since when there has been no other. */
   #lastCheck: { readonly end: string | undefined; readonly seenMs: number } | undefined;
-  #sayHealthy!: () => void;
-  #sayUnhealthy!: (reason: string) => void;
+  #resolveHealthy!: () => void;
+  #resolveUnhealthy!: (reason: string) => void;
 
   constructor(source: HealthSource, options: HealthOptions) {
     this.#source = source;
     this.#options = options;
     this.#phase = options.phase;
     this.healthy = new Promise((resolve) => {
-      this.#sayHealthy = resolve;
+      this.#resolveHealthy = resolve;
     });
     this.unhealthy = new Promise((resolve) => {
-      this.#sayUnhealthy = resolve;
+      this.#resolveUnhealthy = resolve;
     });
-    if (options.phase === "healthy") this.#sayHealthy();
+    if (options.phase === "healthy") this.#resolveHealthy();
     // A container that no longer exists is reported by `wait`.
     void this.#run().catch(() => this.stop());
   }
 
   stop(): void {
-    this.#over.abort();
+    this.#stopped.abort();
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#over;
-    const container = await this.#source.until((found) => this.#judge(found), signal);
+    const { signal } = this.#stopped;
+    const container = await this.#source.until((found) => this.#evaluate(found), signal);
     const spec = specOf(container.Config.Healthcheck);
     if (!spec || isUnhealthy(container)) return;
     const { clock, onNotYet } = this.#options;
@@ -74,17 +74,20 @@ export class ContainerHealthMonitor implements HealthMonitor {
       onNotYet,
     );
     signal.addEventListener("abort", () => watch.stop(), { once: true });
-    void watch.healthy.then(this.#sayHealthy);
-    void watch.unhealthy.then(this.#sayUnhealthy);
+    void watch.healthy.then(this.#resolveHealthy);
+    void watch.unhealthy.then(this.#resolveUnhealthy);
   }
 
-  /** @returns true when the engine will report nothing more, false to wait for a change, or after how many milliseconds to look again */
-  #judge(container: ContainerDetails): boolean | number {
+  /**
+   * Evaluates the container's health. Returns true when the engine will report nothing more, false to wait for a change, or the milliseconds until the next
+   * poll.
+   */
+  #evaluate(container: ContainerDetails): boolean | number {
     const { State: state, Config: config } = container;
     const spec = specOf(config.Healthcheck);
     const health = state.Health ?? undefined;
     if (!spec || !health || health.Status === "none") {
-      this.#sayHealthy();
+      this.#resolveHealthy();
       return true;
     }
     if (!state.Running || state.Paused) {
@@ -92,20 +95,20 @@ export class ContainerHealthMonitor implements HealthMonitor {
       return false;
     }
     if (isUnhealthy(container)) {
-      this.#sayUnhealthy(unhealthyText(health.FailingStreak, lastResult(health), spec.times.timeoutMs));
+      this.#resolveUnhealthy(unhealthyText(health.FailingStreak, lastResult(health), spec.times.timeoutMs));
       return true;
     }
     if (health.Status === "healthy") {
       this.#phase = "healthy";
-      this.#sayHealthy();
+      this.#resolveHealthy();
     }
-    if (this.#isForgotten(health, spec)) return true;
+    if (this.#haveChecksStalled(health, spec)) return true;
     if (this.#phase === "healthy") return this.#source.mayForgetChecks() ? spec.times.intervalMs : false;
     if (health.Log?.length) this.#options.onNotYet(notYetText(lastResult(health), spec.times.timeoutMs));
     return POLL_INTERVAL_MS;
   }
 
-  #isForgotten({ Log: log }: ContainerHealth, { times }: HealthSpec): boolean {
+  #haveChecksStalled({ Log: log }: ContainerHealth, { times }: HealthSpec): boolean {
     const nowMs = this.#options.clock.steady();
     const end = log?.at(-1)?.End;
     if (!this.#lastCheck || this.#lastCheck.end !== end) this.#lastCheck = { end, seenMs: nowMs };
@@ -125,10 +128,13 @@ export function isUnhealthy({ State: state, Config: config }: Pick<ContainerDeta
 function lastResult({ Log: log }: ContainerHealth): CheckResult {
   const { ExitCode: code = 0, Output: output = "" } = log?.at(-1) ?? {};
   if (code >= 0) return { status: code, output };
-  return output.startsWith(TOO_LONG) ? { status: undefined, output: "" } : { status: CANNOT_RUN, output };
+  return output.startsWith(TIMEOUT_OUTPUT) ? { status: undefined, output: "" } : { status: CANNOT_RUN, output };
 }
 
-/** @returns undefined when there is no health check, or one that the engine does not understand */
+/**
+ * Converts the engine's health check configuration.
+ * @returns undefined when there is no health check, or one that the engine does not understand
+ */
 function specOf(check: ContainerHealthcheck | null | undefined): HealthSpec | undefined {
   const duration = (nanos = 0) => ({ seconds: Math.floor(nanos / 1e9), nanos: nanos % 1e9 });
   const config = {

@@ -32,12 +32,12 @@ export class ContainerLogs implements TaskLogs {
   }
 }
 
-/** How long to wait for the first lines of a followed log. Other sources have to wait as long. */
+/** How long to wait for the first lines of a followed log. It is short because the merge holds back all other sources meanwhile. */
 const FIRST_LINES_MS = 250;
 /** The timeout for a log that is not followed: an engine that has more lines to send does not pause for so long. */
-const SILENCE_MS = 60_000;
-/** The pause before an engine is asked again for a log that was interrupted. */
-const PAUSE_MS = 1000;
+const IDLE_TIMEOUT_MS = 60_000;
+/** The delay before an interrupted log is requested again, which keeps a restarting engine from being polled in a tight loop. */
+const RETRY_DELAY_MS = 1000;
 /** By how much the two streams of a container may be out of order: a log that is read again is read from so long before its newest line. */
 const OVERLAP_NANOS = 500_000_000n;
 
@@ -47,17 +47,17 @@ class ContainerLogSource implements LogSource {
   readonly #client: EngineClient;
   readonly #containers: EngineContainers;
   readonly #lane: MergeLane<LogMessage>;
-  readonly #read = new ResumePoint();
+  readonly #resumePoint = new ResumePoint();
   #log: EngineLog | undefined;
   #newestNanos = 0n;
   /** True when new lines have arrived since the log was last opened. */
-  #hasNews = false;
+  #hasNewLines = false;
   #hasBegun = false;
   /** True when the container had not been started at the time of the request: everything that it writes is new. */
   #isNew = false;
   #isOver = false;
   #isTaskOver = false;
-  #pause: NodeJS.Timeout | undefined;
+  #retryTimer: NodeJS.Timeout | undefined;
 
   constructor(request: LogRequest, client: EngineClient, containers: EngineContainers) {
     this.#request = request;
@@ -100,7 +100,7 @@ class ContainerLogSource implements LogSource {
 
   async close(): Promise<void> {
     this.#isOver = true;
-    clearTimeout(this.#pause);
+    clearTimeout(this.#retryTimer);
     this.#log?.close();
   }
 
@@ -108,16 +108,16 @@ class ContainerLogSource implements LogSource {
     const { follow } = this.#request;
     for (;;) {
       const lines = log.read();
-      const messages = this.#messages(lines).filter((message) => this.#read.take(message));
+      const messages = this.#messages(lines).filter((message) => this.#resumePoint.take(message));
       if (messages.length > 0) {
-        this.#hasNews = true;
+        this.#hasNewLines = true;
         this.#newestNanos = nanosOf(messages.at(-1)!.timestamp);
         return this.#lane.offer(messages);
       }
       if (lines.length > 0) continue;
       if (log.hasEnded) return this.#ended(log);
       if (follow && this.#hasBegun) return this.#lane.rest();
-      const isMore = await log.more(follow ? FIRST_LINES_MS : SILENCE_MS);
+      const isMore = await log.more(follow ? FIRST_LINES_MS : IDLE_TIMEOUT_MS);
       if (!follow && !isMore) throw new Error("the Docker Engine does not go on with it");
       this.#hasBegun = true;
     }
@@ -132,16 +132,16 @@ class ContainerLogSource implements LogSource {
     this.#log = undefined;
     if (!this.#request.follow && failure) throw failure;
     if (!failure && !isFollowed) return this.#lane.close();
-    this.#read.broke();
-    if (!this.#hasNews) return this.#tryLater();
-    this.#hasNews = false;
+    this.#resumePoint.broke();
+    if (!this.#hasNewLines) return this.#tryLater();
+    this.#hasNewLines = false;
     await this.fill();
   }
 
   #tryLater(): void {
     this.#lane.rest();
-    clearTimeout(this.#pause);
-    this.#pause = setTimeout(this.#request.wake, PAUSE_MS);
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = setTimeout(this.#request.wake, RETRY_DELAY_MS);
   }
 
   /** Reports the reason once, and does not retry. */

@@ -42,7 +42,7 @@ export interface DockerExecutorOptions {
 /** The first release of Docker that can mount images. */
 const FIRST_WITH_IMAGE_MOUNTS = 28;
 /** How many containers are created at once; with more, an engine does not get faster. */
-const CREATIONS_AT_ONCE = 8;
+const MAX_CONCURRENT_CREATIONS = 8;
 
 export class DockerExecutor implements Executor {
   readonly runtime = "container";
@@ -52,7 +52,7 @@ export class DockerExecutor implements Executor {
   readonly #watch: EngineWatch;
   readonly #deps: ContainerDependencies;
   readonly #listeners = new Set<() => void>();
-  readonly #traceListeners = new Set<(taskIds: readonly string[]) => void>();
+  readonly #taskListeners = new Set<(taskIds: readonly string[]) => void>();
   /** Tasks that had containers when they were last listed. */
   #seen: ReadonlySet<string> = new Set();
 
@@ -78,7 +78,7 @@ export class DockerExecutor implements Executor {
       onChange: () => {
         for (const listener of this.#listeners) listener();
       },
-      onContainers: (containers) => this.#tellTraces(tasksOf(containers)),
+      onContainers: (containers) => this.#reportTasks(tasksOf(containers)),
       onRemoved: (id) => options.onRemoved?.(id),
       log,
     });
@@ -86,7 +86,7 @@ export class DockerExecutor implements Executor {
       client: this.#client,
       containers: new EngineContainers(this.#client, this.#watch, nodeId, clock),
       images: new ImageStore(this.#client, log),
-      creations: new Slots(CREATIONS_AT_ONCE),
+      creations: new Slots(MAX_CONCURRENT_CREATIONS),
       clock,
       allowed,
       volumes,
@@ -127,11 +127,11 @@ export class DockerExecutor implements Executor {
    * @throws Error when the engine does not answer in time; its message says what to do then
    */
   async clear(timeoutMs: number): Promise<void> {
-    const late = new AbortController();
-    const isLate = this.#deps.clock.pause(timeoutMs, late.signal).then(() => true);
-    const isAway = await Promise.race([this.#watch.available().then(() => false), isLate]);
-    late.abort();
-    if (isAway) {
+    const timeout = new AbortController();
+    const timedOut = this.#deps.clock.pause(timeoutMs, timeout.signal).then(() => true);
+    const isUnavailable = await Promise.race([this.#watch.available().then(() => false), timedOut]);
+    timeout.abort();
+    if (isUnavailable) {
       const { state } = this.#watch;
       const reason = state.kind === "away" ? state.reason : "the Docker Engine does not answer";
       const label = `${NODE_LABEL}=${this.#options.nodeId}`;
@@ -176,15 +176,15 @@ export class DockerExecutor implements Executor {
   }
 
   onTraces(listener: (taskIds: readonly string[]) => void): () => void {
-    this.#traceListeners.add(listener);
-    return () => this.#traceListeners.delete(listener);
+    this.#taskListeners.add(listener);
+    return () => this.#taskListeners.delete(listener);
   }
 
   /** Reports only tasks that were listed twice in a row: those are not merely being removed. */
-  #tellTraces(taskIds: readonly string[]): void {
+  #reportTasks(taskIds: readonly string[]): void {
     const lasting = taskIds.filter((id) => this.#seen.has(id));
     this.#seen = new Set(taskIds);
-    for (const listener of this.#traceListeners) listener(lasting);
+    for (const listener of this.#taskListeners) listener(lasting);
   }
 
   #files(taskId: string): ContainerFiles {

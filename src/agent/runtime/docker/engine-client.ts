@@ -26,13 +26,16 @@ export interface EngineRequest {
 const NEWEST_VERSION = "1.51";
 /** The API of Docker 20.10, the oldest engine that is supported. */
 const OLDEST_VERSION = "1.41";
+/** The default timeout of a request. It is generous, so that a busy engine is not mistaken for a hung one. */
 const TIMEOUT_MS = 60_000;
 const TOO_NEW = /^client version \S+ is too new/;
-const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
-const CONNECTIONS = 32;
+/** The limit on a buffered response. It leaves room for a list of thousands of containers, but keeps a faulty engine from exhausting the agent's memory. */
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
+/** The size of the connection pool. It exceeds the concurrent creations (8) and starts (16), so that these slow requests do not block inspections. */
+const MAX_CONNECTIONS = 32;
 
 export class EngineClient {
-  readonly #agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS, maxFreeSockets: 4 });
+  readonly #agent = new Agent({ keepAlive: true, maxSockets: MAX_CONNECTIONS, maxFreeSockets: 4 });
   #version: Promise<string> | undefined;
   #hasAnswered = false;
 
@@ -75,7 +78,7 @@ export class EngineClient {
 
   /** Returns the version of the API that is used with the engine. @throws as {@link json} */
   async version(): Promise<string> {
-    const version = this.#version ?? this.#agreeOnVersion();
+    const version = this.#version ?? this.#negotiateVersion();
     this.#version = version;
     try {
       return await version;
@@ -104,7 +107,7 @@ export class EngineClient {
     this.#agent.destroy();
   }
 
-  async #agreeOnVersion(): Promise<string> {
+  async #negotiateVersion(): Promise<string> {
     const answer = await this.#request({ path: "/_ping", timeoutMs: 10_000 }, "/_ping", this.#agent);
     answer.resume();
     this.#hasAnswered = true;
@@ -168,8 +171,8 @@ export class EngineClient {
         ...headers,
       },
     });
-    const late = setTimeout(() => call.destroy(unanswered(timeoutMs)), timeoutMs);
-    const begun = () => clearTimeout(late);
+    const timer = setTimeout(() => call.destroy(timeoutError(timeoutMs)), timeoutMs);
+    const begun = () => clearTimeout(timer);
     call.on("response", begun).on("upgrade", begun).on("close", begun);
     call.on("error", (error: NodeJS.ErrnoException) => reject(this.#reason(error, signal)));
     call.end(content);
@@ -194,14 +197,14 @@ export class EngineClient {
   }
 }
 
-function unanswered(timeoutMs: number): EngineError {
+function timeoutError(timeoutMs: number): EngineError {
   return new EngineError(`the Docker Engine has not answered for ${timeoutMs / 1000} seconds`, NO_ANSWER);
 }
 
-async function failure(answer: IncomingMessage, isQuestion: boolean): Promise<EngineError> {
+async function failure(answer: IncomingMessage, isReadOnly: boolean): Promise<EngineError> {
   const status = answer.statusCode ?? NO_ANSWER;
   const text = (await readAll(answer)).trim();
-  return new EngineError(messageOf(text) || answer.statusMessage || `status ${status}`, status, isQuestion);
+  return new EngineError(messageOf(text) || answer.statusMessage || `status ${status}`, status, isReadOnly);
 }
 
 function parse<Answer>(text: string, path: string): Answer {
@@ -222,23 +225,23 @@ function messageOf(text: string): string {
 }
 
 async function readAll(answer: IncomingMessage, timeoutMs = TIMEOUT_MS): Promise<string> {
-  const late = setTimeout(() => answer.destroy(unanswered(timeoutMs)), timeoutMs);
+  const timer = setTimeout(() => answer.destroy(timeoutError(timeoutMs)), timeoutMs);
   const parts: Buffer[] = [];
   let bytes = 0;
   try {
     for await (const part of answer as AsyncIterable<Buffer>) {
       bytes += part.length;
-      if (bytes > MAX_ANSWER_BYTES) break;
+      if (bytes > MAX_RESPONSE_BYTES) break;
       parts.push(part);
     }
   } catch (error) {
     if (error instanceof EngineError) throw error;
     throw new EngineError(`the engine's answer broke off: ${(error as Error).message}`, NO_ANSWER);
   } finally {
-    clearTimeout(late);
+    clearTimeout(timer);
   }
-  if (bytes > MAX_ANSWER_BYTES) {
-    throw new EngineError(`the engine's answer is longer than ${MAX_ANSWER_BYTES} bytes`, NO_ANSWER);
+  if (bytes > MAX_RESPONSE_BYTES) {
+    throw new EngineError(`the engine's answer is longer than ${MAX_RESPONSE_BYTES} bytes`, NO_ANSWER);
   }
   return Buffer.concat(parts).toString("utf8");
 }

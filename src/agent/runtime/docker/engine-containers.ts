@@ -10,9 +10,9 @@ import type { EngineWatch } from "./engine-watch.js";
 
 /** The timeout for creating, starting or removing a container, which may copy much data on a slow disk. */
 const SLOW_TIMEOUT_MS = 600_000;
-/** The pause between two attempts to inspect a container while its engine has a temporary problem. */
-const TROUBLE_PAUSE_MS = 1000;
-/** The timeout for a removal that somebody else has started. */
+/** The retry interval for inspecting a container while its engine is unavailable. Every watched container retries, so it must not be much shorter. */
+const RETRY_DELAY_MS = 1000;
+/** How long to wait for a removal that another client has started. It can be short, because the caller retries. */
 const REMOVAL_TIMEOUT_MS = 10_000;
 
 export interface CreatedContainer {
@@ -40,12 +40,12 @@ export class EngineContainers {
     this.#clock = clock;
   }
 
-  /** @returns the ids of all tasks that have containers */
+  /** Returns the ids of all tasks that have containers. */
   async tasks(): Promise<readonly string[]> {
     return tasksOf(await this.#list([]));
   }
 
-  /** @returns the ids of the task's containers. It has more than one if an engine was slow to answer; only the first was ever started */
+  /** Returns the ids of the task's containers. There are several if the engine was slow to answer a creation; only the first was ever started. */
   async of(taskId: string): Promise<readonly string[]> {
     const found = await this.#list([`${TASK_LABEL}=${taskId}`]);
     const isNew = ({ State: state }: ContainerSummary) => Number(state === "created");
@@ -74,29 +74,29 @@ export class EngineContainers {
 
   /** Sends a signal to a container; does nothing when the container is not running or no longer exists. */
   async kill(id: string, signal: string): Promise<void> {
-    await this.#unless([404, 409], { method: "POST", path: `/containers/${id}/kill`, query: { signal } });
+    await this.#requestIgnoring([404, 409], { method: "POST", path: `/containers/${id}/kill`, query: { signal } });
   }
 
   /** Removes a container and its anonymous volumes. Resolves when the container no longer exists. */
   async remove(id: string): Promise<void> {
     const query = { v: "1", force: "1" };
     const request = { method: "DELETE", path: `/containers/${id}`, query, timeoutMs: SLOW_TIMEOUT_MS } as const;
-    if (await this.#unless([404, 409], request)) return;
+    if (await this.#requestIgnoring([404, 409], request)) return;
     // Somebody else is removing the container now, or has removed it already.
-    const late = AbortSignal.timeout(REMOVAL_TIMEOUT_MS);
-    await this.until(id, () => false, late).catch((error: unknown) => {
-      if (late.aborted) throw new Error(`container ${id.slice(0, 12)} is still being removed`);
+    const timeout = AbortSignal.timeout(REMOVAL_TIMEOUT_MS);
+    await this.until(id, () => false, timeout).catch((error: unknown) => {
+      if (timeout.aborted) throw new Error(`container ${id.slice(0, 12)} is still being removed`);
       if (!isStatus(error, 404)) throw error;
     });
   }
 
   /**
-   * Inspects the container now and after each change until `isEnough` returns true, no matter how long its engine is unavailable in
+   * Inspects the container now and after each change until `condition` returns true, no matter how long its engine is unavailable in
    * between.
    * @returns the container's state that was accepted
    * @throws EngineError with status 404 when the container no longer exists, or the reason of the signal
    */
-  async until(id: string, isEnough: IsEnough, signal: AbortSignal): Promise<ContainerDetails> {
+  async until(id: string, condition: IsEnough, signal: AbortSignal): Promise<ContainerDetails> {
     let hasChanged = false;
     let wake = () => {};
     const change = () => {
@@ -111,15 +111,18 @@ export class EngineContainers {
         if (this.#watch.isStopped) throw new EngineError("the engine is not watched any more", NO_ANSWER);
         hasChanged = false;
         const found = await this.#inspectIfPossible(id);
-        const answer = found ? isEnough(found) : TROUBLE_PAUSE_MS;
+        const answer = found ? condition(found) : RETRY_DELAY_MS;
         if (found && answer === true) return found;
         const changed = new Promise<void>((resolve) => {
           wake = resolve;
         });
         if (hasChanged) continue;
-        const over = new AbortController();
-        await Promise.race([changed, ...(answer === false ? [] : [this.#clock.pause(Number(answer), over.signal)])]);
-        over.abort();
+        const cancellation = new AbortController();
+        await Promise.race([
+          changed,
+          ...(answer === false ? [] : [this.#clock.pause(Number(answer), cancellation.signal)]),
+        ]);
+        cancellation.abort();
       }
     } finally {
       end();
@@ -171,7 +174,10 @@ export class EngineContainers {
     }
   }
 
-  /** @returns undefined while the engine has a temporary problem */
+  /**
+   * Inspects a container.
+   * @returns undefined while the engine has a temporary problem
+   */
   async #inspectIfPossible(id: string): Promise<ContainerDetails | undefined> {
     try {
       return await this.inspect(id);
@@ -182,7 +188,7 @@ export class EngineContainers {
   }
 
   /** Sends a request. @returns false when the answer had one of these statuses */
-  async #unless(statuses: readonly number[], request: Parameters<EngineClient["json"]>[0]): Promise<boolean> {
+  async #requestIgnoring(statuses: readonly number[], request: Parameters<EngineClient["json"]>[0]): Promise<boolean> {
     try {
       await this.#client.json(request);
       return true;
@@ -195,8 +201,8 @@ export class EngineContainers {
 
 /** Finds the engine's warning that an image was built for another platform. It creates the container all the same, but few of them run. */
 function platformNote(warnings: readonly string[]): string | undefined {
-  const said = /platform \((.+?)\) does not match the detected host platform \((.+?)\)/;
-  const [, image, host] = warnings.map((line) => said.exec(line)).find((found) => found !== null) ?? [];
+  const pattern = /platform \((.+?)\) does not match the detected host platform \((.+?)\)/;
+  const [, image, host] = warnings.map((line) => pattern.exec(line)).find((found) => found !== null) ?? [];
   return image && `its image was built for ${image}, and this node is ${host}`;
 }
 

@@ -24,7 +24,10 @@ export class EngineLog {
   readonly #frames: LogFrames;
   #wake: () => void = () => {};
 
-  /** @param wake called when there is more to read, or the log has ended */
+  /**
+   * Wraps the engine's streaming response.
+   * @param wake called when there is more to read, or the log has ended
+   */
   private constructor(
     answer: IncomingMessage,
     hasTerminal: boolean,
@@ -47,7 +50,10 @@ export class EngineLog {
     answer.once("end", () => end());
   }
 
-  /** @throws EngineError */
+  /**
+   * Requests a container's log from the engine.
+   * @throws EngineError
+   */
   static async open(client: EngineClient, part: LogPart, wake: () => void): Promise<EngineLog> {
     const { containerId, hasTerminal, streams, lines, sinceNanos, follow } = part;
     const flag = (isSet: boolean) => (isSet ? "1" : undefined);
@@ -65,7 +71,11 @@ export class EngineLog {
     return new EngineLog(answer, hasTerminal, follow, wake);
   }
 
-  /** @returns the next lines; an empty list when there are none now. @throws Error when the answer is not a log */
+  /**
+   * Reads the lines that have arrived, without waiting.
+   * @returns the next lines; an empty list when there are none now.
+   * @throws Error when the answer is not a log
+   */
   read(): readonly EngineLine[] {
     for (;;) {
       const chunk = this.#answer.read() as Buffer | null;

@@ -1,7 +1,7 @@
 /**
- * Watches a Docker Engine: whether it is available, what it offers, and which of its containers may have changed. Events only say when to
- * look, because an engine drops events that are not read at once, and sends none from before the watch began. So all containers are listed
- * again after each interruption, and periodically.
+ * Watches a Docker Engine: whether it is available, what it offers, and which of its containers may have changed. Events only say when to inspect, because an
+ * engine drops events that are not read at once, and sends none from before the watch began. So all containers are listed again after each interruption, and
+ * periodically.
  */
 
 import type { IncomingMessage } from "node:http";
@@ -32,7 +32,7 @@ export interface EngineWatchOptions {
 /** The engine's state at the last request. */
 export type EngineState =
   | { readonly kind: "available"; readonly info: EngineInfo }
-  /** The engine has not been asked yet, or does not answer; the reason says which. */
+  /** The engine is unavailable: it has not been contacted yet, or does not answer. */
   | { readonly kind: "away"; readonly reason: string; readonly isAbsent?: boolean };
 
 /** Events that change a container. The others are left out, because each health check alone would send three of them. */
@@ -45,10 +45,11 @@ const FILTERS = JSON.stringify({
 });
 /** How often containers are listed before the engine is asked again what it offers. That costs it more, because it starts programs to answer. */
 const POLLS_PER_REFRESH = 6;
-/** A length that no event has: data without a line break for so long is not a stream of events. */
-const MAX_EVENT = 1024 * 1024;
-const MAX_PAUSE_MS = 5000;
-/** A connection that lasted this long counts as stable, and resets the backoff. */
+/** The limit on the length of one event, far above any real one, so that a stream without line breaks cannot fill the memory. */
+const MAX_EVENT_LENGTH = 1024 * 1024;
+/** The cap of the reconnection backoff. It is lower than that for managers, because an attempt at a local socket costs little. */
+const MAX_BACKOFF_MS = 5000;
+/** A connection that lasted this long counts as stable, and resets the backoff. An engine that crashes on start-up ends it sooner. */
 const STABLE_MS = 5000;
 
 export class EngineWatch {
@@ -57,9 +58,9 @@ export class EngineWatch {
   readonly #stop = new AbortController();
   #state: EngineState = { kind: "away", reason: "the Docker Engine has not been asked yet" };
   #keepsContainers = false;
-  #wasThere = false;
+  #wasConnected = false;
   #isFollowing = false;
-  #backMs = 0;
+  #reconnectedAtMs = 0;
   #loop: Promise<void> | undefined;
   #waiting: (() => void)[] = [];
 
@@ -78,7 +79,7 @@ export class EngineWatch {
 
   /** When the engine last came back, in milliseconds since 1970; 0 when it has not been down. */
   get backMs(): number {
-    return this.#backMs;
+    return this.#reconnectedAtMs;
   }
 
   start(): void {
@@ -131,11 +132,11 @@ export class EngineWatch {
       try {
         const events = await client.stream({ path: "/events", query: { filters: FILTERS }, signal, timeoutMs });
         try {
-          if (this.#wasThere) this.#backMs = clock.now();
+          if (this.#wasConnected) this.#reconnectedAtMs = clock.now();
           this.#isFollowing = true;
           this.#wakeWaiting();
           await this.#refresh();
-          this.#wasThere = true;
+          this.#wasConnected = true;
           for (const id of [...this.#listeners.keys()]) this.#changed(id);
           await Promise.race([this.#read(events), this.#pollContainers(events)]);
         } finally {
@@ -147,13 +148,13 @@ export class EngineWatch {
         client.forgetVersion();
         // When the engine only closed the connection, the next attempt tells more: the engine may be back already.
         if (error !== CLOSED)
-          this.#become({
+          this.#setState({
             kind: "away",
             reason: (error as Error).message,
             isAbsent: error instanceof EngineAbsentError,
           });
         failures = clock.steady() - begunMs > STABLE_MS ? 0 : failures + 1;
-        await clock.pause(backOffMs(failures, random(), MAX_PAUSE_MS), signal);
+        await clock.pause(backOffMs(failures, random(), MAX_BACKOFF_MS), signal);
       }
     }
   }
@@ -166,8 +167,8 @@ export class EngineWatch {
       for await (const part of events as AsyncIterable<string>) {
         const lines = (rest + part).split("\n");
         rest = lines.pop()!;
-        if (rest.length > MAX_EVENT) break;
-        for (const line of lines) if (line.trim() !== "") this.#happened(JSON.parse(line) as EngineEvent);
+        if (rest.length > MAX_EVENT_LENGTH) break;
+        for (const line of lines) if (line.trim() !== "") this.#handleEvent(JSON.parse(line) as EngineEvent);
       }
     } catch {
       // The cause does not matter, because the engine is asked again.
@@ -175,7 +176,7 @@ export class EngineWatch {
     throw CLOSED;
   }
 
-  #happened({ Type: type, Action: action, Actor: actor }: EngineEvent): void {
+  #handleEvent({ Type: type, Action: action, Actor: actor }: EngineEvent): void {
     if (type === "container") {
       this.#changed(actor.ID);
       if (action === "destroy") this.#options.onRemoved?.(actor.ID);
@@ -195,11 +196,14 @@ export class EngineWatch {
     }
   }
 
-  /** @throws EngineError */
+  /**
+   * Fetches the engine's version, runtimes and plugins.
+   * @throws EngineError
+   */
   async #refresh(): Promise<void> {
     const { client, patienceMs: timeoutMs } = this.#options;
     const info = await client.json<EngineInfo>({ path: "/info", timeoutMs });
-    this.#become({ kind: "available", info });
+    this.#setState({ kind: "available", info });
   }
 
   /**
@@ -220,7 +224,7 @@ export class EngineWatch {
     for (const listener of [...(this.#listeners.get(containerId) ?? [])]) listener();
   }
 
-  #become(state: EngineState): void {
+  #setState(state: EngineState): void {
     const before = this.#state;
     this.#state = state;
     if (state.kind === "available") {

@@ -25,7 +25,8 @@ interface Pull {
   readonly listeners: Set<(text: string) => void>;
 }
 
-const PULLS_AT_ONCE = 3;
+/** The limit on concurrent pulls. They share the node's bandwidth, so more would only make each of them finish later. */
+const MAX_CONCURRENT_PULLS = 3;
 /** The status of a failed pull, as a gateway would use it: the engine answers, but did not receive what it requested. */
 const PULL_FAILED = 502;
 
@@ -33,10 +34,13 @@ export class ImageStore {
   readonly #client: EngineClient;
   readonly #log: Log;
   readonly #stalledMs: number;
-  readonly #slots = new Slots(PULLS_AT_ONCE);
+  readonly #slots = new Slots(MAX_CONCURRENT_PULLS);
   readonly #pulls = new Map<string, Pull>();
 
-  /** @param stalledMs after so long without data from the registry, a pull is aborted */
+  /**
+   * Creates the store. The default stall timeout of a minute tolerates a slow registry, but frees the slot of a dead pull.
+   * @param stalledMs after so long without data from the registry, a pull is aborted
+   */
   constructor(client: EngineClient, log: Log, stalledMs = 60_000) {
     this.#client = client;
     this.#log = log;
@@ -49,8 +53,8 @@ export class ImageStore {
    * @throws EngineError, or the reason of the signal
    */
   async ensure(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {
-    const isThere = await this.#isThere(request.image);
-    if (isThere && request.policy !== "always") return;
+    const isPresent = await this.#isPresent(request.image);
+    if (isPresent && request.policy !== "always") return;
     if (request.policy === "never") {
       throw new EngineError(
         `image ${request.image} is not on this node, and is never pulled: "docker load" it there, or update the service with --pull missing`,
@@ -58,14 +62,14 @@ export class ImageStore {
       );
     }
     try {
-      await this.#shared(request, signal, progress);
+      await this.#joinPull(request, signal, progress);
     } catch (error) {
-      if (!isThere || signal.aborted) throw error;
+      if (!isPresent || signal.aborted) throw error;
       this.#log(`${(error as Error).message}: what this node has of it is used`, "warning");
     }
   }
 
-  async #isThere(image: string): Promise<boolean> {
+  async #isPresent(image: string): Promise<boolean> {
     try {
       await this.#client.json({ path: `/images/${encodeURI(image)}/json` });
       return true;
@@ -75,7 +79,7 @@ export class ImageStore {
     }
   }
 
-  async #shared(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {
+  async #joinPull(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {
     signal.throwIfAborted();
     const key = `${request.image} ${request.auth}`;
     const pull = this.#pulls.get(key) ?? this.#begin(key, request);
@@ -100,12 +104,12 @@ export class ImageStore {
   #begin(key: string, request: ImageRequest): Pull {
     const over = new AbortController();
     const listeners = new Set<(text: string) => void>();
-    const tell = (text: string) => {
+    const reportProgress = (text: string) => {
       for (const listener of listeners) listener(text);
     };
     const done = this.#slots.run(async () => {
       over.signal.throwIfAborted();
-      await this.#pull(request, over, tell);
+      await this.#pull(request, over, reportProgress);
     });
     const pull = { done, over, listeners };
     this.#pulls.set(key, pull);
@@ -116,13 +120,17 @@ export class ImageStore {
     return pull;
   }
 
-  async #pull({ image, auth }: ImageRequest, over: AbortController, tell: (text: string) => void): Promise<void> {
+  async #pull(
+    { image, auth }: ImageRequest,
+    over: AbortController,
+    reportProgress: (text: string) => void,
+  ): Promise<void> {
     const stalledMs = this.#stalledMs;
     const [name, tag] = splitReference(image);
     const progress = new PullProgress();
     const stalled = new AbortController();
     const stall = () => stalled.abort(new EngineError(`nothing came for ${stalledMs / 1000} seconds`, PULL_FAILED));
-    const late = setTimeout(stall, stalledMs);
+    const stallTimer = setTimeout(stall, stalledMs);
     try {
       const answer = await this.#client.stream({
         method: "POST",
@@ -134,12 +142,12 @@ export class ImageStore {
       });
       answer.setEncoding("utf8");
       for await (const part of answer as AsyncIterable<string>) {
-        late.refresh();
+        stallTimer.refresh();
         progress.add(part);
         if (progress.error !== undefined) throw new EngineError(progress.error, PULL_FAILED);
         const { doneBytes, totalBytes } = progress;
         const howFar = totalBytes > 0 ? `: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : "";
-        tell(`pulling ${image}${howFar}`);
+        reportProgress(`pulling ${image}${howFar}`);
       }
     } catch (thrown) {
       if (over.signal.aborted) throw over.signal.reason;
@@ -148,7 +156,7 @@ export class ImageStore {
       if (error instanceof EngineError) throw new EngineError(pullFailure(image, error.message), PULL_FAILED);
       throw new EngineError(`pulling ${image} broke off: ${(error as Error).message}`, NO_ANSWER);
     } finally {
-      clearTimeout(late);
+      clearTimeout(stallTimer);
     }
   }
 }

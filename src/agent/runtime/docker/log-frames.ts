@@ -11,6 +11,7 @@ export interface EngineLine {
   readonly data: Buffer;
 }
 
+/** The header size and the stream number of stderr in the Engine API's multiplexed stream format. */
 const HEADER_BYTES = 8;
 const STDERR = 2;
 const SPACE = 32;
@@ -18,7 +19,9 @@ const LINE_BREAK = 10;
 /** The length of the time before a line, such as "2026-12-19T19:53:12.123456789Z ", with its space. */
 const TIME_BYTES = 31;
 const DATE_BYTES = 10;
+/** The letter "T" between the date and the time (RFC 3339). */
 const TIME_MARK = 84;
+/** The length at which the engine splits long lines. */
 const PART_BYTES = 16 * 1024;
 /** The length of a time up to its seconds, such as "2026-12-19T19:53:12". */
 const SECONDS_LENGTH = 19;
@@ -55,7 +58,7 @@ export class LogFrames {
     return lines;
   }
 
-  /** @returns the last line of a terminal's log if it has no line break */
+  /** Returns the last line of a terminal's log if it has no line break. */
   end(): readonly EngineLine[] {
     const rest = this.#rest;
     this.#rest = Buffer.alloc(0);

@@ -33,10 +33,13 @@ const ATTACHED = "attached";
 /** A symbolic link to the agent's folder in /proc, which is there while the agent runs. */
 const AGENT = "agent";
 
-/** How long the script waits for an agent that does not run, as while it is replaced by a newer one, in tenths of a second. */
-const AGENT_PATIENCE_TENTHS = 50;
-/** How long the script waits for a network: released addresses are quarantined for a minute. */
-const PATIENCE_TENTHS = 900;
+/**
+ * How long the script waits for an agent that does not run, as while it is replaced by a newer one, in tenths of a second. It is short, because an engine
+ * that starts before the agent is blocked meanwhile.
+ */
+const AGENT_TIMEOUT_TENTHS = 50;
+/** How long the script waits for a network, in tenths of a second. It exceeds the minute for which released addresses are quarantined. */
+const NETWORK_TIMEOUT_TENTHS = 900;
 
 export function runtimePath(stateDir: string): string {
   return join(stateDir, FOLDER, SCRIPT);
@@ -88,8 +91,8 @@ if [ ! -e "$sandboxes/$id" ] && [ -e "$attached/$id.json" ]; then
       rm "$attached/$id.refused"
       fail "$reason"
     fi
-    [ -e "$agent/" ] || [ $tenths -lt ${AGENT_PATIENCE_TENTHS} ] || fail "no tswarmd of a cluster runs here: it starts this container when it does"
-    if [ $tenths -ge ${PATIENCE_TENTHS} ]; then
+    [ -e "$agent/" ] || [ $tenths -lt ${AGENT_TIMEOUT_TENTHS} ] || fail "no tswarmd of a cluster runs here: it starts this container when it does"
+    if [ $tenths -ge ${NETWORK_TIMEOUT_TENTHS} ]; then
       rm -f "$attached/$id.wanted"
       fail "tswarmd has not prepared the network of this container in time"
     fi
@@ -168,7 +171,7 @@ export function unlinkNode(stateDir: string): void {
   if (!existsSync(runtimePath(stateDir))) rmSync(join(stateDir, FOLDER), { recursive: true, force: true });
 }
 
-/** @returns the socket of the engine; undefined when the node never had one */
+/** Returns the recorded path of the engine's socket; undefined when the node never had an engine. */
 export function rememberedEngine(stateDir: string): string | undefined {
   return currentText(join(stateDir, FOLDER, ENGINE))?.trim();
 }

@@ -8,6 +8,7 @@ export interface OutputPart {
   readonly data: Buffer;
 }
 
+/** The header size and the stream number of stderr in the Engine API's multiplexed stream format. */
 const HEADER_BYTES = 8;
 const STDERR = 2;
 
@@ -17,12 +18,15 @@ export class OutputSplitter {
   #left = 0;
   #isError = false;
 
-  /** @param hasTerminal true when the connection carries a single output, without frames */
+  /**
+   * Creates a demultiplexer for one connection.
+   * @param hasTerminal true when the connection carries a single output, without frames
+   */
   constructor(hasTerminal: boolean) {
     this.#hasTerminal = hasTerminal;
   }
 
-  /** @returns the parts of the outputs in the chunk; a frame may be spread over several chunks */
+  /** Returns the parts of stdout and stderr in the chunk; a frame may span several chunks. */
   add(chunk: Buffer): readonly OutputPart[] {
     if (this.#hasTerminal) return [{ isError: false, data: chunk }];
     const parts: OutputPart[] = [];

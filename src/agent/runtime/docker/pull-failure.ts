@@ -1,7 +1,7 @@
 /** Explains why an image cannot be pulled, in one line that names the image and says what to do. This module is pure. */
 
 /** Patterns that find the cause in the messages of engines and registries, with the text to show for each. The first match counts. */
-const CAUSES: readonly (readonly [said: RegExp, told: (cause: string) => string])[] = [
+const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => string])[] = [
   [
     /no basic auth credentials|authentication required|unauthorized.*|pull access denied for [^,]*|denied: requested access.*/,
     (cause) =>
@@ -28,9 +28,9 @@ const CAUSES: readonly (readonly [said: RegExp, told: (cause: string) => string]
 ];
 
 export function pullFailure(image: string, message: string): string {
-  for (const [said, told] of CAUSES) {
-    const [cause] = said.exec(message) ?? [];
-    if (cause !== undefined) return `image ${image} cannot be pulled: ${told(cause)}`;
+  for (const [pattern, explain] of CAUSES) {
+    const [cause] = pattern.exec(message) ?? [];
+    if (cause !== undefined) return `image ${image} cannot be pulled: ${explain(cause)}`;
   }
   return `image ${image} cannot be pulled: ${message}`;
 }

@@ -21,7 +21,10 @@ export class PullProgress {
   #rest = "";
   readonly #layers = new Map<string, { current: number; total: number }>();
 
-  /** @param text the next part of the answer, which may end within a line */
+  /**
+   * Parses the next progress messages.
+   * @param text the next part of the answer, which may end within a line
+   */
   add(text: string): void {
     const lines = (this.#rest + text).split("\n");
     this.#rest = lines.pop()!;

@@ -19,7 +19,7 @@ export interface CgroupPlacement {
 export type ChoosePlacement = (taskId: string, files: TaskFiles) => CgroupPlacement;
 
 /**
- * Returns a function that determines a task's place. A task stays where it was started, and a new one goes where this agent starts tasks.
+ * Returns a function that determines a task's cgroup placement. A task stays where it was started, and a new one goes where this agent starts tasks.
  * @param nodeFolder a relative path, "tswarm/NODE"
  * @param initCgroups the text of /proc/1/cgroup, if tasks are started as units
  */

@@ -34,8 +34,10 @@ const PROBE_CGROUP = "probe";
 /** The agent's own processes that stay in the task's cgroup: the supervisor, and the shell that runs health checks. */
 const SUPERVISOR = 1;
 const PROBER = 1;
+/** The period of the CPU quota, which is the kernel's default (Documentation/scheduler/sched-bwc.rst). */
 const CPU_PERIOD_US = 100_000;
-const COUNTING = ["memory", "pids", "io"];
+/** The controllers that are enabled for accounting even when the task has no limit. */
+const ACCOUNTING_CONTROLLERS = ["memory", "pids", "io"];
 /** The smallest CPU quota that the kernel accepts. */
 const MIN_QUOTA_US = 1000;
 
@@ -61,7 +63,7 @@ export function planCgroups(
   const folders = hierarchies.map((hierarchy) => {
     const has = (name: string) => hierarchy.version === 2 && hierarchy.controllers.has(name);
     const enable = TASK_CONTROLLERS.filter((name) => limited[name] && has(name));
-    const count = COUNTING.filter((name) => has(name) && !enable.some((one) => one === name));
+    const count = ACCOUNTING_CONTROLLERS.filter((name) => has(name) && !enable.some((one) => one === name));
     return { hierarchy, path: join(hierarchy.mountPoint, relativePath), enable, count };
   });
   const find = (name: TaskController) => folders.find((folder) => folder.hierarchy.controllers.has(name));

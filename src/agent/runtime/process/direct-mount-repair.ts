@@ -4,6 +4,7 @@ import type { ForkServer } from "./fork-server.js";
 import { type GuardedTask, type MountRepair, missingMounts, type OwnFileMount, repairText } from "./mount-guard.js";
 import { isAlive } from "./process-identity.js";
 
+/** Restores mounts by entering the tasks' mount namespaces, for an agent that is not in a sandbox. */
 export class DirectMountRepair implements MountRepair {
   readonly #starter: ForkServer;
 

@@ -1,4 +1,4 @@
-/** Describes how a task ended. This module is pure. */
+/** Describes how a task ended, and converts signals between names and numbers as signal(7) lists them. This module is pure. */
 import { formatBytes } from "../../../api/byte-size.js";
 import type { TaskExit } from "../contract.js";
 import { signalOfStatus } from "./signals.js";

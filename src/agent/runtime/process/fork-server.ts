@@ -117,9 +117,9 @@ export class ForkServer {
   }
 
   async #ask(...words: readonly string[]): Promise<number> {
-    const odd = words.find((word) => /[\t\n]/.test(word));
-    if (odd !== undefined)
-      throw new TaskError(`tabs and line breaks cannot be in a path: ${JSON.stringify(odd)}`, true);
+    const invalid = words.find((word) => /[\t\n]/.test(word));
+    if (invalid !== undefined)
+      throw new TaskError(`tabs and line breaks cannot be in a path: ${JSON.stringify(invalid)}`, true);
     const shell = this.#shell ?? this.#spawn();
     answersOf(shell).ref();
     return await new Promise((resolve, reject) => {
@@ -138,10 +138,10 @@ export class ForkServer {
     const pending: Pending[] = [];
     this.#shell = shell;
     this.#pending = pending;
-    let over = false;
+    let hasEnded = false;
     const end = (reason: string) => {
-      if (over) return;
-      over = true;
+      if (hasEnded) return;
+      hasEnded = true;
       if (this.#shell === shell) this.#shell = undefined;
       for (const { reject } of pending.splice(0)) reject(new TaskError(`the shell that starts tasks ${reason}`, false));
     };

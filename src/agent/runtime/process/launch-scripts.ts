@@ -3,14 +3,14 @@
  *
  *     unshare (mount, UTS, IPC, PID), in the network namespace already → setup → setpriv → init → the task's command
  *
- * `setup` is process 1 of the task's PID namespace and has all privileges of the agent: it joins the cgroups, makes the mounts, and drops
- * its privileges. `init` is the same process afterwards: it starts the command, waits for it, and writes the exit status. It reaps orphaned
- * processes, and when it ends, every process of the namespace is killed. `run` sets the environment and the working folder and becomes the
- * command. If there is a health check, a child of `init` runs it whenever the agent asks, as the same user as the command.
+ * `setup` is process 1 of the task's PID namespace and has all privileges of the agent: it joins the cgroups, makes the mounts, and drops its privileges.
+ * `init` is the same process afterwards: it starts the command, waits for it, and writes the exit status. It reaps orphaned processes, and when it ends,
+ * every process of the namespace is killed. `run` sets the environment and the working folder and becomes the command. If there is a health check, a child of
+ * `init` runs it whenever the agent asks, as the same user as the command.
  *
- * File descriptors: 2 receives errors during set-up, 3 is the lifeline (see lifeline.ts), 4 is a cgroup that is joined late, 5 is the
- * task's stderr, 6 is a counter of the task's cgroup, 7 delivers secrets and configs during set-up, 8 is the cgroup of health checks. In
- * the shell that runs health checks, 4 is for its answers and 7 for its orders (see process-health.ts).
+ * File descriptors: 2 receives errors during set-up, 3 is the lifeline (see lifeline.ts), 4 is a cgroup that is joined late, 5 is the task's stderr, 6 is a
+ * counter of the task's cgroup, 7 delivers secrets and configs during set-up, 8 is the cgroup of health checks. In the shell that runs health checks, 4 is
+ * for its responses and 7 for its requests (see process-health.ts).
  */
 import type { Account } from "./accounts.js";
 import { PROBE_ANSWERS, PROBE_ORDERS } from "./probe-answer.js";
@@ -40,7 +40,7 @@ export interface LaunchFacts extends CommandFacts {
   readonly limitOptions: readonly string[];
   /** Lines that write the secrets and configs, see payload-files.ts. */
   readonly payloads: readonly string[];
-  /** Lines that prepare the volumes for mounting, see volume-lines.ts. */
+  /** Lines that prepare the volumes for mounting, see task-mounts.ts. */
   readonly volumes: readonly string[];
   /** The task's health check. */
   readonly probe?: {
@@ -113,8 +113,8 @@ function become(script: "run" | "probe", account: Account): string {
 }
 
 /**
- * Returns the lines that run health checks. They wait for orders, which are tokens that no check knows, and enclose the output of a check
- * in its token. Shell builtins are used as far as possible, because a check that forks often is a load on the machine.
+ * Returns the lines that run health checks. They wait for requests, which are tokens that no check knows, and enclose the output of a check in its token.
+ * Shell builtins are used as far as possible, because a check that forks often is a load on the machine.
  */
 function proberLines({ account }: LaunchFacts): readonly string[] {
   return [

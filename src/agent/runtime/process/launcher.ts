@@ -14,14 +14,16 @@ import type { TaskFiles } from "./task-files.js";
 const { O_APPEND, O_CREAT, O_RDONLY, O_RDWR, O_WRONLY } = constants;
 const APPENDED = { flags: O_WRONLY | O_CREAT | O_APPEND, mode: 0o600 };
 const UNSHARE = "--mount --uts --ipc --pid --fork --kill-child --propagation slave";
-/** The interval for reaping child processes: unshare(1) is killed once its task runs. */
-const COLLECT_MS = 100;
+/**
+ * The interval for reaping unshare(1), which is killed once its task runs. It only bounds how long a zombie stays, and the timer stops when no child is left.
+ */
+const REAP_INTERVAL_MS = 100;
 
 export class Launcher {
   readonly #children = new Set<number>();
   #program: string | undefined;
   /** Resolves when the next task may be started. */
-  #turn: Promise<void> = Promise.resolve();
+  #queue: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
 
   /**
@@ -35,10 +37,10 @@ export class Launcher {
     { folder, stdout, stderr, lifeline }: TaskFiles,
     namespacePath: string,
   ): Promise<void> {
-    const turn = this.#turn;
+    const previous = this.#queue;
     // Starting a child blocks this thread, so other pending work is done between two of them.
-    this.#turn = turn.then(() => new Promise((resolve) => setImmediate(resolve)));
-    await turn;
+    this.#queue = previous.then(() => new Promise((resolve) => setImmediate(resolve)));
+    await previous;
     this.#program ??= setupProgram("unshare");
     const child = {
       program: this.#program,
@@ -65,7 +67,7 @@ export class Launcher {
     } finally {
       if (namespace !== undefined) closeSync(namespace);
     }
-    this.#collectSoon();
+    this.#scheduleReap();
   }
 
   stop(): void {
@@ -73,16 +75,16 @@ export class Launcher {
   }
 
   /** Reaps children that have ended: they stay in the kernel's process table until their parent has waited for them. */
-  #collectSoon(): void {
+  #scheduleReap(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       for (const pid of this.#children) if (collectChild(pid)) this.#children.delete(pid);
-      if (this.#children.size > 0) this.#collectSoon();
-    }, COLLECT_MS).unref();
+      if (this.#children.size > 0) this.#scheduleReap();
+    }, REAP_INTERVAL_MS).unref();
   }
 }
 
 function setupProgram(name: string): string {
-  const places = SETUP_PATH.split(":").map((folder) => join(folder, name));
-  return places.find(existsSync) ?? places[0]!;
+  const candidates = SETUP_PATH.split(":").map((folder) => join(folder, name));
+  return candidates.find(existsSync) ?? candidates[0]!;
 }

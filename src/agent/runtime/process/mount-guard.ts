@@ -14,8 +14,8 @@ import { mountTarget, NAME_SERVICE_SOCKETS, NOTHING, OWN_FILES } from "./mount-t
 import { isAlive, type ProcessIdentity } from "./process-identity.js";
 import type { Supervision } from "./supervision.js";
 
-/** The delay after a change, because replacing a file causes several events. */
-const SETTLE_MS = 20;
+/** The debounce delay after a change, because replacing a file causes several events. It is short because tasks see the host's file meanwhile. */
+const DEBOUNCE_MS = 20;
 
 export interface OwnFileMount {
   /** The file to mount: a name in the task's folder, or an absolute path. */
@@ -31,7 +31,10 @@ export interface GuardedTask {
 
 /** Restores mounts in the tasks where they are missing. */
 export interface MountRepair {
-  /** @returns for each task with missing mounts, a text that says what was restored, or could not be */
+  /**
+   * Restores the wanted mounts in each task that lacks them.
+   * @returns for each task with missing mounts, a text that says what was restored, or could not be
+   */
   repair(
     tasks: readonly GuardedTask[],
     wanted: readonly OwnFileMount[],
@@ -67,7 +70,7 @@ export class MountGuard {
   /** Checks the tasks now, because of changes while no agent was running, and again whenever a folder changes. */
   start(): void {
     this.#stopped = false;
-    this.#soon();
+    this.#scheduleRepair();
   }
 
   async stop(): Promise<void> {
@@ -78,14 +81,14 @@ export class MountGuard {
     await this.#round;
   }
 
-  #soon(): void {
+  #scheduleRepair(): void {
     if (this.#stopped || this.#timer) return;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       this.#round = this.#round
         .then(() => this.#repairMounts())
         .catch((error: Error) => this.#log(`cannot check the tasks' own files in /etc: ${error.message}`, "warning"));
-    }, SETTLE_MS);
+    }, DEBOUNCE_MS);
   }
 
   async #repairMounts(): Promise<void> {
@@ -113,7 +116,7 @@ export class MountGuard {
     const key = `${folder}/${name}`;
     if (this.#stopped || this.#watchers.has(key)) return;
     const watcher = watch(folder, (_, changed) => {
-      if (changed === name) this.#soon();
+      if (changed === name) this.#scheduleRepair();
     });
     watcher.on("error", (error) => {
       this.#log(`${folder} cannot be watched: ${error.message}`, "warning");

@@ -6,7 +6,10 @@
 import type { GuardedTask, OwnFileMount } from "./mount-guard.js";
 import { quote } from "./shell-words.js";
 
-/** Returns a script that restores missing mounts. It prints "TASK NAME" for each of them, and reports on standard error what it cannot mount. */
+/**
+ * Returns a script that restores missing mounts, for an agent in a sandbox, which may neither read nor change the mounts of a task itself. It prints "TASK
+ * NAME" for each of them, and reports on standard error what it cannot mount.
+ */
 export function repairScript(tasks: readonly GuardedTask[], wanted: readonly OwnFileMount[]): string {
   return [
     "put_back() { # task, pid, start, file, place, place as in mountinfo",

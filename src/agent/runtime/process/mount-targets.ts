@@ -9,6 +9,7 @@ export const OWN_FILES = ["resolv.conf", "hosts", "hostname"] as const;
  * that reached them would get the host's answers. With {@link NOTHING} mounted over them, the library does without.
  */
 export const NAME_SERVICE_SOCKETS = ["/run/nscd/socket", "/run/systemd/resolve/io.systemd.Resolve"] as const;
+/** The file that is mounted over a path to mask it. */
 export const NOTHING = "/dev/null";
 
 /** The maximum number of symbolic links in a row: as many as the kernel follows. */

@@ -12,7 +12,9 @@ import { promisify } from "node:util";
 import type { Log } from "../../../api/log/log.js";
 
 const run = promisify(execFile);
+/** The interval between two rounds. It trades a stat(2) of every output file against how far a fast writer can exceed its limit. */
 const POLL_INTERVAL_MS = 5000;
+/** The alignment of holes, which is the usual block size: a file system frees only whole blocks. */
 const BLOCK_BYTES = 4096;
 
 /** Returns how much to replace by a hole. It is 0 until half of `keptBytes` has accumulated in excess, so that not every round has work to do. */

@@ -2,6 +2,7 @@
 import { closeSync, constants, openSync } from "node:fs";
 import { Socket } from "node:net";
 
+/** Writes a task's secrets and configs into the FIFO that its set-up reads. */
 export class PayloadFeed {
   readonly #socket: Socket;
 

@@ -1,6 +1,6 @@
 /**
- * Provides a task's secrets and configs as files that only the task can see: on in-memory file systems in its own mount namespace. Their
- * data arrives through a FIFO, one file after another, and is never on a disk or in a script. This module is pure.
+ * Provides a task's secrets and configs as files that only the task can see: on in-memory file systems in its own mount namespace. Their data arrives through
+ * a FIFO, one file after another, and is never on a disk or in a script. Only {@link PayloadFeed} does I/O.
  */
 import { dirname, join } from "node:path";
 import type { ConfigReference, FileTarget, SecretReference } from "../../../api/generated/docker/swarmkit/v1/types.js";
@@ -56,7 +56,7 @@ export function readPayloadFiles(
 }
 
 /** The additional space for each file: an in-memory file system stores whole pages and metadata, which is more than the data. */
-const ROOM_PER_FILE_BYTES = 16 * 1024;
+const OVERHEAD_PER_FILE_BYTES = 16 * 1024;
 const FLAGS = "nosuid,nodev,noexec";
 
 /**
@@ -66,13 +66,13 @@ const FLAGS = "nosuid,nodev,noexec";
 export function payloadLines(files: readonly PayloadFile[], sizes: readonly number[]): readonly string[] {
   if (files.length === 0) return [];
   const folders = [...new Set(files.map(({ folder }) => folder))];
-  const roomFor = (folder: string) =>
-    files.reduce((sum, file, at) => (file.folder === folder ? sum + sizes[at]! + ROOM_PER_FILE_BYTES : sum), 0);
+  const tmpfsSize = (folder: string) =>
+    files.reduce((sum, file, at) => (file.folder === folder ? sum + sizes[at]! + OVERHEAD_PER_FILE_BYTES : sum), 0);
   return [
     `exec 7<${PAYLOADS}`,
     ...folders.flatMap((folder) => [
       `mkdir -p -m 755 ${quote(folder)}`,
-      `mount -t tmpfs -o ${FLAGS},mode=755,size=${roomFor(folder)} tswarm ${quote(folder)}`,
+      `mount -t tmpfs -o ${FLAGS},mode=755,size=${tmpfsSize(folder)} tswarm ${quote(folder)}`,
     ]),
     ...files.flatMap((file, at) => fileLines(file, sizes[at]!, at)),
     ...folders.map((folder) => `mount -o remount,bind,ro,${FLAGS} ${quote(folder)}`),

@@ -1,11 +1,10 @@
 /**
- * Parses the answer to one order for a health check, see launch-scripts.ts. It consists of NUL TOKEN "(" newline, the output of the check,
- * NUL TOKEN ")" status newline. Bytes that belong to no order, from a check that an earlier agent process ordered, are skipped. This module
- * does no I/O.
+ * Parses the response to one request for a health check, see launch-scripts.ts. It consists of NUL TOKEN "(" newline, the output of the check, NUL TOKEN ")"
+ * status newline. Bytes that belong to no request, from a check that an earlier agent process requested, are skipped. This module does no I/O.
  */
 import type { CheckResult } from "../../health/health-text.js";
 
-/** The names of the FIFOs for orders and answers in the task's folder. */
+/** The names of the FIFOs for health check requests and responses in the task's folder. */
 export const PROBE_ORDERS = "probe-orders";
 export const PROBE_ANSWERS = "probe-answers";
 

@@ -46,9 +46,10 @@ import { readUsage } from "./task-usage.js";
 import { TaskVolumes } from "./task-volumes.js";
 import { volumeSetup } from "./volume-lines.js";
 
+/** The timeout for setting up a sandbox. It is generous for the sake of busy hosts, and equals TimeoutStartSec of a task's unit. */
 const SETUP_DEADLINE_MS = 30_000;
 /** How long the result of checking the host is valid: the host is not expected to change between preparing a task and starting it at once. */
-const HOST_FACTS_LAST_MS = 1000;
+const HOST_FACTS_TTL_MS = 1000;
 /** The name of the unit's script in the task's folder. */
 const UNIT_SCRIPT = "unit-script";
 
@@ -71,7 +72,10 @@ export class ProcessController implements TaskController {
   readonly #volumes: TaskVolumes;
   #host: { readonly facts: HostFacts; readonly seenAtMs: number } | undefined;
 
-  /** @throws TaskError when a limit cannot be enforced on this node */
+  /**
+   * Creates the controller, and plans the task's cgroups.
+   * @throws TaskError when a limit cannot be enforced on this node
+   */
   constructor(
     task: ProcessTask,
     supervision: Supervision,
@@ -198,7 +202,7 @@ export class ProcessController implements TaskController {
 
   async #checkHost(): Promise<HostFacts> {
     const now = performance.now();
-    if (!this.#host || now - this.#host.seenAtMs > HOST_FACTS_LAST_MS) {
+    if (!this.#host || now - this.#host.seenAtMs > HOST_FACTS_TTL_MS) {
       const task = { ...this.#task, mounts: await this.#volumes.mounts() };
       this.#host = { facts: await checkHost(task, (reason) => this.#fail(reason)), seenAtMs: now };
     }

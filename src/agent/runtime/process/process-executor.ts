@@ -41,8 +41,9 @@ export interface ProcessExecutorOptions {
   readonly keptOutputBytes?: number;
 }
 
-/** How many tasks are prepared at once. Each preparation creates folders and cgroups. */
-const PREPARATIONS_AT_ONCE = 16;
+/** The limit on tasks that are prepared at once, so that a burst of them does not fill the thread pool's queue with work on folders and cgroups. */
+const MAX_CONCURRENT_PREPARATIONS = 16;
+/** The output that is kept for each stream by default. It trades history (some 100,000 lines of 80 bytes) against the disk space of a node with many tasks. */
 const DEFAULT_KEPT_OUTPUT_BYTES = 8 * 1024 * 1024;
 
 export class ProcessExecutor implements Executor {
@@ -52,13 +53,13 @@ export class ProcessExecutor implements Executor {
   /** How much of a task's newest output is kept, each for stdout and stderr. */
   readonly keptOutputBytes: number;
   readonly #folders: TaskFolders;
-  readonly #choosePlace: ChoosePlacement;
+  readonly #choosePlacement: ChoosePlacement;
   readonly #hierarchies: readonly CgroupHierarchy[];
   readonly #trimmer: OutputTrimmer;
   readonly #guard: MountGuard;
   readonly #starter: ForkServer;
   readonly #launcher = new Launcher();
-  readonly #preparations = new Slots(PREPARATIONS_AT_ONCE);
+  readonly #preparations = new Slots(MAX_CONCURRENT_PREPARATIONS);
   readonly #isConfined: boolean;
   readonly #volumes: NodeVolumes;
 
@@ -69,7 +70,7 @@ export class ProcessExecutor implements Executor {
     const units = options.units ?? isUnitProcess();
     this.#isConfined = units;
     const initCgroups = units ? readFileSync("/proc/1/cgroup", "utf8") : undefined;
-    this.#choosePlace = placementChooser(join("tswarm", options.nodeId.slice(0, 8)), initCgroups);
+    this.#choosePlacement = placementChooser(join("tswarm", options.nodeId.slice(0, 8)), initCgroups);
     this.#hierarchies = readHierarchies();
     this.#starter = new ForkServer(options.log);
     this.#guard = new MountGuard(
@@ -123,7 +124,7 @@ export class ProcessExecutor implements Executor {
   }
 
   #supervision(taskId: string, label: string): Supervision {
-    return new Supervision(this.#folders, this.#choosePlace, taskId, label, this.#hierarchies, this.#starter);
+    return new Supervision(this.#folders, this.#choosePlacement, taskId, label, this.#hierarchies, this.#starter);
   }
 
   async #supervisions(): Promise<readonly Supervision[]> {

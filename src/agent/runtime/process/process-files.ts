@@ -15,7 +15,10 @@ export interface ProcessFacts extends ProcessStat {
   readonly childrenCpuTicks: number;
 }
 
-/** @returns undefined when the process has ended */
+/**
+ * Reads a process's /proc/PID/stat and its owner.
+ * @returns undefined when the process has ended
+ */
 export function readProcess(pid: number): ProcessFacts | undefined {
   const text = readProcessFile(pid, "stat");
   if (text === undefined) return undefined;
@@ -23,7 +26,7 @@ export function readProcess(pid: number): ProcessFacts | undefined {
   return uid === undefined ? undefined : parseProcess(text, uid);
 }
 
-/** @param text the text of /proc/PID/stat. @returns undefined when it cannot be parsed */
+/** Parses the text of /proc/PID/stat; returns undefined when it is malformed. */
 export function parseProcess(text: string, uid: number): ProcessFacts | undefined {
   const stat = parseStat(text);
   if (!stat) return undefined;
@@ -39,7 +42,10 @@ export function parseProcess(text: string, uid: number): ProcessFacts | undefine
   };
 }
 
-/** @returns undefined when the process has ended, or when this agent may not read the file */
+/**
+ * Reads a file below /proc/PID.
+ * @returns undefined when the process has ended, or when this agent may not read the file
+ */
 export function readProcessFile(pid: number, name: string): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/${name}`, "utf8");

@@ -1,7 +1,6 @@
 /**
- * Runs the health checks of a process. A shell beside the task's command executes them, see launch-scripts.ts: in the same namespaces and
- * cgroups and with the same privileges, no matter how the agent itself is confined. The shell takes orders from one FIFO and answers
- * through another.
+ * Runs the health checks of a process. A shell beside the task's command executes them, see launch-scripts.ts: in the same namespaces and cgroups and with
+ * the same privileges, no matter how the agent itself is confined. The shell reads requests from one FIFO and answers through another.
  *
  * The processes of a check are in a cgroup of their own, so that all of them can be killed.
  */
@@ -17,13 +16,15 @@ import { emptyCgroups } from "./task-cgroup.js";
 import type { TaskFiles } from "./task-files.js";
 
 /** How long to wait for the answer of a check that was killed, which usually arrives within milliseconds. */
-const LAST_WORD_MS = 1000;
+const KILL_TIMEOUT_MS = 1000;
+/** The interval at which a timed-out check is killed again. It is short because the check may have been just about to start. */
 const POLL_INTERVAL_MS = 20;
-/** How much of a check's output is read without pauses; the rest is read a piece at a time. */
-const FREELY_READ_BYTES = 128 * 1024;
-const REST_MS = 5;
+/** How much of a check's output is read before reading is throttled. It is far more than is kept, so only a runaway check is slowed down. */
+const UNTHROTTLED_BYTES = 128 * 1024;
+/** The pause after each throttled read, which limits a runaway check to 200 reads a second. */
+const THROTTLE_MS = 5;
 
-interface Order {
+interface CheckRequest {
   readonly answer: ProbeAnswer;
   readonly resolve: (result: CheckResult) => void;
 }
@@ -33,14 +34,17 @@ export class ProcessHealth implements HealthCheck {
   readonly #files: TaskFiles;
   readonly #cgroup: string;
   readonly #label: string;
-  #orders: number | undefined;
+  #requestFd: number | undefined;
   #answers: Socket | undefined;
-  /** The order that has not been answered yet, even if the agent no longer waits for it. */
-  #open: Order | undefined;
-  /** The number of bytes that were read since the last order. */
+  /** The request that has not been answered yet, even if the agent no longer waits for it. */
+  #pending: CheckRequest | undefined;
+  /** The number of bytes that were read since the last request. */
   #readBytes = 0;
 
-  /** @param cgroup the folder of the cgroup for health checks */
+  /**
+   * Creates the health check; its FIFOs are opened on first use.
+   * @param cgroup the folder of the cgroup for health checks
+   */
   constructor(times: HealthTimes, files: TaskFiles, cgroup: string, label: string) {
     this.times = times;
     this.#files = files;
@@ -57,22 +61,22 @@ export class ProcessHealth implements HealthCheck {
     }
   }
 
-  async check(over: AbortSignal): Promise<CheckResult> {
-    if (this.#open) throw new Error("the check before this one has not ended, although it was killed");
-    const orders = await this.#openPipes();
+  async check(signal: AbortSignal): Promise<CheckResult> {
+    if (this.#pending) throw new Error("the check before this one has not ended, although it was killed");
+    const requestFd = await this.#openPipes();
     const token = randomBytes(8).toString("hex");
     const answer = new ProbeAnswer(token);
     const answered = new Promise<CheckResult>((resolve) => {
-      this.#open = { answer, resolve };
+      this.#pending = { answer, resolve };
     });
     this.#readBytes = 0;
-    writeSync(orders, `${token}\n`);
-    const result = await Promise.race([answered, aborted(over)]);
+    writeSync(requestFd, `${token}\n`);
+    const result = await Promise.race([answered, aborted(signal)]);
     // This also kills processes that a finished check left behind, because they would accumulate.
     await emptyCgroups([this.#cgroup], this.#label);
     if (result) return result;
     // The check may not have been started yet when its cgroup was emptied.
-    for (let waited = 0; this.#open && waited < LAST_WORD_MS; waited += POLL_INTERVAL_MS) {
+    for (let waited = 0; this.#pending && waited < KILL_TIMEOUT_MS; waited += POLL_INTERVAL_MS) {
       await Promise.race([answered, pause(POLL_INTERVAL_MS)]);
       await emptyCgroups([this.#cgroup], this.#label);
     }
@@ -82,24 +86,24 @@ export class ProcessHealth implements HealthCheck {
   close(): void {
     this.#answers?.destroy();
     this.#answers = undefined;
-    if (this.#orders !== undefined) closeSync(this.#orders);
-    this.#orders = undefined;
+    if (this.#requestFd !== undefined) closeSync(this.#requestFd);
+    this.#requestFd = undefined;
   }
 
   /** Pauses reading, so that a check that writes without end does not keep the agent busy. */
-  #rest(): void {
+  #throttle(): void {
     const answers = this.#answers;
     answers?.pause();
-    setTimeout(() => answers?.resume(), REST_MS).unref();
+    setTimeout(() => answers?.resume(), THROTTLE_MS).unref();
   }
 
-  /** Opens the FIFOs. Both ends are held, so that opening never blocks, and a shell that starts late still finds its order. */
+  /** Opens the FIFOs. Both ends are held, so that opening never blocks, and a shell that starts late still finds its request. */
   async #openPipes(): Promise<number> {
-    if (this.#orders !== undefined) return this.#orders;
+    if (this.#requestFd !== undefined) return this.#requestFd;
     // An earlier agent process may have started a check and not seen its end.
     await emptyCgroups([this.#cgroup], this.#label);
     const both = constants.O_RDWR | constants.O_NONBLOCK;
-    const orders = openSync(this.#files.path(PROBE_ORDERS), both);
+    const requestFd = openSync(this.#files.path(PROBE_ORDERS), both);
     try {
       const answers = new Socket({ fd: openSync(this.#files.path(PROBE_ANSWERS), both), writable: false });
       answers.on("data", (chunk: Buffer) => this.#take(chunk));
@@ -107,20 +111,20 @@ export class ProcessHealth implements HealthCheck {
       answers.unref();
       this.#answers = answers;
     } catch (error) {
-      closeSync(orders);
+      closeSync(requestFd);
       throw error;
     }
-    this.#orders = orders;
-    return orders;
+    this.#requestFd = requestFd;
+    return requestFd;
   }
 
   #take(chunk: Buffer): void {
     this.#readBytes += chunk.length;
-    if (this.#readBytes > FREELY_READ_BYTES) this.#rest();
-    const result = this.#open?.answer.take(chunk);
+    if (this.#readBytes > UNTHROTTLED_BYTES) this.#throttle();
+    const result = this.#pending?.answer.take(chunk);
     if (!result) return;
-    this.#open?.resolve(result);
-    this.#open = undefined;
+    this.#pending?.resolve(result);
+    this.#pending = undefined;
   }
 }
 

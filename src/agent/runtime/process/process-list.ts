@@ -4,6 +4,7 @@ import type { ProcessTable } from "../contract.js";
 import { type ProcessFacts, readProcess, readProcessFile, TICKS_PER_SECOND } from "./process-files.js";
 
 const TITLES = ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"];
+/** The limits on rows and on the length of a command, which together keep the response below gRPC's default message limit of 4 MiB. */
 const MAX_ROWS = 1000;
 const MAX_COMMAND_LENGTH = 1000;
 const DAY_MS = 86_400_000;

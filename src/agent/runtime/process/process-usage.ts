@@ -1,6 +1,7 @@
 /** Adds up the resources that processes use, for values that their cgroups do not count. */
 import { readProcess, readProcessFile, TICKS_PER_SECOND } from "./process-files.js";
 
+/** The resource usage of a set of processes according to /proc, for values that their cgroups do not count. */
 export interface ProcessUsage {
   readonly cpuNanos: number;
   readonly memoryBytes: number;

@@ -4,7 +4,7 @@ import { access, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
 /**
- * Finds a program.
+ * Finds a task's program among the host's files in the same way as execvp(3) will.
  * @param path the PATH that the task will have
  * @param fail called with one line when the program cannot be run
  * @param onHost returns where a path of the task is on the host
@@ -30,7 +30,10 @@ export async function findProgram(
   return fail(`command not found: ${program}${program.includes("/") ? "" : ` (looked in ${path})`}`);
 }
 
-/** @returns undefined when the file can be run, "" when it does not exist, otherwise the reason */
+/**
+ * Checks whether a file is executable.
+ * @returns undefined when the file can be run, "" when it does not exist, otherwise the reason
+ */
 async function whyNotExecutable(file: string): Promise<string | undefined> {
   try {
     const found = await stat(file);

@@ -70,7 +70,7 @@ export function namespaceMounts(mountinfo: string, namespacePath: string): reado
   return namespaces;
 }
 
-/** Escapes a field for fstab(5), which writes blanks, tabs, newlines and backslashes as three octal digits. Other white space, such as U+3000, stays as it is. */
+/** Escapes a field for fstab(5), which writes blanks, tabs, newlines and backslashes as three octal digits. Other white space, such as U+3000, is kept. */
 function escapeField(text: string): string {
   return text.replace(/[ \t\n\\#]/g, (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, "0")}`);
 }

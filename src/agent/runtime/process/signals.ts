@@ -1,6 +1,7 @@
 /** Converts signals between names and numbers, as signal(7) lists them for this machine. */
 import { constants } from "node:os";
 
+/** The name of a signal, such as "SIGTERM". */
 export type SignalName = NodeJS.Signals;
 
 const byName = constants.signals as Readonly<Record<string, number>>;

@@ -1,6 +1,6 @@
 /**
- * Gives the agent access to a task's supervisor, cgroups and files, no matter which agent process started the task. It needs only the
- * task's id, so that the traces of orphaned tasks can be removed too.
+ * Gives the agent access to a task's supervisor, cgroups and files, no matter which agent process started the task. It needs only the task's id, so that the
+ * resources of orphaned tasks can be removed too.
  */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -14,8 +14,9 @@ import { findChild, type ProcessIdentity, readStat, signalProcess } from "./proc
 import { emptyCgroups, innerCgroups, removeCgroups } from "./task-cgroup.js";
 import { TaskFiles, type TaskFolders } from "./task-files.js";
 
+/** The interval for polling the pid file of a supervisor that is still starting, which takes only milliseconds. */
 const POLL_INTERVAL_MS = 5;
-/** This timeout is generous: a supervisor runs its first line of shell within milliseconds of its fork. */
+/** The timeout for a supervisor to record its pid, or to exit after SIGKILL. It is generous: both normally take milliseconds. */
 const SETUP_DEADLINE_MS = 5000;
 
 export class Supervision {
@@ -27,19 +28,22 @@ export class Supervision {
 
   constructor(
     folders: TaskFolders,
-    choosePlace: ChoosePlacement,
+    choosePlacement: ChoosePlacement,
     readonly taskId: string,
     readonly label: string,
     readonly hierarchies: readonly CgroupHierarchy[],
     starter: ForkServer,
   ) {
     this.files = new TaskFiles(folders, taskId);
-    this.place = choosePlace(taskId, this.files);
+    this.place = choosePlacement(taskId, this.files);
     this.#starter = starter;
     this.#cgroupFolders = hierarchies.map(({ mountPoint }) => join(mountPoint, this.place.cgroup));
   }
 
-  /** @returns undefined when the task is not running */
+  /**
+   * Returns the FIFO that shows whether the task's supervisor is alive.
+   * @returns undefined when the task is not running
+   */
   lifeline(): Lifeline | undefined {
     this.#lifeline ??= Lifeline.attach(this.files.lifeline);
     return this.#lifeline;
@@ -121,8 +125,8 @@ export class Supervision {
   /** Waits for the supervisor's end. If it lives although its cgroups are empty, it never joined them, and must not be left behind unreported. */
   async #awaitEnd(lifeline: Lifeline): Promise<void> {
     const timeout = new Timeout(SETUP_DEADLINE_MS);
-    const isLate = await Promise.race([lifeline.ended.then(() => false), timeout.expired.then(() => true)]);
+    const timedOut = await Promise.race([lifeline.ended.then(() => false), timeout.expired.then(() => true)]);
     timeout.cancel();
-    if (isLate) throw new TaskError(`${this.label}: its supervisor does not go although it was killed`, false);
+    if (timedOut) throw new TaskError(`${this.label}: its supervisor does not go although it was killed`, false);
   }
 }

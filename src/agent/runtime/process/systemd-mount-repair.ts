@@ -1,16 +1,20 @@
-/** Checks the tasks' own mounts and restores missing ones through a script that systemd runs, for an agent in a sandbox. */
+/** Checks the tasks' own mounts and restores missing ones, either directly or through a script that systemd runs. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { ForkServer } from "./fork-server.js";
 import { type GuardedTask, type MountRepair, type OwnFileMount, repairText } from "./mount-guard.js";
 import { repairScript } from "./mount-repair-script.js";
 
+/** Restores mounts through a script that systemd runs, for an agent in a sandbox. */
 export class SystemdMountRepair implements MountRepair {
   readonly #script: string;
   readonly #output: string;
   readonly #starter: ForkServer;
 
-  /** @param folder the folder in which the script and its output are stored for a moment */
+  /**
+   * Creates a repairer that runs its script as a transient systemd unit.
+   * @param folder the folder in which the script and its output are stored for a moment
+   */
   constructor(folder: string, starter: ForkServer) {
     this.#script = join(folder, "put-back");
     this.#output = join(folder, "put-back.out");

@@ -8,9 +8,11 @@ import { TaskError } from "../contract.js";
 import type { CgroupPlacement } from "./cgroup-placement.js";
 import { type CgroupPlan, outOfMemoryKills } from "./cgroup-plan.js";
 
-/** How long killed processes may take to end, for example when one is stuck in the kernel. */
+/** The timeout for killed processes to exit. It is generous, because a process in uninterruptible sleep exits only when its system call returns. */
 const EMPTY_DEADLINE_MS = 10_000;
+/** The interval for polling a cgroup. It is short because killed processes normally exit within milliseconds, and every stop waits for it. */
 const POLL_INTERVAL_MS = 5;
+/** The limit on attempts to remove a cgroup. They take about a second in all, far longer than an emptied cgroup normally stays busy. */
 const REMOVE_ATTEMPTS = 200;
 
 export function readHierarchies(): readonly CgroupHierarchy[] {
@@ -81,8 +83,9 @@ async function enableControllers(
   }
 }
 
-/** The cgroup into which processes are moved when they are in the way. Container engines use the same name for it. */
+/** The cgroup into which processes are moved when they prevent controllers from being enabled. Container engines use the same name for it. */
 const INIT_CGROUP = "init";
+/** The limit on rounds of moving processes, so that a program that keeps forking cannot block the start of a task for ever. */
 const CLEAR_ROUNDS = 20;
 
 /**

@@ -143,27 +143,27 @@ const publicFiles = new Set(["hosts", "resolv.conf", "hostname"]);
 
 /** Removes a folder. It is renamed first, so that a crash in between leaves no folder that looks like a task's. */
 async function removeFolder(folder: string): Promise<void> {
-  const doomed = `${folder}${REMOVED_SUFFIX}`;
-  await rm(doomed, { recursive: true, force: true });
+  const tombstone = `${folder}${REMOVED_SUFFIX}`;
+  await rm(tombstone, { recursive: true, force: true });
   try {
-    await rename(folder, doomed);
+    await rename(folder, tombstone);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
     throw error;
   }
-  await rm(doomed, { recursive: true, force: true });
+  await rm(tombstone, { recursive: true, force: true });
 }
 
 function removeFolderSync(folder: string): void {
-  const doomed = `${folder}${REMOVED_SUFFIX}`;
-  rmSync(doomed, { recursive: true, force: true });
+  const tombstone = `${folder}${REMOVED_SUFFIX}`;
+  rmSync(tombstone, { recursive: true, force: true });
   try {
-    renameSync(folder, doomed);
+    renameSync(folder, tombstone);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
     throw error;
   }
-  rmSync(doomed, { recursive: true, force: true });
+  rmSync(tombstone, { recursive: true, force: true });
 }
 
 /** Returns the ids of the tasks that have a folder, and completes removals that a crash interrupted. */

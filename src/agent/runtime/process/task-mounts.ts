@@ -1,5 +1,5 @@
 /**
- * Reads the mounts that a service asks for: the host's files at other places, volumes, and in-memory file systems. Only `checkTaskMounts`
+ * Reads the mounts that a service asks for (bind mounts, volumes and tmpfs), and generates the shell lines that prepare its volumes. Only `checkTaskMounts`
  * does I/O.
  */
 import { stat } from "node:fs/promises";

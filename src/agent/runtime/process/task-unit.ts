@@ -20,6 +20,7 @@ export function taskUnitName(node: string, taskId: string): string {
 }
 
 /**
+ * Computes the cgroup that systemd gives a task's unit.
  * @param initCgroups text of /proc/1/cgroup: in a container systemd's tree may begin further down
  * @returns the unit's cgroup, relative to the hierarchy's mount
  */

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { quote } from "./shell-words.js";
 import { pathOnHost, type TaskMount } from "./task-mounts.js";
 
+/** The shell lines by which a task's set-up prepares its volumes, and the mounts that result. */
 export interface VolumeSetup {
   readonly lines: readonly string[];
   /** The task's mounts, each with the source to mount. */
@@ -30,15 +31,15 @@ export function volumeSetup(mounts: readonly TaskMount[], folder: string): Volum
  * Returns lines that mount a folder of a volume. Any program that writes to the volume may put a link in the path at any moment. So the
  * folder is entered first, then it is checked where that has led, and the folder that was entered is mounted.
  */
-function subpathLines(volume: string, subpath: string, place: string): readonly string[] {
+function subpathLines(volume: string, subpath: string, mountPoint: string): readonly string[] {
   const refusal = `the subpath ${subpath} leads out of the volume`;
   return [
-    `mkdir -p ${quote(place)}`,
+    `mkdir -p ${quote(mountPoint)}`,
     `top=$(cd -P -- ${quote(volume)} && pwd -P)`,
     "(",
     `  cd -P -- ${quote(join(volume, subpath))} || exit`,
     `  case $(pwd -P)/ in "$top"/*) ;; *) echo ${quote(refusal)} >&2; exit 1 ;; esac`,
-    `  mount --no-canonicalize --bind . ${quote(place)}`,
+    `  mount --no-canonicalize --bind . ${quote(mountPoint)}`,
     ")",
   ];
 }

@@ -1,4 +1,4 @@
-/** The session of a command in a running task. It lasts until the command has ended and its traces are removed. */
+/** The session of a command in a running task. It lasts until the command has ended and its folder and cgroup are removed. */
 import { rmSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
 import { type ExecSession, TaskError, type TerminalSize } from "../../contract.js";

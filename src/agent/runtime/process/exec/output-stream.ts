@@ -4,10 +4,11 @@ import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 
-/** After this time without data, the pipe of a command that has ended counts as empty. */
-const SILENCE_MS = 50;
+/** After this time without data, the pipe of a command that has ended counts as empty. It is short because it delays the exit status. */
+const IDLE_TIMEOUT_MS = 50;
 /** More than a terminal buffers for its reader: anything beyond it is written by a program that the command left running. */
-const MAX_LEFT_BYTES = 256 * 1024;
+const MAX_DRAIN_BYTES = 256 * 1024;
+/** The size of one read, which is that of a terminal's read buffer (N_TTY_BUF_SIZE). */
 const READ_BYTES = 4096;
 
 export class OutputStream extends Readable {
@@ -17,6 +18,7 @@ export class OutputStream extends Readable {
   #isOver = false;
 
   /**
+   * Wraps the read end of a command's output.
    * @param source a pipe, or the master of a terminal, which fails with EIO once no process has the terminal open
    * @param terminal the source's file descriptor, if it is a terminal
    */
@@ -51,7 +53,7 @@ export class OutputStream extends Readable {
   async finish(): Promise<void> {
     while (!this.#isOver) {
       const before = this.#chunks;
-      await pause(SILENCE_MS);
+      await pause(IDLE_TIMEOUT_MS);
       // After a stall of this thread, the timer runs before data is read that arrived in the meantime.
       await new Promise((resolve) => setImmediate(resolve));
       if (this.#chunks === before && !this.#source.isPaused()) this.#end();
@@ -62,7 +64,7 @@ export class OutputStream extends Readable {
     if (this.#isOver) return;
     this.#isOver = true;
     // A source that is destroyed has closed its descriptor, whose number may be another file's by now.
-    if (this.#terminal !== undefined && !this.#source.destroyed) this.#pushRest(this.#terminal);
+    if (this.#terminal !== undefined && !this.#source.destroyed) this.#drainTerminal(this.#terminal);
     this.#source.destroy();
     this.push(null);
   }
@@ -71,9 +73,9 @@ export class OutputStream extends Readable {
    * Reads the rest of a terminal's output. When a terminal was hung up, libuv takes a short read for the last one, although the kernel
    * still has more.
    */
-  #pushRest(terminal: number): void {
+  #drainTerminal(terminal: number): void {
     try {
-      for (let left = MAX_LEFT_BYTES; left > 0; ) {
+      for (let left = MAX_DRAIN_BYTES; left > 0; ) {
         const chunk = Buffer.alloc(READ_BYTES);
         const length = readSync(terminal, chunk);
         if (length === 0) return;

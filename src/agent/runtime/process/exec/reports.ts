@@ -26,9 +26,9 @@ export class Reports {
     this.#held = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
     const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     this.#socket = new Socket({ fd, writable: false });
-    let noticeStart: (command: StartedCommand | undefined) => void = () => {};
+    let resolveStarted: (command: StartedCommand | undefined) => void = () => {};
     this.started = new Promise((resolve) => {
-      noticeStart = resolve;
+      resolveStarted = resolve;
     });
     this.exit = new Promise((resolve) => {
       const lines = createInterface({ input: this.#socket });
@@ -36,11 +36,11 @@ export class Reports {
         const [word, ...numbers] = line.split(" ");
         // The scripts hold the FIFO now, so from now on its end of file means that they have ended.
         this.#release();
-        if (word === "started") noticeStart({ attendant: Number(numbers[0]), pid: Number(numbers[1]) });
+        if (word === "started") resolveStarted({ attendant: Number(numbers[0]), pid: Number(numbers[1]) });
         if (word === "exit") resolve(Number(numbers[0]));
       });
       lines.on("close", () => {
-        noticeStart(undefined);
+        resolveStarted(undefined);
         resolve(undefined);
       });
     });

@@ -40,18 +40,18 @@ export interface CommandPlace {
 }
 
 export class TaskCommands {
-  readonly #place: CommandPlace;
+  readonly #deps: CommandPlace;
   /** The names of the commands that this agent process has started. */
   readonly #own = new Set<string>();
-  #othersEnd: Promise<void> | undefined;
+  #orphanCleanup: Promise<void> | undefined;
 
-  constructor(place: CommandPlace) {
-    this.#place = place;
+  constructor(dependencies: CommandPlace) {
+    this.#deps = dependencies;
   }
 
   /** Starts a command in the task. @throws TaskError when the task is not running, or the command needs something that does not exist */
   async start(spec: ExecSpec): Promise<ExecSession> {
-    const { supervision, task, cgroups } = this.#place;
+    const { supervision, task, cgroups } = this.#deps;
     const name = PREFIX + randomBytes(6).toString("hex");
     const cgroup = cgroups.killable && join(cgroups.killable, name);
     const facts = this.#facts(spec, name, cgroup);
@@ -83,12 +83,12 @@ export class TaskCommands {
    * reported when the task is stopped.
    */
   endOthers(): Promise<void> {
-    this.#othersEnd ??= this.#endOthers().catch(() => undefined);
-    return this.#othersEnd;
+    this.#orphanCleanup ??= this.#killOrphans().catch(() => undefined);
+    return this.#orphanCleanup;
   }
 
-  async #endOthers(): Promise<void> {
-    const { supervision, cgroups } = this.#place;
+  async #killOrphans(): Promise<void> {
+    const { supervision, cgroups } = this.#deps;
     const groups = new Map(
       (cgroups.killable === undefined ? [] : innerCgroups(cgroups.killable)).map((path) => [basename(path), path]),
     );
@@ -98,7 +98,7 @@ export class TaskCommands {
   }
 
   #facts(spec: ExecSpec, folder: string, cgroup: string | undefined): ExecFacts {
-    const { task, supervision, cgroups } = this.#place;
+    const { task, supervision, cgroups } = this.#deps;
     const { files } = supervision;
     const fail = (reason: string): never => {
       throw new TaskError(`${task.label}: ${reason}`, true);
@@ -132,7 +132,7 @@ export class TaskCommands {
   }
 
   async #launch(facts: ExecFacts, folder: string, reports: Reports) {
-    const { starter, isConfined, task, supervision } = this.#place;
+    const { starter, isConfined, task, supervision } = this.#deps;
     const write = (name: string, text: string) => writeFileSync(join(folder, name), text, { mode: 0o600 });
     write(ENTER, enterScript(facts));
     write(ATTEND, attendScript(facts));
@@ -147,7 +147,7 @@ export class TaskCommands {
   }
 
   async #remove(name: string, cgroup: string | undefined): Promise<void> {
-    const { task, supervision } = this.#place;
+    const { task, supervision } = this.#deps;
     if (cgroup !== undefined) {
       await emptyCgroups([cgroup], task.label);
       await dissolveCgroup(cgroup);

@@ -2,9 +2,12 @@
 import { closeSync, writeSync } from "node:fs";
 import { Writable } from "node:stream";
 
-/** The pauses between attempts to write. The program at the terminal reads a few kilobytes at a time, and may be slow. */
-const FIRST_PAUSE_MS = 2;
-const LAST_PAUSE_MS = 100;
+/**
+ * The initial delay before a write to a full terminal is retried. It is short because the terminal buffers only a few kilobytes, so it limits the throughput.
+ */
+const INITIAL_BACKOFF_MS = 2;
+/** The longest retry delay: a user hardly notices it, and it costs little while the program does not read. */
+const MAX_BACKOFF_MS = 100;
 /** Ctrl-D, which means the end of the input to a program that reads lines. */
 const END = Buffer.from([4]);
 
@@ -12,18 +15,21 @@ export class TerminalInput extends Writable {
   readonly #master: number;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param master a non-blocking file descriptor of the terminal's master, which is closed with the stream */
+  /**
+   * Wraps the master side of a pseudo-terminal.
+   * @param master a non-blocking file descriptor of the terminal's master, which is closed with the stream
+   */
   constructor(master: number) {
     super();
     this.#master = master;
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    this.#pass(chunk, FIRST_PAUSE_MS, done);
+    this.#pass(chunk, INITIAL_BACKOFF_MS, done);
   }
 
   override _final(done: (error?: Error | null) => void): void {
-    this.#pass(END, FIRST_PAUSE_MS, done);
+    this.#pass(END, INITIAL_BACKOFF_MS, done);
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
@@ -41,7 +47,7 @@ export class TerminalInput extends Writable {
         done(error as Error);
         return;
       }
-      const nextMs = left.length < bytes.length ? FIRST_PAUSE_MS : Math.min(2 * pauseMs, LAST_PAUSE_MS);
+      const nextMs = left.length < bytes.length ? INITIAL_BACKOFF_MS : Math.min(2 * pauseMs, MAX_BACKOFF_MS);
       this.#timer = setTimeout(() => this.#pass(left, nextMs, done), pauseMs);
       return;
     }
