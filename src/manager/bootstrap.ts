@@ -16,7 +16,9 @@ import { newNode } from "./new-node.js";
 
 export type { ClusterDefaults } from "./ca/new-cluster.js";
 
+/** The default prefix length of a network's IPv4 subnet, as in Docker. */
 const SUBNET_LENGTH = 24;
+/** The standard prefix length of an IPv6 subnet (RFC 4291). */
 const IPV6_SUBNET_LENGTH = 64;
 
 /**

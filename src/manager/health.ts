@@ -18,15 +18,15 @@ export interface ManagerHealth {
 /** Creates the handlers of the gRPC service. */
 export function healthService(health: () => ManagerHealth, log: Log) {
   const check = unary(({ service }: HealthCheckRequest) => {
-    const facts = ASKED[service];
-    if (!facts) throw notFound(`unknown service ${service}`);
-    return { status: facts(health()) ? ServingStatus.SERVING : ServingStatus.NOT_SERVING };
+    const isHealthy = CHECKS[service];
+    if (!isHealthy) throw notFound(`unknown service ${service}`);
+    return { status: isHealthy(health()) ? ServingStatus.SERVING : ServingStatus.NOT_SERVING };
   }, log);
   return partialService(HealthService, { check }, log);
 }
 
 /** The names of services are SwarmKit's; "Raft" is what a leader checks on a manager that wants to join. */
-const ASKED: Readonly<Record<string, (health: ManagerHealth) => boolean>> = {
+const CHECKS: Readonly<Record<string, (health: ManagerHealth) => boolean>> = {
   "": ({ isServing }) => isServing,
   ControlAPI: ({ isServing }) => isServing,
   Raft: ({ isReachable }) => isReachable,

@@ -5,10 +5,14 @@ import { dirname } from "node:path";
 import type { Server, ServerCredentials } from "@grpc/grpc-js";
 import { ManagerStartError } from "./manager-error.js";
 
+/** Only the owner and the group may connect, because access to the socket gives control of the cluster. */
 const SOCKET_MODE = 0o660;
 const PRIVATE_UMASK = 0o177;
 
-/** @throws ManagerStartError when another process listens there, or the socket cannot be created */
+/**
+ * Binds a gRPC server to a unix socket, replacing a stale socket file.
+ * @throws ManagerStartError when another process listens there, or the socket cannot be created
+ */
 export async function listenUnix(server: Server, path: string, credentials: ServerCredentials): Promise<void> {
   try {
     mkdirSync(dirname(path), { recursive: true });
@@ -35,7 +39,12 @@ interface TcpServer {
   listen(address: string): Promise<number>;
 }
 
-/** @param address for example "0.0.0.0:2377" @returns the port @throws ManagerStartError */
+/**
+ * Binds a server to a TCP address.
+ * @param address for example "0.0.0.0:2377"
+ * @returns the port
+ * @throws ManagerStartError
+ */
 export async function listenTcp(server: TcpServer, address: string): Promise<number> {
   try {
     return await server.listen(address);

@@ -43,7 +43,9 @@ const { log, end: endLog }: LogSink = journal
   ? logTo(process.stderr, { part: "manager", isJournal: true })
   : { log: (line) => void process.stderr.write(`${line}\n`), end: () => {} };
 
+/** The exit status after removal from the cluster. It differs from that of a failure, so that a supervisor can tell them apart. */
 const STATUS_REMOVED = 3;
+/** How often the file of --while-exists is checked. One system call a second is cheap, and stops the manager promptly. */
 const POLL_INTERVAL_MS = 1000;
 const { tickMs: TICK_MS, electionTicks: ELECTION_TICKS, heartbeatTicks: HEARTBEAT_TICKS } = DEFAULT_SETTINGS;
 
@@ -71,9 +73,9 @@ function readCommand(argv: readonly string[]): Command {
     throw new ManagerStartError("--force-new-cluster and --join: a new cluster is joined by nobody else's managers");
   }
   const raft = {
-    tickMs: whole(values["tick-ms"], "tick-ms", TICK_MS, 60_000),
-    electionTicks: whole(values["election-ticks"], "election-ticks", ELECTION_TICKS, 1000),
-    heartbeatTicks: whole(values["heartbeat-ticks"], "heartbeat-ticks", HEARTBEAT_TICKS, 1000),
+    tickMs: parseInteger(values["tick-ms"], "tick-ms", TICK_MS, 60_000),
+    electionTicks: parseInteger(values["election-ticks"], "election-ticks", ELECTION_TICKS, 1000),
+    heartbeatTicks: parseInteger(values["heartbeat-ticks"], "heartbeat-ticks", HEARTBEAT_TICKS, 1000),
   };
   if (raft.electionTicks <= raft.heartbeatTicks) {
     throw new ManagerStartError("--election-ticks must be more than --heartbeat-ticks, by far");
@@ -89,8 +91,13 @@ function readCommand(argv: readonly string[]): Command {
     nodeId,
     ...(remoteAddress === undefined ? {} : { remoteAddress }),
     ...(advertiseAddress === undefined ? {} : { advertiseAddress }),
-    dataPathPort: whole(values["data-path-port"], "data-path-port", DEFAULT_DATA_PATH_PORT, 65_535),
-    heartbeatPeriodMs: whole(values["heartbeat-period-ms"], "heartbeat-period-ms", DEFAULT_HEARTBEAT_MS, 3_600_000),
+    dataPathPort: parseInteger(values["data-path-port"], "data-path-port", DEFAULT_DATA_PATH_PORT, 65_535),
+    heartbeatPeriodMs: parseInteger(
+      values["heartbeat-period-ms"],
+      "heartbeat-period-ms",
+      DEFAULT_HEARTBEAT_MS,
+      3_600_000,
+    ),
     ...(bootstrap ? { bootstrap } : {}),
     ...(support ? { issue: (csrPem: string) => issueBySupport(support, csrPem) } : {}),
     join,
@@ -132,7 +139,7 @@ function parseFlags(argv: readonly string[]) {
   }
 }
 
-function whole(text: string | undefined, flag: string, absent: number, max: number): number {
+function parseInteger(text: string | undefined, flag: string, absent: number, max: number): number {
   if (text === undefined) return absent;
   const value = Number(text);
   if (!Number.isInteger(value) || value < 1 || value > max) {
@@ -176,7 +183,7 @@ async function main(): Promise<void> {
     if (isEnding) return;
     isEnding = true;
     systemd?.stopping();
-    endLooks();
+    stopPolling();
     // Without this file, the service manager does not start this program again.
     if (status === STATUS_REMOVED && whileExists) rmSync(whileExists, { force: true });
     if (line !== undefined) options.log(journal ? line : `tswarm-manager: ${line}`, "err");
@@ -194,7 +201,7 @@ async function main(): Promise<void> {
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
   onParentGone(stop);
-  const endLooks = onFileGone(whileExists, stop);
+  const stopPolling = onFileGone(whileExists, stop);
   try {
     await manager.start();
   } catch (error) {

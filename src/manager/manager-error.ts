@@ -17,11 +17,11 @@ export class ManagerStartError extends Error {
 export function asStartError(error: unknown, folder: string): unknown {
   if (error instanceof LogDamagedError) {
     return new ManagerStartError(
-      `${join(folder, error.file)} is damaged at offset ${error.offset}: ${error.reason}. Nothing was changed. ${WAYS_ON}`,
+      `${join(folder, error.file)} is damaged at offset ${error.offset}: ${error.reason}. Nothing was changed. ${RECOVERY_ADVICE}`,
     );
   }
   if (error instanceof LogLockedError || error instanceof KeyFileError) {
-    return new ManagerStartError(`${error.message}. Nothing was changed. ${WAYS_ON}`);
+    return new ManagerStartError(`${error.message}. Nothing was changed. ${RECOVERY_ADVICE}`);
   }
   if (error instanceof CertificateFilesError) {
     return new ManagerStartError(
@@ -36,5 +36,5 @@ export function asStartError(error: unknown, folder: string): unknown {
   return error;
 }
 
-const WAYS_ON =
+const RECOVERY_ADVICE =
   "Where other managers run: demote this one there, empty its state folder, and let it join again. Where none does: put back a copy of the folder.";

@@ -52,5 +52,7 @@ export interface ManagerOptions {
   readonly log: Log;
 }
 
+/** SwarmKit's default heartbeat period. */
 export const DEFAULT_HEARTBEAT_MS = 5000;
+/** The port that Docker Swarm uses for cluster management. */
 export const DEFAULT_REMOTE_PORT = 2377;

@@ -1,4 +1,4 @@
-/** A manager consists of its servers, which always run, and of a member of the cluster's log, once the log is open. */
+/** A manager consists of its gRPC servers, which always run, and of a Raft member, once the log is open. */
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -40,7 +40,10 @@ import { RemoteServer, shutDown } from "./serving/remote-server.js";
 import type { ServedMember } from "./serving/served-member.js";
 import { Services, type ServingManager } from "./serving/services.js";
 
-/** The start waits this long until a manager that decides alone leads. */
+/**
+ * How long the start of a sole manager waits for it to become the leader. It needs no other votes, so the limit only keeps a slow disk from delaying the
+ * start.
+ */
 const FIRST_TERM_TIMEOUT_MS = 2000;
 /** The name of a folder within the state folder. */
 const CERTIFICATES_FOLDER = "certificates";
@@ -65,7 +68,7 @@ export class Manager implements ServingManager {
   readonly #clients: KnownClients;
   #remotePort: number | undefined;
   #advertiseAddress: string | undefined;
-  #endExpulsions: () => void = () => {};
+  #endRevocationWatch: () => void = () => {};
 
   constructor(options: ManagerOptions) {
     this.#options = options;
@@ -116,7 +119,7 @@ export class Manager implements ServingManager {
     await this.#certificate.stop();
     await member?.stop();
     await Promise.all([this.#local && shutDown(this.#local), this.#remote?.shutDown()]);
-    this.#endExpulsions();
+    this.#endRevocationWatch();
   }
 
   /** Resolves when the start has succeeded or failed; at once while the manager is not starting. */
@@ -297,7 +300,7 @@ export class Manager implements ServingManager {
     member.raft.onRemoved(() => this.#removed());
     member.raft.onFailure((error) => this.#fail(error));
     this.#certificate.follow(member.store);
-    this.#endExpulsions = this.#expelRemoved(member.store);
+    this.#endRevocationWatch = this.#disconnectRevoked(member.store);
     if (member.decidesAlone) await member.settled(FIRST_TERM_TIMEOUT_MS);
   }
 
@@ -312,11 +315,11 @@ export class Manager implements ServingManager {
   }
 
   /** Closes the connections of nodes at once when the cluster has removed them. */
-  #expelRemoved(store: Store): () => void {
+  #disconnectRevoked(store: Store): () => void {
     const nodes = knownNodes(() => store);
-    const isOut = (certificate: CertificateSubject) =>
+    const isRevoked = (certificate: CertificateSubject) =>
       isClient(certificate) ? !this.#clients.isKnown(certificate) : nodes.isRemoved(certificate.nodeId);
-    return store.watch([{ kind: "cluster" }], () => this.#remote?.expel(isOut));
+    return store.watch([{ kind: "cluster" }], () => this.#remote?.expel(isRevoked));
   }
 
   #removed(): void {

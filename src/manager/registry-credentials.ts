@@ -8,20 +8,26 @@ import { parseImage } from "../model/image-reference.js";
 import { containerOf } from "../model/workload.js";
 
 /** Results are cached by specification, because very many tasks share one. */
-const withoutThem = new WeakMap<TaskSpec, TaskSpec>();
+const redactedSpecs = new WeakMap<TaskSpec, TaskSpec>();
 
 export function showService(service: Service): Service {
   const { spec, previousSpec } = service;
-  const [shown, previous] = [spec && showSpec(spec), previousSpec && showSpec(previousSpec)];
-  return shown === spec && previous === previousSpec ? service : { ...service, spec: shown, previousSpec: previous };
+  const [redacted, previous] = [spec && redactSpec(spec), previousSpec && redactSpec(previousSpec)];
+  return redacted === spec && previous === previousSpec
+    ? service
+    : { ...service, spec: redacted, previousSpec: previous };
 }
 
 export function showTask(task: Task): Task {
-  const spec = task.spec && showTaskSpec(task.spec);
+  const spec = task.spec && redactTaskSpec(task.spec);
   return spec === task.spec ? task : { ...task, spec };
 }
 
-/** @param asked the specification that a client sends @returns it with the service's present credentials, where the client sends none */
+/**
+ * Carries a service's registry credentials over into its new specification.
+ * @param asked the specification that a client sends
+ * @returns it with the service's present credentials, where the client sends none
+ */
 export function withKnownCredentials(asked: ServiceSpec, current: ServiceSpec | undefined): ServiceSpec {
   const [container, known] = [containerOf(asked.task), containerOf(current?.task)];
   if (!container || container.pullOptions || !known?.pullOptions) return asked;
@@ -29,19 +35,19 @@ export function withKnownCredentials(asked: ServiceSpec, current: ServiceSpec | 
   return { ...asked, task: { ...asked.task!, ...withPullOptions(container, known.pullOptions) } };
 }
 
-function showSpec(spec: ServiceSpec): ServiceSpec {
-  const task = spec.task && showTaskSpec(spec.task);
+function redactSpec(spec: ServiceSpec): ServiceSpec {
+  const task = spec.task && redactTaskSpec(spec.task);
   return task === spec.task ? spec : { ...spec, task };
 }
 
-function showTaskSpec(spec: TaskSpec): TaskSpec {
+function redactTaskSpec(spec: TaskSpec): TaskSpec {
   const container = containerOf(spec);
   if (!container?.pullOptions) return spec;
-  const known = withoutThem.get(spec);
+  const known = redactedSpecs.get(spec);
   if (known) return known;
-  const shown: TaskSpec = { ...spec, ...withPullOptions(container, undefined) };
-  withoutThem.set(spec, shown);
-  return shown;
+  const redacted: TaskSpec = { ...spec, ...withPullOptions(container, undefined) };
+  redactedSpecs.set(spec, redacted);
+  return redacted;
 }
 
 function withPullOptions(

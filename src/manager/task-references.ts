@@ -3,7 +3,7 @@ import type { ResourceReference, ServiceSpec, TaskSpec } from "../api/generated/
 import { ResourceType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { readWorkload } from "../model/workload.js";
 
-/** A need is a secret or a config, by its id. */
+/** A secret or config that a task depends on. */
 export interface Need {
   readonly kind: "secret" | "config";
   readonly id: string;

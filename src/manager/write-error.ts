@@ -1,4 +1,4 @@
-/** This module defines the errors that callers get when the store did not accept a change. */
+/** Classifies failed writes to the store, and defines the errors that callers get for them. */
 import { status } from "@grpc/grpc-js";
 import { StatusError } from "../api/status-error.js";
 import { RaftError, type RaftErrorCode } from "../raft/node/raft.js";
@@ -28,7 +28,7 @@ const RAFT_ANSWERS: Readonly<Record<RaftErrorCode, readonly [code: status, text?
   removed: [status.UNAVAILABLE, "this manager was removed from the cluster"],
 };
 
-/** @returns the error that callers get; any other error as it is */
+/** Converts a store or Raft error into a gRPC status error; any other error is returned as it is. */
 export function asStatus(error: unknown): unknown {
   if (error instanceof StoreError) return new StatusError(STORE_CODES[error.code], error.message);
   if (error instanceof RaftError) {

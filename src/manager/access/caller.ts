@@ -7,9 +7,12 @@ import { internal, type StatusError } from "../../api/status-error.js";
 export type Answer = ((error: object | null, response?: Buffer) => void) | undefined;
 export type Call = ServerDuplexStream<Buffer, Buffer> & { readonly request: Buffer };
 
-/** A message taker receives the caller's messages. */
+/** Receives the caller's request messages. */
 export interface MessageTaker {
-  /** @returns false when no more messages may be sent before {@link Caller.resume} */
+  /**
+   * Forwards one request message.
+   * @returns false when no more messages may be sent before {@link Caller.resume}
+   */
   take(message: Buffer): boolean;
   /** Says that there are no more messages. */
   end(): void;
@@ -19,11 +22,14 @@ export class Caller {
   readonly #method: Method;
   readonly #call: Call;
   readonly #answer: Answer;
-  #taker: MessageTaker | undefined;
+  #sink: MessageTaker | undefined;
   #response: Buffer | undefined;
-  #isOver = false;
+  #hasEnded = false;
 
-  /** @param answer the callback of calls with a single response */
+  /**
+   * Wraps an incoming gRPC call.
+   * @param answer the callback of calls with a single response
+   */
   constructor(method: Method, call: Call, answer: Answer) {
     this.#method = method;
     this.#call = call;
@@ -36,8 +42,8 @@ export class Caller {
     if (!this.#method.requestStream) return Promise.resolve(call.request);
     return new Promise((resolve) => {
       call.on("data", (message: Buffer) => {
-        if (this.#taker) {
-          if (!this.#taker.take(message)) call.pause();
+        if (this.#sink) {
+          if (!this.#sink.take(message)) call.pause();
           return;
         }
         call.pause();
@@ -46,25 +52,28 @@ export class Caller {
       call.on("end", async () => {
         resolve(undefined);
         // A request that was broken off must not be taken for a complete one.
-        if (!(await wasReset(call))) this.#taker?.end();
+        if (!(await wasReset(call))) this.#sink?.end();
       });
     });
   }
 
   /** Passes on everything that follows the first message. */
-  passOn(taker: MessageTaker): void {
-    this.#taker = taker;
+  passOn(sink: MessageTaker): void {
+    this.#sink = sink;
     if (this.#method.requestStream) this.#call.resume();
-    else taker.end();
+    else sink.end();
   }
 
   resume(): void {
     if (this.#method.requestStream) this.#call.resume();
   }
 
-  /** @returns false when no more messages may be sent before the listener of {@link onDrain} is called */
+  /**
+   * Sends one response message to the caller.
+   * @returns false when no more messages may be sent before the listener of {@link onDrain} is called
+   */
   send(message: Buffer): boolean {
-    if (this.#isOver) return true;
+    if (this.#hasEnded) return true;
     if (!this.#answer) return this.#call.write(message);
     this.#response = message;
     return true;
@@ -82,8 +91,8 @@ export class Caller {
   }
 
   end(error?: StatusError): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     const failure = error ?? (this.#answer && !this.#response && internal("the node answered without a response"));
     if (failure) {
       const status = { code: failure.code, details: failure.message };

@@ -1,6 +1,4 @@
-/**
- * A joined call connects a caller with the stream that a node has opened for the call: each side is read only as fast as the other accepts the data.
- */
+/** Pipes a caller's gRPC call to the stream that a node has opened for it, with backpressure in both directions. */
 import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { CallAnswer, CallInput } from "../../api/generated/tswarm/v1/access.js";
 import { resourceExhausted, StatusError, unavailable } from "../../api/status-error.js";
@@ -8,7 +6,7 @@ import type { Caller } from "./caller.js";
 
 export type NodeStream = ServerDuplexStream<CallAnswer, CallInput>;
 
-/** Messages are limited because some of them may wait to be passed on. */
+/** The largest response message, which is gRPC's default receive limit. It bounds the memory of messages that wait to be forwarded. */
 const MAX_MESSAGE_BYTES = 4 * 1024 * 1024;
 
 export class JoinedCall {
@@ -23,7 +21,10 @@ export class JoinedCall {
     this.#nodeName = nodeName;
   }
 
-  /** @param first the message that the caller has sent already */
+  /**
+   * Starts forwarding in both directions.
+   * @param first the message that the caller has sent already
+   */
   start(first: Buffer): void {
     const caller = this.#caller;
     const node = this.#node;

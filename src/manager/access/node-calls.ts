@@ -1,6 +1,6 @@
 /**
- * Node calls are calls that go to nodes, while this manager leads. A node is told of a call over its link, and opens a stream for it, which is joined
- * to the caller's. This manager reads only the first message, which names the node, and none of the others.
+ * Proxies calls to nodes while this manager leads. A node is notified of a call over its link and opens a stream for it, which is piped to the caller's.
+ * The manager decodes only the first message, which names the node.
  */
 
 import type { ServiceDefinition, UntypedHandleCall, UntypedServiceImplementation } from "@grpc/grpc-js";
@@ -40,11 +40,12 @@ export interface NodeCallsOptions {
   readonly log: Log;
 }
 
-/** Calls are limited because each may be a command that runs on the node. */
-const MAX_CALLS_OF_NODE = 64;
-/** After a change of the leader, or a start of the node's agent, the node's link is established within seconds. */
-const LINK_PATIENCE_MS = 8000;
-const ANSWER_PATIENCE_MS = 10_000;
+/** The limit on concurrent calls to one node. Each may be a running command, so it allows many users but keeps a runaway client from exhausting the node. */
+const MAX_CALLS_PER_NODE = 64;
+/** How long a call waits for the node's link, which takes a few seconds to be established after a leader change or a restart of the agent. */
+const LINK_TIMEOUT_MS = 8000;
+/** How long a caller or a node may take to send its first message. That needs one round trip, so only a stalled peer takes this long. */
+const ANSWER_TIMEOUT_MS = 10_000;
 
 /** An open call is on its way to a node, or has reached it. */
 interface OpenCall {
@@ -60,7 +61,7 @@ export class NodeCalls {
   readonly services: ReadonlyMap<ServiceDefinition, UntypedServiceImplementation>;
   readonly #options: NodeCallsOptions;
   readonly #open = new Map<string, OpenCall>();
-  #over: StatusError | undefined;
+  #stopReason: StatusError | undefined;
 
   constructor(options: NodeCallsOptions) {
     this.#options = options;
@@ -69,46 +70,46 @@ export class NodeCalls {
 
   /** Creates the handlers of tswarm.v1.NodeCalls. */
   answers(): UntypedServiceImplementation {
-    return { answer: ((stream: NodeStream) => this.#answered(stream)) as UntypedHandleCall };
+    return { answer: ((stream: NodeStream) => this.#handleNodeStream(stream)) as UntypedHandleCall };
   }
 
   stop(reason: Error): void {
-    this.#over = reason instanceof StatusError ? reason : unavailable(reason.message);
-    for (const id of [...this.#open.keys()]) this.#end(id, this.#over);
+    this.#stopReason = reason instanceof StatusError ? reason : unavailable(reason.message);
+    for (const id of [...this.#open.keys()]) this.#end(id, this.#stopReason);
   }
 
   #service(definition: ServiceDefinition): UntypedServiceImplementation {
     return Object.fromEntries(
       Object.entries(definition as Record<string, Method>).map(([name, method]) => {
-        const handler = (call: Call, answer: Answer) => void this.#take(method, new Caller(method, call, answer));
+        const handler = (call: Call, answer: Answer) => void this.#handleCall(method, new Caller(method, call, answer));
         return [name, handler as unknown as UntypedHandleCall];
       }),
     );
   }
 
-  async #take(method: Method, caller: Caller): Promise<void> {
+  async #handleCall(method: Method, caller: Caller): Promise<void> {
     const { random, links, clock, log } = this.#options;
     const id = newObjectId(random);
     try {
-      const forget = clock.after(ANSWER_PATIENCE_MS, () =>
+      const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () =>
         caller.end(invalidArgument("the call does not say which node it is for")),
       );
-      caller.onGone(forget);
+      caller.onGone(cancelTimeout);
       const first = await caller.first();
-      forget();
-      if (this.#over) throw this.#over;
+      cancelTimeout();
+      if (this.#stopReason) throw this.#stopReason;
       if (!first) throw invalidArgument("the call ended before it said which node it is for");
       const node = this.#nodeOf(method, first);
       this.#open.set(id, { ...node, caller, first });
       caller.onGone(() => this.#open.delete(id));
-      const outcome = await links.call(node.nodeId, { id, method: method.path }, LINK_PATIENCE_MS);
+      const outcome = await links.call(node.nodeId, { id, method: method.path }, LINK_TIMEOUT_MS);
       if (outcome === "away") throw unavailable(`node ${node.nodeName} has no connection to the managers at present`);
       if (outcome === "older") {
         throw unimplemented(`node ${node.nodeName} runs an older tswarm that takes no such calls: upgrade it`);
       }
-      const late = unavailable(`node ${node.nodeName} has not answered within ${ANSWER_PATIENCE_MS / 1000} s`);
-      const cancel = clock.after(ANSWER_PATIENCE_MS, () => {
-        if (!this.#open.get(id)?.joined) this.#end(id, late);
+      const timeoutError = unavailable(`node ${node.nodeName} has not answered within ${ANSWER_TIMEOUT_MS / 1000} s`);
+      const cancel = clock.after(ANSWER_TIMEOUT_MS, () => {
+        if (!this.#open.get(id)?.joined) this.#end(id, timeoutError);
       });
       caller.onGone(cancel);
     } catch (error) {
@@ -128,19 +129,19 @@ export class NodeCalls {
     if (node.status?.state === NodeState.DOWN) throw unavailable(`node ${nodeName} is down`);
     let count = 0;
     for (const open of this.#open.values()) if (open.nodeId === nodeId) count++;
-    if (count >= MAX_CALLS_OF_NODE) {
+    if (count >= MAX_CALLS_PER_NODE) {
       throw resourceExhausted(`${count} calls to node ${nodeName} are under way already: try again when one has ended`);
     }
     return { nodeId, nodeName };
   }
 
-  #answered(stream: NodeStream): void {
+  #handleNodeStream(stream: NodeStream): void {
     const { identity, clock, log } = this.#options;
     const refuse = (error: unknown) => {
       cancel();
       stream.emit("error", statusOf(error, contextOf(stream).path, log));
     };
-    const cancel = clock.after(ANSWER_PATIENCE_MS, () =>
+    const cancel = clock.after(ANSWER_TIMEOUT_MS, () =>
       refuse(invalidArgument("the stream does not say which call it is for")),
     );
     stream.on("cancelled", cancel);

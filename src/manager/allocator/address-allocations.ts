@@ -19,7 +19,7 @@ export type AddressedKind = "node" | "service" | "task";
 export interface AllocationPlan<T> {
   /** All addresses that the object holds afterwards. */
   readonly allocation: Allocation;
-  /** Why the object lacks some of its addresses for the time being. */
+  /** Why some of the object's addresses cannot be allocated yet. */
   readonly lacking?: AllocationError | undefined;
   /** Returns the object with its addresses; undefined when it has changed so that the plan no longer fits. */
   write(current: T): T | undefined;
@@ -30,7 +30,7 @@ export type TakeAddresses = (networkId: string, options?: TakeOptions) => readon
 
 export interface AllocationRules<K extends AddressedKind> {
   readonly kind: K;
-  /** The addresses that the object holds, as it lists them; an object that is over holds none. */
+  /** Returns the addresses that the object lists. A task that has terminated holds none. */
   allocationOf(object: ObjectTypes[K]): Allocation;
   /**
    * Plans what an object is to be given.
@@ -49,18 +49,18 @@ interface Planned<T> {
   isWritten: boolean;
 }
 
-/** The maximum number of commits that are under way at once. */
+/** The maximum number of commits in flight. A few let planning overlap with replication without crowding out other writers. */
 const MAX_IN_FLIGHT = 4;
 
 export class AddressAllocations<K extends AddressedKind> {
   /** The ids of the objects that are to be reconciled. */
   readonly dirty = new Set<string>();
-  /** Objects that lack what they need. They are reconciled again after {@link retry}. */
+  /** The objects whose allocation is blocked. They are reconciled again after {@link retry}. */
   readonly waiting = new Waiting();
   /** The ids of objects whose reason to wait is new. The caller removes them when it has reported the reason. */
   readonly explained = new Set<string>();
   readonly #held = new LargeMap<string, Allocation>();
-  readonly #underWay = new Set<string>();
+  readonly #inFlight = new Set<string>();
   readonly #rules: AllocationRules<K>;
   readonly #pools: NetworkPools;
   readonly #store: Store;
@@ -111,13 +111,13 @@ export class AddressAllocations<K extends AddressedKind> {
 
   /**
    * Reconciles objects again that wait for a blocker.
-   * @param most how many objects to retry at most
+   * @param limit how many objects to retry at most
    * @returns how many objects are retried
    */
-  retry(kind: Blocker["kind"], blockerId: string, most = Number.POSITIVE_INFINITY): number {
+  retry(kind: Blocker["kind"], blockerId: string, limit = Number.POSITIVE_INFINITY): number {
     let count = 0;
     for (const id of this.waiting.waitingFor(kind, blockerId)) {
-      if (count >= most) break;
+      if (count >= limit) break;
       this.dirty.add(id);
       count++;
     }
@@ -147,7 +147,7 @@ export class AddressAllocations<K extends AddressedKind> {
   #next(): readonly string[] {
     const ids: string[] = [];
     for (const id of this.dirty) {
-      if (this.#underWay.has(id)) continue;
+      if (this.#inFlight.has(id)) continue;
       ids.push(id);
       if (ids.length === MAX_CHANGES_PER_COMMIT) break;
     }
@@ -158,7 +158,7 @@ export class AddressAllocations<K extends AddressedKind> {
   #plan(id: string, read: StoreReader): readonly Planned<ObjectTypes[K]>[] {
     const object = read.get(this.#rules.kind, id);
     const taken: HeldAddress[] = [];
-    const lacks = (error: AllocationError) => {
+    const markBlocked = (error: AllocationError) => {
       if (this.waiting.set(id, error)) this.explained.add(id);
     };
     try {
@@ -169,22 +169,22 @@ export class AddressAllocations<K extends AddressedKind> {
           taken.push(...addresses);
           return addresses;
         });
-      if (grant?.lacking) lacks(grant.lacking);
+      if (grant?.lacking) markBlocked(grant.lacking);
       else this.waiting.delete(id);
       return grant ? [{ id, grant, taken, isWritten: false }] : [];
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       this.#giveBack(taken);
-      lacks(error);
+      markBlocked(error);
       return [];
     }
   }
 
   async #commit(planned: readonly Planned<ObjectTypes[K]>[]): Promise<void> {
-    for (const { id } of planned) this.#underWay.add(id);
+    for (const { id } of planned) this.#inFlight.add(id);
     let isCommitted = false;
     try {
-      // Planning has taken a slice already.
+      // Planning has used up a time slice, so other work runs first.
       await this.#store.turns.next();
       await this.#store.batch(planned, (tx, one) => {
         const current = tx.get(this.#rules.kind, one.id);
@@ -210,7 +210,7 @@ export class AddressAllocations<K extends AddressedKind> {
   }
 
   #settle({ id, grant, taken, isWritten }: Planned<ObjectTypes[K]>, read: StoreReader, isCommitted: boolean): void {
-    this.#underWay.delete(id);
+    this.#inFlight.delete(id);
     if (!isCommitted) this.dirty.add(id);
     const object = read.get(this.#rules.kind, id);
     if (!object || !sameAddresses(this.#rules.allocationOf(object), grant.allocation)) {

@@ -7,11 +7,11 @@ import { contains, formatIp, formatRange, type IpAddress, type IpRange, parseAdd
 import { AllocationError } from "./allocation-error.js";
 import { ADDRESS_QUARANTINE_MS, OffsetPool, RESTING } from "./offset-pool.js";
 
-/** The maximum number of addresses that are allocated from a range, however large it is. */
+/** The maximum number of addresses that are allocated from a range, because offsets are 32-bit numbers. */
 const MAX_SIZE = 2n ** 32n;
 /**
- * Addresses outside of the allocated part are dropped after their quarantine when there are at least this many, and twice as many as after the
- * last time.
+ * The number of out-of-range addresses at which expired ones are first purged; a smaller map is not worth scanning. Later purges wait until the map has
+ * doubled.
  */
 const MIN_PURGE = 1024;
 /** The number of bytes in an IPv6 address before the lowest 32 bits, which are the ones that offsets are added to. */
@@ -31,12 +31,13 @@ export class AddressPool {
    * Addresses that are taken and lie in the subnet, but not in the part that is allocated, with the end of their quarantine; Infinity while they
    * are held.
    */
-  readonly #elsewhere = new Map<bigint, number>();
+  readonly #outOfRange = new Map<bigint, number>();
   /** The end of the quarantine of all these addresses, as an earlier leader may have released any of them; see {@link OffsetPool}. */
-  #elsewhereRestsUntilMs = Number.NEGATIVE_INFINITY;
+  #outOfRangeQuarantineEndMs = Number.NEGATIVE_INFINITY;
   #purgeAt = MIN_PURGE;
 
   /**
+   * Creates the pool of a subnet.
    * @param range the part of the subnet that is allocated
    * @param excluded addresses that are never allocated: the gateway and reserved ones
    */
@@ -48,9 +49,9 @@ export class AddressPool {
     this.#bytes = ipToBytes(formatIp(range.family, range.first));
     const all = range.last - range.first + 1n;
     const size = Number(all < MAX_SIZE ? all : MAX_SIZE);
-    const never = [...edgesOf(subnet), ...excluded].filter((address) => contains(subnet, address));
-    const inside = never.map(({ value }) => value - range.first).filter((offset) => offset >= 0n && offset < size);
-    for (const { value } of never) this.#elsewhere.set(value, Number.POSITIVE_INFINITY);
+    const reserved = [...reservedAddresses(subnet), ...excluded].filter((address) => contains(subnet, address));
+    const inside = reserved.map(({ value }) => value - range.first).filter((offset) => offset >= 0n && offset < size);
+    for (const { value } of reserved) this.#outOfRange.set(value, Number.POSITIVE_INFINITY);
     this.#offsets = new OffsetPool(size, inside.map(Number));
   }
 
@@ -70,10 +71,13 @@ export class AddressPool {
   /** Restores the pool of an earlier leader; see {@link OffsetPool.restore}. */
   restore(spare: string, nowMs: number): void {
     this.#offsets.restore(spare, nowMs);
-    this.#elsewhereRestsUntilMs = nowMs + ADDRESS_QUARANTINE_MS;
+    this.#outOfRangeQuarantineEndMs = nowMs + ADDRESS_QUARANTINE_MS;
   }
 
-  /** @returns the next free address, such as "10.0.1.4/24"; undefined when there is none now */
+  /**
+   * Allocates an address.
+   * @returns the next free address, such as "10.0.1.4/24"; undefined when there is none now
+   */
   take(nowMs: number): string | undefined {
     const offset = this.#offsets.take(nowMs);
     if (offset === undefined) return undefined;
@@ -90,7 +94,7 @@ export class AddressPool {
   claim(text: string): void {
     const offset = this.#offsetOf(text);
     if (offset !== undefined) this.#offsets.claim(offset);
-    else this.#claimElsewhere(this.#valueOf(text));
+    else this.#claimOutOfRange(this.#valueOf(text));
   }
 
   /**
@@ -101,7 +105,7 @@ export class AddressPool {
     const offset = this.#offsetOf(text);
     const value = this.#valueOf(text);
     if (offset !== undefined) this.#offsets.takeChosen(offset, nowMs);
-    else this.#takeElsewhere(value, nowMs);
+    else this.#takeOutOfRange(value, nowMs);
     return formatIp(this.subnet.family, value) + this.#suffix;
   }
 
@@ -109,13 +113,13 @@ export class AddressPool {
   giveBack(text: string, nowMs: number): void {
     const offset = this.#offsetOf(text);
     if (offset !== undefined) this.#offsets.giveBack(offset, nowMs);
-    else this.#elsewhere.delete(this.#valueOf(text));
+    else this.#outOfRange.delete(this.#valueOf(text));
   }
 
   release(text: string, nowMs: number): void {
     const offset = this.#offsetOf(text);
     if (offset !== undefined) this.#offsets.release(offset, nowMs);
-    else this.#releaseElsewhere(this.#valueOf(text), nowMs);
+    else this.#releaseOutOfRange(this.#valueOf(text), nowMs);
   }
 
   /** When more addresses become available; undefined when none is quarantined. */
@@ -137,15 +141,18 @@ export class AddressPool {
     try {
       if (this.subnet.family === 4) return parseIpv4(address);
       const bytes = ipToBytes(address);
-      const isNear = bytes.length === 16 && bytes.compare(this.#bytes, 0, HIGH_BYTES, 0, HIGH_BYTES) === 0;
-      return isNear ? bytes.readUInt32BE(HIGH_BYTES) : undefined;
+      const hasSamePrefix = bytes.length === 16 && bytes.compare(this.#bytes, 0, HIGH_BYTES, 0, HIGH_BYTES) === 0;
+      return hasSamePrefix ? bytes.readUInt32BE(HIGH_BYTES) : undefined;
     } catch (error) {
       if (error instanceof RangeError) return undefined;
       throw error;
     }
   }
 
-  /** @throws AllocationError when the address lies outside of the subnet */
+  /**
+   * Parses an address of this subnet into its numeric value.
+   * @throws AllocationError when the address lies outside of the subnet
+   */
   #valueOf(text: string): bigint {
     const address = parseAddress(text);
     if (!address || !contains(this.subnet, address)) {
@@ -154,24 +161,24 @@ export class AddressPool {
     return address.value;
   }
 
-  #releaseElsewhere(value: bigint, nowMs: number): void {
-    if (!this.#elsewhere.has(value)) return;
-    this.#elsewhere.set(value, nowMs + ADDRESS_QUARANTINE_MS);
-    if (this.#elsewhere.size < this.#purgeAt) return;
-    for (const [one, until] of this.#elsewhere) if (until <= nowMs) this.#elsewhere.delete(one);
-    this.#purgeAt = Math.max(MIN_PURGE, this.#elsewhere.size * 2);
+  #releaseOutOfRange(value: bigint, nowMs: number): void {
+    if (!this.#outOfRange.has(value)) return;
+    this.#outOfRange.set(value, nowMs + ADDRESS_QUARANTINE_MS);
+    if (this.#outOfRange.size < this.#purgeAt) return;
+    for (const [one, until] of this.#outOfRange) if (until <= nowMs) this.#outOfRange.delete(one);
+    this.#purgeAt = Math.max(MIN_PURGE, this.#outOfRange.size * 2);
   }
 
-  #takeElsewhere(value: bigint, nowMs: number): void {
-    const until = Math.max(this.#elsewhere.get(value) ?? 0, this.#elsewhereRestsUntilMs);
+  #takeOutOfRange(value: bigint, nowMs: number): void {
+    const until = Math.max(this.#outOfRange.get(value) ?? 0, this.#outOfRangeQuarantineEndMs);
     if (until !== Number.POSITIVE_INFINITY && until > nowMs) throw new AllocationError(RESTING);
-    if (until <= nowMs) this.#elsewhere.delete(value);
-    this.#claimElsewhere(value);
+    if (until <= nowMs) this.#outOfRange.delete(value);
+    this.#claimOutOfRange(value);
   }
 
-  #claimElsewhere(value: bigint): void {
-    if (this.#elsewhere.has(value)) throw new AllocationError("the address is in use");
-    this.#elsewhere.set(value, Number.POSITIVE_INFINITY);
+  #claimOutOfRange(value: bigint): void {
+    if (this.#outOfRange.has(value)) throw new AllocationError("the address is in use");
+    this.#outOfRange.set(value, Number.POSITIVE_INFINITY);
   }
 }
 
@@ -179,7 +186,7 @@ export class AddressPool {
  * The addresses that a subnet reserves. For IPv4, these are the network's own address and the broadcast address, which /31 and /32 do not have;
  * for IPv6, it is the routers' anycast address (RFC 4291, 2.6.1).
  */
-function edgesOf({ family, first, last, length }: IpRange): readonly IpAddress[] {
+function reservedAddresses({ family, first, last, length }: IpRange): readonly IpAddress[] {
   if (family === 6) return length < 127 ? [{ family, value: first }] : [];
   return length < 31 ? [first, last].map((value) => ({ family, value })) : [];
 }

@@ -20,7 +20,7 @@ export function addressesOf(allocation: Allocation): readonly HeldAddress[] {
   return addresses;
 }
 
-/** @param others those of the addresses that the object is not to hold */
+/** Returns the allocation without the addresses in `others`. */
 export function without(allocation: Allocation, others: readonly HeldAddress[]): Allocation {
   const dropped = new Set(others.map(keyOf));
   const kept = addressesOf(allocation).filter((address) => !dropped.has(keyOf(address)));

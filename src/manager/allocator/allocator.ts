@@ -127,46 +127,46 @@ export class Allocator implements Reconciler {
     }
     const dirty =
       this.#dirtyNetworks.size + this.#nodes.dirty.size + this.#services.dirty.size + this.#tasks.dirty.size;
-    return dirty > 0 || (this.#hasReleased && this.#isShort);
+    return dirty > 0 || (this.#hasReleased && this.#hasExhaustedNetwork);
   }
 
   async reconcile(): Promise<number | undefined> {
     this.#hasReleased = false;
-    this.#retryShort();
+    this.#retryExhausted();
     await this.#allocateNetworks();
     await this.#nodes.run();
     await this.#services.run();
     this.#logReasons();
     await this.#tasks.run();
-    await this.#tellTasks();
+    await this.#writeTaskReasons();
     return this.#nextWakeMs();
   }
 
-  get #everybody() {
+  get #allAllocations() {
     return [this.#nodes, this.#services, this.#tasks] as const;
   }
 
   /** The ids of the networks in which an object waits for an address. */
-  get #shortNetworks(): ReadonlySet<string> {
-    return new Set(this.#everybody.flatMap(({ waiting }) => [...waiting.blockers("address")]));
+  get #exhaustedNetworks(): ReadonlySet<string> {
+    return new Set(this.#allAllocations.flatMap(({ waiting }) => [...waiting.blockers("address")]));
   }
 
-  get #isShort(): boolean {
-    return this.#shortNetworks.size > 0;
+  get #hasExhaustedNetwork(): boolean {
+    return this.#exhaustedNetworks.size > 0;
   }
 
   /** Retries as many waiting objects as there are addresses for. */
-  #retryShort(): void {
+  #retryExhausted(): void {
     const nowMs = this.#options.clock.now();
-    for (const networkId of this.#shortNetworks) {
+    for (const networkId of this.#exhaustedNetworks) {
       let left = this.#pools.available(networkId, nowMs);
-      for (const grants of this.#everybody) left -= grants.retry("address", networkId, left);
+      for (const allocations of this.#allAllocations) left -= allocations.retry("address", networkId, left);
     }
   }
 
   #nextWakeMs(): number | undefined {
     const nowMs = this.#options.clock.now();
-    const times = [...this.#shortNetworks].flatMap((id) => this.#pools.nextWakeMs(id, nowMs) ?? []);
+    const times = [...this.#exhaustedNetworks].flatMap((id) => this.#pools.nextWakeMs(id, nowMs) ?? []);
     return times.length > 0 ? Math.min(...times) : undefined;
   }
 
@@ -184,7 +184,7 @@ export class Allocator implements Reconciler {
   }
 
   /** Writes to the status of tasks why they wait. */
-  async #tellTasks(): Promise<void> {
+  async #writeTaskReasons(): Promise<void> {
     const { store, clock } = this.#options;
     const { explained, waiting } = this.#tasks;
     const ids = [...explained];
@@ -242,7 +242,7 @@ export class Allocator implements Reconciler {
     this.#services.retry("ingress", "");
   }
 
-  /** Sets the ingress network, on which all nodes have an address that can encrypt it. */
+  /** Sets the ingress network. Every node that supports its encryption gets an address on it. */
   #useIngress(network: Network | undefined): void {
     this.#ingressId = network?.id;
     this.#ingressEncryption = encryptionOf(network?.spec?.driverConfig?.options);
@@ -252,9 +252,9 @@ export class Allocator implements Reconciler {
   #handleNode(node: Node, previous: Node | undefined): void {
     const isKnown = previous !== undefined && node.attachments === previous.attachments;
     if (isKnown && node.description === previous.description) return;
-    const isNews = this.#options.store.view((read) => this.#nodeNetworks.handleNode(node, read));
+    const hasChanged = this.#options.store.view((read) => this.#nodeNetworks.handleNode(node, read));
     // Whether the node can encrypt is part of its description.
-    if (isNews || !isKnown || this.#ingressEncryption) this.#resyncNode(node);
+    if (hasChanged || !isKnown || this.#ingressEncryption) this.#resyncNode(node);
   }
 
   #resyncNode(node: Node): void {
@@ -309,7 +309,7 @@ export class Allocator implements Reconciler {
   }
 
   #retry(kind: Blocker["kind"], id: string): void {
-    for (const grants of this.#everybody) grants.retry(kind, id);
+    for (const allocations of this.#allAllocations) allocations.retry(kind, id);
   }
 
   #restore(kind: string, id: string, action: () => void): void {

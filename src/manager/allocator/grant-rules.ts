@@ -164,7 +164,10 @@ function allocated(
   };
 }
 
-/** @throws AllocationError for a network that is missing or has no subnet yet */
+/**
+ * Looks up a network whose subnets have been allocated.
+ * @throws AllocationError for a network that is missing or has no subnet yet
+ */
 function allocatedNetwork(read: StoreReader, id: string): Network {
   const network = read.get("network", id);
   if (!network) throw new AllocationError(`network ${id} not found`, { kind: "subnet", id });

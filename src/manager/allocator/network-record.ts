@@ -13,7 +13,10 @@ export function isNetworkAllocated(network: Network): boolean {
   return readVni(network.driverState?.options) !== undefined && (network.ipam?.configs.length ?? 0) > 0;
 }
 
-/** @throws AllocationError when the option is no VXLAN id */
+/**
+ * Reads the VXLAN id from a network's driver options; undefined when none is set.
+ * @throws AllocationError when the option is no VXLAN id
+ */
 export function readVni(options: Readonly<Record<string, string>> | undefined): number | undefined {
   const text = options?.[VNI_OPTION];
   if (text === undefined || text === "") return undefined;
@@ -32,7 +35,7 @@ export function spareOf(network: Network): string {
   return network.ipam?.driver?.options[SPARE_OPTION] ?? "";
 }
 
-/** @returns the spare addresses of each subnet */
+/** Returns the spare addresses of each subnet. */
 export function spareBySubnet(network: Network): ReadonlyMap<string, string> {
   const parts = spareOf(network).split(";");
   return new Map(

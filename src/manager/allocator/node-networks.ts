@@ -18,7 +18,7 @@ export function waitsForAttachments(description: NodeDescription | undefined): b
   return engine.plugins.some(({ type, name }) => type === "Network" && name === "overlay");
 }
 
-interface Place {
+interface TaskNetworks {
   readonly nodeId: string;
   readonly networkIds: readonly string[];
 }
@@ -35,15 +35,18 @@ const NONE: readonly string[] = [];
 export class NodeNetworks {
   readonly #nodes = new Map<string, WaitingNode>();
   /** The node and the networks of each task, by its id. */
-  readonly #places = new LargeMap<string, Place>();
+  readonly #tasks = new LargeMap<string, TaskNetworks>();
 
-  /** @returns the ids of the networks on which the node needs an address */
+  /** Returns the ids of the networks on which the node needs an address. */
   of(nodeId: string): readonly string[] {
     const node = this.#nodes.get(nodeId);
     return node ? [...node.counts.keys()] : NONE;
   }
 
-  /** @returns whether the node has begun to wait for attachments, or no longer does */
+  /**
+   * Handles a new or changed node.
+   * @returns whether the node has begun to wait for attachments, or no longer does
+   */
   handleNode(node: Node, read: Pick<StoreReader, "find">): boolean {
     const waits = waitsForAttachments(node.description);
     if (waits === this.#nodes.has(node.id)) return false;
@@ -57,21 +60,24 @@ export class NodeNetworks {
   }
 
   nodeGone(nodeId: string): void {
-    for (const id of this.#nodes.get(nodeId)?.taskIds ?? NONE) this.#places.delete(id);
+    for (const id of this.#nodes.get(nodeId)?.taskIds ?? NONE) this.#tasks.delete(id);
     this.#nodes.delete(nodeId);
   }
 
-  /** @returns the ids of nodes that need other networks than before */
+  /**
+   * Counts a new or changed task on its node's networks.
+   * @returns the ids of nodes that need other networks than before
+   */
   handleTask(task: Task): readonly string[] {
     const node = task.nodeId !== "" && !isOver(task) ? this.#nodes.get(task.nodeId) : undefined;
-    const known = this.#places.get(task.id);
+    const known = this.#tasks.get(task.id);
     if (!node) return known ? this.taskGone(task.id) : NONE;
     const networkIds = task.networks.flatMap(({ network }) =>
       network && nodeLocalDriver(network) === undefined ? [network.id] : [],
     );
     if (known?.nodeId === task.nodeId && known.networkIds.join() === networkIds.join()) return NONE;
     const changed = new Set(this.taskGone(task.id));
-    this.#places.set(task.id, { nodeId: task.nodeId, networkIds });
+    this.#tasks.set(task.id, { nodeId: task.nodeId, networkIds });
     node.taskIds.add(task.id);
     for (const id of networkIds) {
       const count = node.counts.get(id) ?? 0;
@@ -81,19 +87,22 @@ export class NodeNetworks {
     return [...changed];
   }
 
-  /** @returns the ids of nodes that need fewer networks than before */
+  /**
+   * Stops counting a task that has terminated or was deleted.
+   * @returns the ids of nodes that need fewer networks than before
+   */
   taskGone(taskId: string): readonly string[] {
-    const place = this.#places.get(taskId);
-    const node = place && this.#nodes.get(place.nodeId);
+    const entry = this.#tasks.get(taskId);
+    const node = entry && this.#nodes.get(entry.nodeId);
     if (!node) return NONE;
-    this.#places.delete(taskId);
+    this.#tasks.delete(taskId);
     node.taskIds.delete(taskId);
     let isLast = false;
-    for (const id of place.networkIds) {
+    for (const id of entry.networkIds) {
       const count = node.counts.get(id)! - 1;
       if (count > 0) node.counts.set(id, count);
       else isLast = node.counts.delete(id);
     }
-    return isLast ? [place.nodeId] : NONE;
+    return isLast ? [entry.nodeId] : NONE;
   }
 }

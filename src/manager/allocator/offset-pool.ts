@@ -11,12 +11,15 @@ import { AllocationError } from "./allocation-error.js";
 import { type OffsetRange, OffsetRanges } from "./offset-ranges.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
+/** How long a released address is not reused. A minute gives nodes time to drop their entries for it; a longer time would exhaust small subnets. */
 export const ADDRESS_QUARANTINE_MS = 60_000;
+/** The error message for a requested address that is in quarantine. */
 export const RESTING = "the address was in use a moment ago, and rests for a minute";
-/** The maximum number of spare offsets, which are also no more than half of the free ones. */
+/** The maximum number of spare offsets. It lets a new leader start thousands of tasks at once, and bounds the work of marking the offsets one by one. */
 const MAX_SPARE = 16_384;
+/** At most one in this many free offsets is spare, so that the others can be allocated without rewriting the list. */
 const SPARE_SHARE = 2;
-/** The maximum number of steps in which spare offsets are searched for. */
+/** The number of chunks in which a large pool is searched for spare offsets, so that the search does not get longer with the size of the pool. */
 const MAX_STEPS = 256;
 /** The maximum number of ranges of spare offsets, so that their list stays short. */
 const MAX_SPARE_RANGES = 128;
@@ -30,9 +33,9 @@ export class OffsetPool {
   readonly #spare = new OffsetRanges();
   /** The spare offsets as text, which is created when it is needed. */
   #spareText: string | undefined;
-  /** Free offsets that are no longer spare. A pool that is restored allocates these until it knows more. */
-  #rested = new OffsetRanges();
-  /** Until when all other free offsets may be quarantined, for all that is known. */
+  /** Free offsets that were taken off the spare list. A restored pool allocates only these until its initial quarantine ends. */
+  #reusable = new OffsetRanges();
+  /** The end of a restored pool's initial quarantine, which covers every free offset that was not spare. */
   #quarantinedUntilMs = Number.NEGATIVE_INFINITY;
   /** The number of offsets that are not taken. */
   #free: number;
@@ -41,6 +44,7 @@ export class OffsetPool {
   #chosen = { wanted: 0, found: 0 };
 
   /**
+   * Creates a pool in which all offsets but the excluded ones are free.
    * @param size the number of offsets, at most 2^32
    * @param excluded offsets that are never allocated
    */
@@ -64,8 +68,8 @@ export class OffsetPool {
 
   /** How many offsets can be allocated now. */
   available(nowMs: number): number {
-    this.#wake(nowMs);
-    return this.#spare.count + (this.#knowsLittle(nowMs) ? this.#rested.count : this.#free);
+    this.#expireQuarantine(nowMs);
+    return this.#spare.count + (this.#inInitialQuarantine(nowMs) ? this.#reusable.count : this.#free);
   }
 
   /**
@@ -77,14 +81,17 @@ export class OffsetPool {
     const written = OffsetRanges.parse(spare, this.size);
     if (!written || written.count > MAX_SPARE) return;
     for (const [first, last] of written.ranges) {
-      if (this.#taken.nextPresent(first, last + 1) === undefined) this.#keep([first, last]);
+      if (this.#taken.nextPresent(first, last + 1) === undefined) this.#addSpare([first, last]);
     }
   }
 
-  /** @returns the next free offset; undefined when there is none now */
+  /**
+   * Allocates an offset.
+   * @returns the next free offset; undefined when there is none now
+   */
   take(nowMs: number): number | undefined {
-    this.#wake(nowMs);
-    const offset = this.#knowsLittle(nowMs) ? this.#nextRested() : this.#next();
+    this.#expireQuarantine(nowMs);
+    const offset = this.#inInitialQuarantine(nowMs) ? this.#nextReusable() : this.#next();
     if (offset === undefined) return undefined;
     this.#taken.add(offset);
     this.#free--;
@@ -102,7 +109,7 @@ export class OffsetPool {
       else if (!this.#quarantined.delete(offset)) throw new AllocationError("the address is in use");
       this.#free++;
     }
-    if (this.#rested.count > 0) this.#rested.delete(offset);
+    if (this.#reusable.count > 0) this.#reusable.delete(offset);
     this.#taken.add(offset);
     this.#free--;
     this.#cursor = Math.max(this.#cursor, offset + 1);
@@ -113,8 +120,8 @@ export class OffsetPool {
    * @throws AllocationError when it is in use or quarantined
    */
   takeChosen(offset: number, nowMs: number): void {
-    this.#wake(nowMs);
-    const isQuarantined = this.#knowsLittle(nowMs) && !this.#spare.has(offset) && !this.#rested.has(offset);
+    this.#expireQuarantine(nowMs);
+    const isQuarantined = this.#inInitialQuarantine(nowMs) && !this.#spare.has(offset) && !this.#reusable.has(offset);
     if (this.#quarantined.has(offset) || (isQuarantined && !this.#taken.has(offset))) {
       throw new AllocationError(RESTING);
     }
@@ -128,7 +135,7 @@ export class OffsetPool {
     if (!this.#taken.has(offset)) return;
     this.#taken.delete(offset);
     this.#free++;
-    if (this.#knowsLittle(nowMs)) this.#rested.add([offset, offset]);
+    if (this.#inInitialQuarantine(nowMs)) this.#reusable.add([offset, offset]);
   }
 
   release(offset: number, nowMs: number): void {
@@ -139,13 +146,13 @@ export class OffsetPool {
 
   /** When more offsets become available; undefined when none is quarantined. */
   nextWakeMs(nowMs: number): number | undefined {
-    this.#wake(nowMs);
-    if (this.#knowsLittle(nowMs)) return this.#quarantinedUntilMs;
+    this.#expireQuarantine(nowMs);
+    if (this.#inInitialQuarantine(nowMs)) return this.#quarantinedUntilMs;
     return this.#quarantined.nextMs;
   }
 
-  #wake(nowMs: number): void {
-    if (this.#rested.count > 0 && !this.#knowsLittle(nowMs)) this.#rested = new OffsetRanges();
+  #expireQuarantine(nowMs: number): void {
+    if (this.#reusable.count > 0 && !this.#inInitialQuarantine(nowMs)) this.#reusable = new OffsetRanges();
     for (const offset of this.#quarantined.take(nowMs)) {
       this.#taken.delete(offset);
       this.#free++;
@@ -153,7 +160,7 @@ export class OffsetPool {
   }
 
   /** Whether an earlier leader may have released any offset that is not known to be past its quarantine. */
-  #knowsLittle(nowMs: number): boolean {
+  #inInitialQuarantine(nowMs: number): boolean {
     return nowMs < this.#quarantinedUntilMs;
   }
 
@@ -161,14 +168,14 @@ export class OffsetPool {
     const wanted = this.#wantedSpare();
     const { found, wanted: before } = this.#chosen;
     if (this.#spare.count * 2 < Math.min(wanted, found) || wanted > before * 2) this.#chooseSpare();
-    if (this.#free === 0) this.#drop(this.#halfOfSpare());
+    if (this.#free === 0) this.#markFree(this.#halfOfSpare());
     const { size } = this;
     return this.#taken.nextAbsent(this.#cursor, size) ?? this.#taken.nextAbsent(0, Math.min(this.#cursor, size));
   }
 
-  #nextRested(): number | undefined {
-    if (this.#rested.count === 0) for (const range of this.#drop(this.#halfOfSpare())) this.#rested.add(range);
-    const [range] = this.#rested.shift(1);
+  #nextReusable(): number | undefined {
+    if (this.#reusable.count === 0) for (const range of this.#markFree(this.#halfOfSpare())) this.#reusable.add(range);
+    const [range] = this.#reusable.shift(1);
     return range?.[0];
   }
 
@@ -185,34 +192,34 @@ export class OffsetPool {
   #chooseSpare(): void {
     const wanted = this.#wantedSpare();
     const step = Math.max(1, wanted >> 3, Math.floor(this.size / MAX_STEPS));
-    for (let end = this.size; end > 0 && this.#isShort(wanted); end -= step) {
+    for (let end = this.size; end > 0 && this.#needsMoreSpare(wanted); end -= step) {
       this.#chooseBetween(Math.max(0, end - step), end, wanted);
     }
     this.#chosen = { wanted, found: this.#spare.count };
   }
 
   #chooseBetween(start: number, end: number, wanted: number): void {
-    for (let offset = start; this.#isShort(wanted); ) {
+    for (let offset = start; this.#needsMoreSpare(wanted); ) {
       const first = this.#taken.nextAbsent(offset, end);
       if (first === undefined) return;
       const limit = Math.min(end, first + wanted - this.#spare.count);
       offset = this.#taken.nextPresent(first, limit) ?? limit;
-      this.#keep([first, offset - 1]);
+      this.#addSpare([first, offset - 1]);
     }
   }
 
-  #isShort(wanted: number): boolean {
+  #needsMoreSpare(wanted: number): boolean {
     return this.#spare.count < wanted && this.#spare.ranges.length < MAX_SPARE_RANGES;
   }
 
-  #keep([first, last]: OffsetRange): void {
+  #addSpare([first, last]: OffsetRange): void {
     this.#spareText = undefined;
     this.#spare.add([first, last]);
     for (let offset = first; offset <= last; offset++) this.#taken.add(offset);
     this.#free -= last - first + 1;
   }
 
-  #drop(ranges: readonly OffsetRange[]): readonly OffsetRange[] {
+  #markFree(ranges: readonly OffsetRange[]): readonly OffsetRange[] {
     for (const [first, last] of ranges) {
       for (let offset = first; offset <= last; offset++) this.#taken.delete(offset);
       this.#free += last - first + 1;

@@ -20,7 +20,7 @@ export class OffsetRanges {
     return this.#ranges.some(([first, last]) => first <= offset && offset <= last);
   }
 
-  /** @param range a range of numbers that are not in the set */
+  /** Adds a range, none of whose numbers may be in the set yet. */
   add([first, last]: OffsetRange): void {
     this.#count += last - first + 1;
     const before = this.#ranges.filter((range) => range[1] < first);
@@ -34,7 +34,10 @@ export class OffsetRanges {
     this.#ranges = [...before, joined, ...behind];
   }
 
-  /** @returns whether the number was in the set */
+  /**
+   * Removes a number.
+   * @returns whether the number was in the set
+   */
   delete(offset: number): boolean {
     const at = this.#ranges.findIndex(([first, last]) => first <= offset && offset <= last);
     if (at < 0) return false;
@@ -70,7 +73,10 @@ export class OffsetRanges {
     return this.#ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)).join(",");
   }
 
-  /** @returns undefined when the text does not consist of ascending ranges below `end` */
+  /**
+   * Parses the text that {@link toString} returns.
+   * @returns undefined when the text does not consist of ascending ranges below `end`
+   */
   static parse(text: string, end: number): OffsetRanges | undefined {
     const result = new OffsetRanges();
     if (text === "") return result;

@@ -10,6 +10,7 @@ import {
 import { AllocationError } from "./allocation-error.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
+/** The dynamic port range is SwarmKit's. It ends just below Linux's default ephemeral ports, which begin at 32768. */
 const FIRST_DYNAMIC = 30_000;
 const LAST_DYNAMIC = 32_767;
 const LAST_PORT = 65_535;

@@ -9,7 +9,7 @@ export class SparseBitmap {
   readonly #levels: readonly Map<number, number>[];
   readonly size: number;
 
-  /** @param size at most 2^32 */
+  /** Creates an empty bitmap of `size` bits, at most 2^32. */
   constructor(size: number) {
     this.size = size;
     const levels = [new Map<number, number>()];

@@ -29,7 +29,7 @@ export class SubnetPool {
     this.#families = { 4: of(4), 6: of(6) };
   }
 
-  /** @returns the owner of a subnet that overlaps this one */
+  /** Returns the owner of a subnet that overlaps this one. */
   holderOf(range: IpRange): string | undefined {
     return this.#families[range.family].overlapping(range)?.owner;
   }
@@ -75,7 +75,10 @@ class FamilySubnets {
     this.#sources = sources;
   }
 
-  /** @returns the allocation that is in the way, if there is one */
+  /**
+   * Registers a subnet unless it overlaps another.
+   * @returns the conflicting allocation, if there is one
+   */
   claim(owner: string, range: IpRange): Allocation | undefined {
     const allocation = this.overlapping(range);
     if (!allocation) this.#held.splice(this.#position(range.first), 0, { owner, range });
@@ -113,13 +116,14 @@ class FamilySubnets {
       const { pool, subnetLength } = this.#sources[source]!;
       const { family } = pool;
       const size = 1n << BigInt((family === 4 ? 32 : 128) - subnetLength);
-      let first = source === fromSource && fromAddress > pool.first ? upTo(fromAddress, pool.first, size) : pool.first;
+      let first =
+        source === fromSource && fromAddress > pool.first ? alignUp(fromAddress, pool.first, size) : pool.first;
       while (first + size - 1n <= pool.last) {
         const range = { family, first, last: first + size - 1n, length: subnetLength };
-        const inTheWay = this.overlapping(range)?.range ?? avoided.find((other) => overlaps(other, range));
-        if (!inTheWay) return { source, range };
+        const conflict = this.overlapping(range)?.range ?? avoided.find((other) => overlaps(other, range));
+        if (!conflict) return { source, range };
         // The search continues with the first subnet behind the one that is in the way.
-        first = upTo(inTheWay.last + 1n, pool.first, size);
+        first = alignUp(conflict.last + 1n, pool.first, size);
       }
     }
     return undefined;
@@ -139,6 +143,6 @@ class FamilySubnets {
 }
 
 /** The first address at or behind another that a subnet of a pool can begin with. */
-function upTo(address: bigint, poolFirst: bigint, size: bigint): bigint {
+function alignUp(address: bigint, poolFirst: bigint, size: bigint): bigint {
   return poolFirst + ((address - poolFirst + size - 1n) / size) * size;
 }

@@ -2,6 +2,7 @@
 import { AllocationError } from "./allocation-error.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
+/** The range of VXLAN ids that Docker's overlay driver allocates from. An id has 24 bits (RFC 7348). */
 const FIRST_VNI = 4096;
 const LAST_VNI = 2 ** 24 - 1;
 
@@ -9,7 +10,10 @@ export class VxlanIds {
   readonly #taken = new SparseBitmap(LAST_VNI + 1);
   #cursor = FIRST_VNI;
 
-  /** @throws AllocationError when none is left */
+  /**
+   * Allocates the next free VXLAN id.
+   * @throws AllocationError when none is left
+   */
   take(): number {
     const vni = this.#taken.nextAbsent(this.#cursor, LAST_VNI + 1) ?? this.#taken.nextAbsent(FIRST_VNI, LAST_VNI + 1);
     if (vni === undefined) throw new AllocationError("no VXLAN id is left");
@@ -18,7 +22,10 @@ export class VxlanIds {
     return vni;
   }
 
-  /** @throws AllocationError when it is taken */
+  /**
+   * Reserves a VXLAN id that the user has chosen.
+   * @throws AllocationError when it is taken
+   */
   claim(vni: number): void {
     if (this.#taken.has(vni)) throw new AllocationError(`VXLAN id ${vni} belongs to another network`);
     this.#taken.add(vni);

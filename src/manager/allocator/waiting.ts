@@ -20,7 +20,10 @@ export class Waiting {
     return this.#waits.get(id)?.reason;
   }
 
-  /** @returns whether the reason is new */
+  /**
+   * Records why an object is blocked.
+   * @returns whether the reason is new
+   */
   set(id: string, { message, blocker }: AllocationError): boolean {
     const isNew = this.get(id) !== message;
     this.delete(id);

@@ -7,9 +7,10 @@ import {
 import type { RandomBytes } from "../../store/object-id.js";
 
 const SUBSYSTEM = "swarm-manager";
+/** The unlock key is a 256-bit key encryption key, the only length that a locked manager accepts. */
 const KEY_BYTES = 32;
 
-/** @returns the key, of 32 bytes; undefined while managers start without being unlocked */
+/** Returns the cluster's unlock key; undefined while autolock is off. */
 export function unlockKeyOf(cluster: Cluster | undefined): EncryptionKey | undefined {
   if (!cluster?.spec?.encryptionConfig?.autoLockManagers) return undefined;
   return cluster.unlockKeys.find(({ subsystem }) => subsystem === SUBSYSTEM);

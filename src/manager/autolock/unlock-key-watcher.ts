@@ -8,7 +8,7 @@ import type { Log } from "../../api/log/log.js";
 import type { Store } from "../../store/store.js";
 import { unlockKeyOf } from "./cluster-key.js";
 
-/** Sealed keys are the key file, together with the log that its keys seal. */
+/** The key file that holds the data encryption keys of the Raft log. */
 export interface SealedKeys {
   /** True when the file needs the unlock key; otherwise anybody who can read it can use it. */
   readonly isLocked: boolean;
@@ -18,7 +18,9 @@ export interface SealedKeys {
   reseal(kek: Uint8Array | undefined, version: number): Promise<void>;
 }
 
+/** The delay after a failed write of the key file. Disk errors seldom clear at once, and each attempt logs a warning. */
 const RETRY_MS = 5000;
+/** The delay after a failed read barrier. It is short so that the keys are checked soon after a leader is elected. */
 const CATCH_UP_PAUSE_MS = 500;
 
 export class UnlockKeyWatcher {
@@ -31,6 +33,7 @@ export class UnlockKeyWatcher {
   #stopped = false;
 
   /**
+   * Starts watching the cluster's unlock key.
    * @param caughtUp resolves when the store contains everything that was committed before, because a log that is replayed contains keys that are no
    * longer valid; it rejects when that cannot be known now
    */

@@ -1,4 +1,4 @@
-/** Admission checks the join token of a caller. */
+/** Decides which nodes get a certificate: a new node needs a valid join token, and a renewal needs an accepted node that may have the role. */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { invalidArgument, resourceExhausted, type StatusError } from "../../api/status-error.js";
@@ -12,6 +12,7 @@ export interface Admission {
 }
 
 /**
+ * Checks the join token of a new node.
  * @param peer the address that the call comes from
  * @returns the role that the token gives
  * @throws StatusError RESOURCE_EXHAUSTED, whatever the token, after too many wrong ones; INVALID_ARGUMENT for a wrong one

@@ -1,6 +1,4 @@
-/**
- * The CA service runs on every manager: it tells anybody the cluster's root, and tells those who may have it the key that unlocks a manager's log.
- */
+/** The CA service runs on every manager. It serves the root certificate to anybody, and the unlock key to authorized callers. */
 
 import {
   CAService,
@@ -21,7 +19,7 @@ export function caService(store: Store, log: Log) {
   const getRootCaCertificate = unary((_request: GetRootCACertificateRequest): GetRootCACertificateResponse => {
     const [cluster] = store.view((read) => read.all("cluster"));
     if (!cluster?.rootCa) throw failedPrecondition("the cluster has no certificate authority yet");
-    // This is only the present root, even while another is to follow it, because join tokens contain the digest of this text.
+    // Only the current root is returned, even during a root rotation, because join tokens contain the digest of this text.
     return { certificate: cluster.rootCa.caCert };
   }, log);
   const getUnlockKey = unary((_request: GetUnlockKeyRequest): GetUnlockKeyResponse => {

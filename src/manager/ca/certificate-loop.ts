@@ -21,8 +21,9 @@ export interface CertificateLoopOptions {
   readonly log: Log;
 }
 
+/** The delay before failed requests are signed again, as in SwarmKit's CA server. */
 const RETRY_MS = 10_000;
-/** This number of certificates is signed and written at a time. */
+/** How many certificates are signed and written together: enough to share the cost of a log entry, and well below the store's limit of changes per commit. */
 const BATCH = 64;
 
 /** An outcome is the result of one request. */
@@ -35,7 +36,7 @@ export class CertificateLoop implements Reconciler {
   /** The ids of nodes that wait for a certificate. */
   readonly #waiting = new Set<string>();
   /** The last reason why certificates could not be signed; it is logged only once. */
-  #said = "";
+  #lastLogged = "";
 
   constructor(options: CertificateLoopOptions) {
     this.#options = options;
@@ -58,35 +59,38 @@ export class CertificateLoop implements Reconciler {
 
   async reconcile(): Promise<number | undefined> {
     const { clock } = this.#options;
-    let isLeft = false;
+    let needsRetry = false;
     const ids = [...this.#waiting];
     for (let at = 0; at < ids.length; at += BATCH) {
-      if (!(await this.#signSome(ids.slice(at, at + BATCH)))) isLeft = true;
+      if (!(await this.#signBatch(ids.slice(at, at + BATCH)))) needsRetry = true;
     }
-    if (!isLeft) this.#said = "";
-    return isLeft ? clock.now() + RETRY_MS : undefined;
+    if (!needsRetry) this.#lastLogged = "";
+    return needsRetry ? clock.now() + RETRY_MS : undefined;
   }
 
-  /** @returns whether all of them are done */
-  async #signSome(ids: readonly string[]): Promise<boolean> {
+  /**
+   * Signs and stores the certificates of a batch of nodes.
+   * @returns false when some must be retried
+   */
+  async #signBatch(ids: readonly string[]): Promise<boolean> {
     const { store, signer } = this.#options;
     const { cluster, nodes } = store.view((read) => ({
       cluster: read.all("cluster")[0],
       nodes: ids.map((id) => read.get("node", id)),
     }));
-    const asked: Node[] = [];
+    const requesting: Node[] = [];
     nodes.forEach((node, i) => {
-      if (node && isRequested(node.certificate)) asked.push(node);
+      if (node && isRequested(node.certificate)) requesting.push(node);
       else this.#waiting.delete(ids[i]!);
     });
     const rootCa = cluster?.rootCa;
-    if (!cluster || !rootCa || asked.length === 0) return asked.length === 0;
-    const outcomes = await outcomesOf(asked, (requests) => signer.sign(cluster, requests));
-    const failed = asked.filter((_, i) => outcomes[i]!.kind === "failed").length;
+    if (!cluster || !rootCa || requesting.length === 0) return requesting.length === 0;
+    const outcomes = await outcomesOf(requesting, (requests) => signer.sign(cluster, requests));
+    const failed = requesting.filter((_, i) => outcomes[i]!.kind === "failed").length;
     const isWritten = await store.update((tx) => {
-      // The cluster has begun to change to another root meanwhile, so everything must be signed again.
+      // A root rotation has begun meanwhile, so everything must be signed again.
       if (tx.all("cluster")[0]?.rootCa !== rootCa) return false;
-      asked.forEach((node, i) => {
+      requesting.forEach((node, i) => {
         const now = tx.get("node", node.id);
         const certificate = recordOf(node, outcomes[i]!);
         // Another request may have replaced this one.
@@ -94,21 +98,21 @@ export class CertificateLoop implements Reconciler {
       });
       return true;
     });
-    if (!isWritten) return this.#signSome(ids);
-    asked.forEach((node, i) => {
+    if (!isWritten) return this.#signBatch(ids);
+    requesting.forEach((node, i) => {
       if (outcomes[i]!.kind === "failed") return;
       const now = store.view((read) => read.get("node", node.id));
       if (!isRequested(now?.certificate)) this.#waiting.delete(node.id);
     });
-    if (failed > 0) this.#say(failed, outcomes);
+    if (failed > 0) this.#logFailure(failed, outcomes);
     return failed === 0;
   }
 
-  #say(failed: number, outcomes: readonly Outcome[]): void {
+  #logFailure(failed: number, outcomes: readonly Outcome[]): void {
     const first = outcomes.find(({ kind }) => kind === "failed");
     const text = first?.kind === "failed" ? first.reason : "";
-    if (text === this.#said) return;
-    this.#said = text;
+    if (text === this.#lastLogged) return;
+    this.#lastLogged = text;
     this.#options.log(`certificates of ${failed} nodes cannot be signed now: ${text}`, "warning");
   }
 }
@@ -136,7 +140,7 @@ function requestOf({ id, certificate }: Node): SigningRequest | { readonly refus
   }
 }
 
-/** @returns the new record; undefined when the old one stays, and the request is tried again */
+/** Returns a node's certificate record after a signing attempt; undefined when the request must be retried. */
 function recordOf({ id, certificate }: Node, outcome: Outcome): Node["certificate"] {
   const { role, csr } = certificate!;
   switch (outcome.kind) {

@@ -1,4 +1,4 @@
-/** These functions read the certificate authority from the cluster object. The module is pure. */
+/** Reads the root CA from the cluster object, and defines the requests that it signs and their results. The module is pure. */
 
 import type { CAConfig, ExternalCA, JoinTokens, RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ExternalCA_CAProtocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -16,12 +16,12 @@ export interface SigningRoot {
   readonly intermediatesPem: string | undefined;
 }
 
+/** The default lifetime of a node certificate, which is SwarmKit's 90 days. */
 export const DEFAULT_NODE_CERTIFICATE_EXPIRY_MS = 90 * 86_400_000;
+/** The shortest lifetime of a node certificate that may be configured, as in SwarmKit. */
 export const MIN_NODE_CERTIFICATE_EXPIRY_MS = 3_600_000;
 
-/**
- * Returns the root that signs. While the cluster changes to another root, that is the next one, so that no new certificate belongs to the old root.
- */
+/** Returns the root that signs. During a root rotation that is the next one, so that no new certificate belongs to the old root. */
 export function signingRoot({ caCert, caKey, rootRotation }: RootCA): SigningRoot {
   if (!rootRotation) return { certificatePem: text(caCert), keyPem: textOf(caKey), intermediatesPem: undefined };
   return {

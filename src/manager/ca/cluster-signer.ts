@@ -13,9 +13,9 @@ export interface ExternalSigner {
   sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly Signed[]>;
 }
 
-/** Signing pauses after this time, so that other work has its turn. This only paces the work: no certificate depends on it. */
+/** Signing yields to the event loop after this time, so that a large batch does not delay heartbeats. */
 const SLICE_MS = 2;
-/** Certificates are backdated because the clocks of nodes differ. */
+/** Certificates are backdated by an hour, as in SwarmKit, to allow for clock skew between nodes. */
 const BACKDATE_MS = 3_600_000;
 
 export class ClusterSigner implements CertificateSigner {
@@ -49,7 +49,10 @@ export class ClusterSigner implements CertificateSigner {
     return signed;
   }
 
-  /** @returns undefined when the cluster does not have its root's key, because external authorities sign only for nodes */
+  /**
+   * Signs a client certificate, and returns its chain as PEM.
+   * @returns undefined when the cluster does not have its root's key, because external authorities sign only for nodes
+   */
   signClient(
     cluster: Cluster,
     request: { readonly csr: Uint8Array; readonly clientId: string; readonly isReadOnly: boolean },
@@ -68,7 +71,7 @@ export class ClusterSigner implements CertificateSigner {
   }
 }
 
-/** @returns undefined when the cluster does not have the key */
+/** Returns the certificate and key to sign with; undefined when an external CA holds the key. */
 function authorityOf(rootCa: RootCA): CertificateAuthority | undefined {
   const { certificatePem, keyPem, intermediatesPem } = signingRoot(rootCa);
   return keyPem === undefined ? undefined : { certificatePem, keyPem, intermediatesPem };

@@ -6,13 +6,18 @@ import { invalidArgument, resourceExhausted } from "../../api/status-error.js";
 import { AdmissionQueue } from "../../security/admission-queue.js";
 import { type CertificateRequest, CsrError, readCsr } from "../../security/pki/csr.js";
 
+/** This many checks block one turn of the event loop for a few milliseconds only. */
 const CHECKS_PER_TURN = 4;
+/** The queue has room for twice the thousand nodes that may join at once, and bounds memory beyond that. */
 const MAX_WAITING = 2000;
 
 export class CsrQueue {
   readonly #admissionQueue = new AdmissionQueue<() => void>(CHECKS_PER_TURN, (check) => check());
 
-  /** @throws StatusError INVALID_ARGUMENT for an invalid request; RESOURCE_EXHAUSTED when too many wait */
+  /**
+   * Parses and verifies a certificate signing request when its turn comes.
+   * @throws StatusError INVALID_ARGUMENT for an invalid request; RESOURCE_EXHAUSTED when too many wait
+   */
   check(csrPem: string): Promise<CertificateRequest> {
     if (this.#admissionQueue.size >= MAX_WAITING) {
       return Promise.reject(

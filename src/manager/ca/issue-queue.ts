@@ -27,7 +27,7 @@ export interface CertificateSigner {
   sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly Signed[]>;
 }
 
-interface Waiting {
+interface QueuedRequest {
   readonly request: IssueRequest;
   resolve(issued: Issued): void;
   reject(error: unknown): void;
@@ -39,21 +39,22 @@ interface SignedBatch {
   readonly signed: readonly Signed[];
 }
 
-/** The limit counts all callers that wait, including those whose requests are being processed. */
+/** The limit on requests that are queued or in flight, which is twice the thousand nodes that may join at once. */
 const MAX_WAITING = 2000;
-/** One log entry contains at most this many changes. */
+/** How many certificates share one log entry, which is well below the store's limit of changes per commit. */
 const MAX_BATCH = 64;
-const MAX_WRITES_UNDER_WAY = 4;
+/** A few writes in flight let signing overlap with replication without crowding out other writers. */
+const MAX_WRITES_IN_FLIGHT = 4;
 
 export class IssueQueue {
   readonly #store: Store;
   readonly #signer: CertificateSigner;
-  #waiting: Waiting[] = [];
+  #waiting: QueuedRequest[] = [];
   /** The number of requests that were taken from the queue and are not answered yet. */
-  #atWork = 0;
+  #inFlight = 0;
   #isWorking = false;
   readonly #writes = new Set<Promise<void>>();
-  #over: StatusError | undefined;
+  #stopReason: StatusError | undefined;
 
   constructor(store: Store, signer: CertificateSigner) {
     this.#store = store;
@@ -61,12 +62,15 @@ export class IssueQueue {
   }
 
   get size(): number {
-    return this.#waiting.length + this.#atWork;
+    return this.#waiting.length + this.#inFlight;
   }
 
-  /** @throws StatusError RESOURCE_EXHAUSTED when too many wait; the error that `record` returns; UNAVAILABLE when it cannot be signed now */
+  /**
+   * Signs a certificate, and resolves when it is recorded in the store.
+   * @throws StatusError RESOURCE_EXHAUSTED when too many wait; the error that `record` returns; UNAVAILABLE when it cannot be signed now
+   */
   issue(request: IssueRequest): Promise<Issued> {
-    if (this.#over) return Promise.reject(this.#over);
+    if (this.#stopReason) return Promise.reject(this.#stopReason);
     if (this.size >= MAX_WAITING) {
       return Promise.reject(
         resourceExhausted(`${MAX_WAITING} nodes wait for certificates already: try again in a while`),
@@ -80,7 +84,7 @@ export class IssueQueue {
 
   /** Rejects all requests that wait, at once; those that are being written are answered when that is done. */
   stop(reason: StatusError): void {
-    this.#over = reason;
+    this.#stopReason = reason;
     for (const { reject } of this.#waiting.splice(0)) reject(reason);
   }
 
@@ -88,25 +92,25 @@ export class IssueQueue {
     if (this.#isWorking) return;
     this.#isWorking = true;
     // Requests that arrive in the same turn of the event loop share a log entry.
-    setImmediate(() => void this.#untilEmpty());
+    setImmediate(() => void this.#drain());
   }
 
-  async #untilEmpty(): Promise<void> {
+  async #drain(): Promise<void> {
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0, MAX_BATCH);
-      this.#atWork += batch.length;
+      this.#inFlight += batch.length;
       const write = this.#write(batch, await this.#sign(batch)).finally(() => {
-        this.#atWork -= batch.length;
+        this.#inFlight -= batch.length;
         this.#writes.delete(write);
       });
       this.#writes.add(write);
-      if (this.#writes.size >= MAX_WRITES_UNDER_WAY) await Promise.race(this.#writes);
+      if (this.#writes.size >= MAX_WRITES_IN_FLIGHT) await Promise.race(this.#writes);
     }
     // There is no await after the last check of the queue, so a later request starts the work again.
     this.#isWorking = false;
   }
 
-  async #sign(batch: readonly Waiting[]): Promise<SignedBatch | { readonly error: unknown }> {
+  async #sign(batch: readonly QueuedRequest[]): Promise<SignedBatch | { readonly error: unknown }> {
     const [cluster] = this.#store.view((read) => read.all("cluster"));
     if (!cluster?.rootCa) return { error: failedPrecondition("the cluster has no certificate authority") };
     try {
@@ -117,7 +121,7 @@ export class IssueQueue {
     }
   }
 
-  async #write(batch: readonly Waiting[], outcome: SignedBatch | { readonly error: unknown }): Promise<void> {
+  async #write(batch: readonly QueuedRequest[], outcome: SignedBatch | { readonly error: unknown }): Promise<void> {
     if ("error" in outcome) {
       for (const { reject } of batch) reject(outcome.error);
       return;
@@ -126,19 +130,19 @@ export class IssueQueue {
     try {
       const refusals = await this.#store.update((tx) => {
         const [cluster] = tx.all("cluster");
-        // The cluster has begun to change to another root meanwhile, and no certificate of the previous one may be issued.
+        // A root rotation has begun meanwhile, and no certificate of the previous root may be issued.
         if (cluster?.rootCa !== rootCa) return undefined;
         return signed.map((one, i) => (one.kind === "signed" ? batch[i]!.request.record(tx, one.chainPem) : undefined));
       });
-      if (refusals === undefined) this.#again(batch);
+      if (refusals === undefined) this.#requeue(batch);
       else for (const [i, waiting] of batch.entries()) answer(waiting, signed[i]!, refusals[i], rootCa);
     } catch (error) {
       for (const { reject } of batch) reject(asStatus(error));
     }
   }
 
-  #again(batch: readonly Waiting[]): void {
-    if (this.#over) for (const { reject } of batch) reject(this.#over);
+  #requeue(batch: readonly QueuedRequest[]): void {
+    if (this.#stopReason) for (const { reject } of batch) reject(this.#stopReason);
     else {
       this.#waiting.unshift(...batch);
       this.#work();
@@ -146,7 +150,12 @@ export class IssueQueue {
   }
 }
 
-function answer({ resolve, reject }: Waiting, signed: Signed, refusal: StatusError | undefined, rootCa: RootCA): void {
+function answer(
+  { resolve, reject }: QueuedRequest,
+  signed: Signed,
+  refusal: StatusError | undefined,
+  rootCa: RootCA,
+): void {
   if (signed.kind === "failed") reject(unavailable(`the certificate cannot be signed now: ${signed.reason}`));
   else if (refusal) reject(refusal);
   else resolve({ chainPem: signed.chainPem, rootsPem: trustedRoots(rootCa) });

@@ -1,4 +1,4 @@
-/** A new cluster is a cluster that is not in the log yet: its first manager decides it alone, and can present certificates of it at once. */
+/** Builds the initial cluster object before there is a Raft log, so that the first manager can issue its own certificate at once. */
 import { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -41,11 +41,17 @@ export interface NewClusterOptions {
   readonly nowMs: number;
 }
 
+/** The default prefix length of a network's IPv4 subnet, as in Docker. */
 const SUBNET_LENGTH = 24;
+/** SwarmKit's default for the number of tasks that a slot keeps. */
 const HISTORY_LIMIT = 5;
+/** Certificates are backdated by an hour, as in SwarmKit, to allow for clock skew between nodes. */
 const BACKDATE_MS = 3_600_000;
 
-/** @throws StatusError (INVALID_ARGUMENT) for a request that no cluster can begin with */
+/**
+ * Creates the cluster object, with its root CA and join tokens.
+ * @throws StatusError (INVALID_ARGUMENT) for a request that no cluster can begin with
+ */
 export function newCluster({ request = {}, defaults, random, nowMs }: NewClusterOptions): NewCluster {
   const spec = specOf(request.spec, defaults);
   checkClusterSpec(spec, spec);

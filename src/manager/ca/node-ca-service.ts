@@ -40,10 +40,11 @@ export interface NodeCaOptions {
   readonly log: Log;
 }
 
-/** These limits apply to concurrent calls, each of which holds little memory. */
+/** The limit on concurrent certificate requests, which lets a thousand nodes join at once. */
 const MAX_REQUESTS = 1000;
+/** The limit on status calls that wait. It is higher than that on requests, because each holds only a watch and a timer. */
 const MAX_WAITING = 5000;
-/** A call that has waited this long is answered with the current state; the caller asks again. */
+/** A long poll is answered with the current state after this time, which spans several signing retries; the caller then asks again. */
 const MAX_WAIT_MS = 30_000;
 
 type StatusHandler = handleUnaryCall<NodeCertificateStatusRequest, NodeCertificateStatusResponse>;
@@ -53,7 +54,7 @@ export class NodeCaRpcs {
   #requests = 0;
   /** Functions that end the waiting calls. */
   readonly #waiting = new Set<(reason: StatusError) => void>();
-  #over: StatusError | undefined;
+  #stopReason: StatusError | undefined;
 
   constructor(options: NodeCaOptions) {
     this.#options = options;
@@ -79,7 +80,7 @@ export class NodeCaRpcs {
 
   /** Answers all waiting calls at once. */
   stop(reason: StatusError): void {
-    this.#over = reason;
+    this.#stopReason = reason;
     for (const end of [...this.#waiting]) end(reason);
   }
 
@@ -124,11 +125,14 @@ export class NodeCaRpcs {
     });
   }
 
-  /** @returns a function that ends the wait without an answer */
+  /**
+   * Answers a status call once the node's certificate request is settled, or the long poll times out.
+   * @returns a function that ends the wait without an answer
+   */
   #wait(nodeId: string, answer: (outcome: NodeCertificateStatusResponse | StatusError) => void): () => void {
     const { store, clock } = this.#options;
     if (nodeId === "") return refuse(answer, invalidArgument("invalid argument: the id of the node is missing"));
-    if (this.#over) return refuse(answer, this.#over);
+    if (this.#stopReason) return refuse(answer, this.#stopReason);
     if (this.#waiting.size >= MAX_WAITING) {
       return refuse(answer, resourceExhausted("too many nodes wait for their certificates: try again in a while"));
     }
@@ -142,18 +146,18 @@ export class NodeCaRpcs {
       cancel();
       answer(outcome);
     };
-    const tell = () => {
+    const answerIfSettled = () => {
       const node = readNode();
       if (!node) end(notFound(`node ${nodeId} not found`));
       else if (!isRequested(node.certificate)) end(statusOf(node));
     };
-    const endWatch = store.watch([{ kind: "node", id: nodeId }], tell);
+    const endWatch = store.watch([{ kind: "node", id: nodeId }], answerIfSettled);
     const cancelTimer = clock.after(MAX_WAIT_MS, () => {
       const node = readNode();
       end(node ? statusOf(node) : notFound(`node ${nodeId} not found`));
     });
     this.#waiting.add(end);
-    tell();
+    answerIfSettled();
     return cancel;
   }
 }

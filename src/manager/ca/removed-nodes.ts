@@ -5,7 +5,7 @@ import { certificateFacts } from "../../security/pki/certificate-facts.js";
 import type { StoreReader } from "../../store/reader.js";
 import { nodeCertificateExpiryMs } from "./cluster-root.js";
 
-/** The grace period exists because the clocks of nodes differ, and because a node whose clock has stopped must not come back. */
+/** How long a node stays blacklisted after its certificates have expired. A week keeps it out even where a clock is days behind. */
 const GRACE_MS = 7 * 86_400_000;
 
 /** Returns whether a node was removed; this is cheap enough for every call. */
@@ -21,7 +21,7 @@ export function withRemoved(cluster: Cluster, node: Node, nowMs: number): Cluste
   return { ...cluster, blacklistedCertificates: { ...blacklistedCertificates, [node.id]: { expiry } } };
 }
 
-/** @returns the same cluster when no record has expired */
+/** Drops the expired blacklist entries; returns the same object when there are none. */
 export function withoutExpired(cluster: Cluster, nowMs: number): Cluster {
   const entries = Object.entries(cluster.blacklistedCertificates);
   const kept = entries.filter(([, { expiry }]) => expiry === undefined || timestampMs(expiry) + GRACE_MS > nowMs);

@@ -5,7 +5,7 @@ import { notFound, permissionDenied, type StatusError } from "../../api/status-e
 import type { StoreReader } from "../../store/reader.js";
 import { isRemoved } from "./removed-nodes.js";
 
-/** @returns the reason why a node does not get a certificate of a role; undefined when it does */
+/** Returns why a node may not renew its certificate with a role; undefined when it may. */
 export function renewalRefusal(read: StoreReader, nodeId: string, role: NodeRole): StatusError | undefined {
   if (isRemoved(read, nodeId)) return permissionDenied(`Permission denied: node ${nodeId} was removed from swarm`);
   const node = read.get("node", nodeId);

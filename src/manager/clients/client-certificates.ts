@@ -28,7 +28,9 @@ export interface ClientCertificateOptions {
   readonly log: Log;
 }
 
+/** Client certificates have the same default lifetime as node certificates. */
 const DEFAULT_EXPIRY_MS = 90 * 86_400_000;
+/** A certificate with a shorter lifetime would expire before it could be copied to the client and used. */
 const MIN_EXPIRY_MS = 60_000;
 /** The number is limited because each certificate is a label of the cluster, and every answer about the cluster contains them all. */
 const MAX_CLIENTS = 1000;

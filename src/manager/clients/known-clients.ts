@@ -31,7 +31,10 @@ export class KnownClients {
     );
   }
 
-  /** @throws StatusError for a client that may not call */
+  /**
+   * Checks that a client certificate is neither revoked nor expired.
+   * @throws StatusError for a client that may not call
+   */
   admit(certificate: CertificateSubject | undefined): void {
     if (!this.#store()) throw unavailable("this manager is starting: try again in a while");
     if (certificate && this.isKnown(certificate)) return;

@@ -10,10 +10,13 @@ import { httpsAddress } from "../ca/external/reach.js";
 const MAX_EXTERNAL_CAS = 16;
 /** Ticks are limited because elections must not take hours; the snapshot interval and similar settings have no such limit. */
 const MAX_TICKS = 1000;
-/** Records of certificates that expire more than a century from now are of no use. */
+/** The longest certificate lifetime. A century is far beyond the life of a root, so a longer one is a mistake. */
 const MAX_EXPIRY_MS = 100 * 365 * 86_400_000;
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates a cluster specification against the one that it replaces.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkClusterSpec(spec: ClusterSpec, before: ClusterSpec | undefined): void {
   if (spec.annotations?.name !== before?.annotations?.name) {
     throw invalidArgument("modification of cluster name is not allowed");

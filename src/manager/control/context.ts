@@ -9,7 +9,7 @@ import type { Authorities } from "../ca/rotation/desired-root.js";
 import { writing } from "../write-error.js";
 import type { ClusterPort } from "./validation/endpoint-spec.js";
 
-/** The control log is the part of the replicated log that calls of the API need. */
+/** The part of Raft that the Control API needs. */
 export interface ControlLog {
   isMember(nodeId: string): boolean;
   /** Returns whether the reachable managers would still be a quorum without this one. */

@@ -80,7 +80,10 @@ async function removeNetwork({ store }: ControlContext, request: RemoveNetworkRe
   return {};
 }
 
-/** @throws StatusError (INVALID_ARGUMENT, NOT_FOUND) */
+/**
+ * Looks up a network by id, or else by name.
+ * @throws StatusError (INVALID_ARGUMENT, NOT_FOUND)
+ */
 function findNetwork(read: StoreReader, request: { readonly name: string; readonly networkId: string }): Network {
   const { name, networkId } = request;
   if (name === "" && networkId === "")

@@ -97,17 +97,18 @@ function checkDemotion({ raft }: ControlContext, nodeId: string, read: StoreRead
 }
 
 /** How long a removal waits for a demotion that has begun; a cluster with a quorum needs less than a second for it. */
-const DEMOTION_MS = 10_000;
+const DEMOTION_TIMEOUT_MS = 10_000;
+/** The check reads only memory, so it can run often enough that the user notices no delay. */
 const DEMOTION_POLL_MS = 50;
 
 /** Waits until a node that was demoted is no member of the raft cluster any more, so that `node demote` and `node rm` can follow each other at once. */
 async function untilDemoted({ store, clock, raft }: ControlContext, nodeId: string): Promise<void> {
-  const endMs = clock.now() + DEMOTION_MS;
-  const isUnderWay = () =>
+  const endMs = clock.now() + DEMOTION_TIMEOUT_MS;
+  const isDemoting = () =>
     raft.isMember(nodeId) &&
     store.view((read) => read.get("node", nodeId))?.spec?.desiredRole === NodeRole.WORKER &&
     clock.now() < endMs;
-  while (isUnderWay()) await new Promise<void>((wake) => clock.after(DEMOTION_POLL_MS, wake));
+  while (isDemoting()) await new Promise<void>((wake) => clock.after(DEMOTION_POLL_MS, wake));
 }
 
 async function removeNode(context: ControlContext, { nodeId, force }: RemoveNodeRequest): Promise<RemoveNodeResponse> {

@@ -6,9 +6,12 @@ import type { StoreReader } from "../../store/reader.js";
 import { needsOfSpec } from "../task-references.js";
 
 /** In these states an update is in progress, or may roll back by itself, so both specifications count. */
-const UNDER_WAY: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.ROLLBACK_STARTED];
+const UPDATE_IN_PROGRESS: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.ROLLBACK_STARTED];
 
-/** @throws StatusError (INVALID_ARGUMENT) in SwarmKit's words */
+/**
+ * Refuses the removal of a secret or config that a service uses.
+ * @throws StatusError (INVALID_ARGUMENT) in SwarmKit's words
+ */
 export function refuseWhileUsed(kind: "secret" | "config", id: string, name: string, read: StoreReader): void {
   const users = read
     .all("service")
@@ -20,6 +23,6 @@ export function refuseWhileUsed(kind: "secret" | "config", id: string, name: str
 }
 
 function uses({ spec, previousSpec, updateStatus }: Service, kind: "secret" | "config", id: string): boolean {
-  const specs = updateStatus && UNDER_WAY.includes(updateStatus.state) ? [spec, previousSpec] : [spec];
+  const specs = updateStatus && UPDATE_IN_PROGRESS.includes(updateStatus.state) ? [spec, previousSpec] : [spec];
   return specs.some((one) => one?.task && needsOfSpec(one.task).some((need) => need.kind === kind && need.id === id));
 }

@@ -12,7 +12,10 @@ type Spec<K extends "secret" | "config"> = NonNullable<ObjectTypes[K]["spec"]>;
 
 export interface PayloadKind<K extends "secret" | "config"> {
   readonly kind: K;
-  /** @throws StatusError */
+  /**
+   * Validates the specification of a new object.
+   * @throws StatusError
+   */
   readonly check: (spec: Spec<K>) => void;
   readonly make: (id: string, spec: Spec<K>) => ObjectTypes[K];
 }
@@ -26,7 +29,10 @@ export class Payloads<K extends "secret" | "config"> {
     this.#kind = kind;
   }
 
-  /** @throws StatusError (INVALID_ARGUMENT, NOT_FOUND) */
+  /**
+   * Returns the secret or config with this id.
+   * @throws StatusError (INVALID_ARGUMENT, NOT_FOUND)
+   */
   get(id: string): ObjectTypes[K] {
     return this.#context.store.view((read) => this.#find(read, id));
   }
@@ -38,7 +44,10 @@ export class Payloads<K extends "secret" | "config"> {
     );
   }
 
-  /** @throws StatusError */
+  /**
+   * Validates and stores a new secret or config.
+   * @throws StatusError
+   */
   async create(asked: Spec<K> | undefined): Promise<ObjectTypes[K]> {
     const { store, random } = this.#context;
     const { kind, check, make } = this.#kind;
@@ -49,7 +58,11 @@ export class Payloads<K extends "secret" | "config"> {
     return this.get(id);
   }
 
-  /** @param asked must have the present name, and the present data or none @throws StatusError */
+  /**
+   * Replaces the labels of a secret or config.
+   * @param asked must have the present name, and the present data or none
+   * @throws StatusError
+   */
   async updateLabels(
     id: string,
     version: Parameters<typeof atVersion>[1],
@@ -70,7 +83,10 @@ export class Payloads<K extends "secret" | "config"> {
     return this.get(id);
   }
 
-  /** @throws StatusError while a service uses it */
+  /**
+   * Removes a secret or config.
+   * @throws StatusError while a service uses it
+   */
   async remove(id: string): Promise<void> {
     const { kind } = this.#kind;
     await this.#context.store.update((tx) => {

@@ -6,7 +6,7 @@ import type { AssignmentWriter, SharedUpdates, Wrapping } from "./assignment-wri
 import type { NodeSession } from "./node-sessions.js";
 import { concernsAgent, type SessionUpdates } from "./session-updates.js";
 
-/** An outlet is a stream to which messages are written. */
+/** A stream on which encoded messages are sent to an agent. */
 export interface Outlet {
   readonly wrapping: Wrapping;
   /** True while the stream takes no more data; changes collect meanwhile, and are sent as one message afterwards. */
@@ -27,8 +27,8 @@ export class AgentSession {
   #assignments:
     | { readonly outlet: Outlet; readonly feed: AssignmentFeed; readonly encode: (message: FeedMessage) => Buffer }
     | undefined;
-  #toldNode: Node | undefined;
-  #toldUpdates: SharedUpdates | undefined;
+  #sentNode: Node | undefined;
+  #sentUpdates: SharedUpdates | undefined;
 
   constructor(options: AgentSessionOptions) {
     this.#options = options;
@@ -45,7 +45,7 @@ export class AgentSession {
   /** Sends the node's own object and the cluster's settings over this outlet from now on, starting with a complete message. */
   tellSession(outlet: Outlet): void {
     this.#session = outlet;
-    this.#tell();
+    this.#sendSession();
   }
 
   /** Sends the node's assignments over this outlet from now on, starting with a complete message. */
@@ -55,9 +55,7 @@ export class AgentSession {
     this.#feed(outlet, feed, (message) => writer.assignments(message, outlet.wrapping));
   }
 
-  /**
-   * Does the same for agents that do not know assignments: each change sends all tasks of the node again, without the secrets and configs they need.
-   */
+  /** Sends task lists to an agent that does not support assignments: each change sends all tasks of the node again, without their secrets and configs. */
   tellTasks(outlet: Outlet): void {
     const { writer } = this.#options;
     const feed = new AssignmentFeed(this.nodeId);
@@ -87,22 +85,22 @@ export class AgentSession {
 
   /** Sends all pending messages, except to an outlet that is blocked. */
   flush(): void {
-    this.#tell();
+    this.#sendSession();
     if (!this.#assignments || this.#assignments.outlet.blocked) return;
     const { outlet, feed, encode } = this.#assignments;
     const message = this.#options.store.view((read) => feed.next(read));
     if (message) outlet.send(encode(message));
   }
 
-  #tell(): void {
+  #sendSession(): void {
     const { session, store, updates, writer } = this.#options;
     const outlet = this.#session;
     if (!outlet || outlet.blocked) return;
     const node = store.view((read) => read.get("node", this.nodeId));
-    const isSameNode = node && this.#toldNode && !concernsAgent(node, this.#toldNode);
-    if (!node || (isSameNode && this.#toldUpdates === updates.bytes)) return;
-    this.#toldNode = node;
-    this.#toldUpdates = updates.bytes;
+    const isSameNode = node && this.#sentNode && !concernsAgent(node, this.#sentNode);
+    if (!node || (isSameNode && this.#sentUpdates === updates.bytes)) return;
+    this.#sentNode = node;
+    this.#sentUpdates = updates.bytes;
     outlet.send(writer.session(session.id, node, updates.bytes, outlet.wrapping));
   }
 }

@@ -15,7 +15,7 @@ import type { Need } from "../task-references.js";
 import { sameOrder } from "./same-order.js";
 import { type NeededObject, neededObject, needsOf } from "./task-needs.js";
 
-/** A change gives the node an object of the store, or takes an object back by its id. */
+/** One assignment change, which adds or updates an object on the node or removes it by id. */
 export type FeedChange =
   | { readonly action: Action.UPDATE; readonly item: NeededObject | { readonly kind: "task"; readonly object: Task } }
   | { readonly action: Action.REMOVE; readonly kind: "task" | "secret" | "config"; readonly id: string };
@@ -24,13 +24,13 @@ export interface FeedMessage {
   readonly type: Type;
   readonly appliesTo: string;
   readonly resultsIn: string;
-  /** Objects that tasks need come before the tasks, and are taken back after them. */
+  /** Secrets and configs are sent before the tasks that depend on them, and removed after them. */
   readonly changes: readonly FeedChange[];
 }
 
-interface NeedState {
+interface DependencyState {
   readonly need: Need;
-  /** The users are the ids of the tasks that need the object. */
+  /** The ids of the tasks that depend on the object. */
   readonly users: Set<string>;
   isSent: boolean;
 }
@@ -41,10 +41,10 @@ export class AssignmentFeed {
   readonly #sent = new Map<string, Task>();
   /** Tasks that the node must still be told of: the current object, or "gone" when it was removed from the node. */
   readonly #pending = new Map<string, Task | "gone">();
-  readonly #needsByTask = new Map<string, readonly Need[]>();
-  readonly #needs = new Map<string, NeedState>();
-  /** Needs that have appeared or disappeared since the last message. */
-  readonly #touched = new Set<NeedState>();
+  readonly #dependenciesByTask = new Map<string, readonly Need[]>();
+  readonly #dependencies = new Map<string, DependencyState>();
+  /** The dependencies that were added or dropped since the last message. */
+  readonly #touched = new Set<DependencyState>();
   #sequence = 0;
 
   constructor(nodeId: string) {
@@ -65,9 +65,9 @@ export class AssignmentFeed {
     const assigned = tasks.filter((task) => this.#isAssigned(task));
     for (const task of assigned) {
       this.#sent.set(task.id, task);
-      this.#noteNeeds(task.id, needsOf(task));
+      this.#setDependencies(task.id, needsOf(task));
     }
-    const changes = [...this.#given(read), ...assigned.map(give)];
+    const changes = [...this.#addedDependencies(read), ...assigned.map(taskUpdate)];
     this.#touched.clear();
     return this.#message(Type.COMPLETE, changes);
   }
@@ -76,7 +76,7 @@ export class AssignmentFeed {
   note(id: string, task: Task | undefined): boolean {
     const sent = this.#sent.get(id);
     if (task && this.#isAssigned(task)) {
-      this.#noteNeeds(id, needsOf(task));
+      this.#setDependencies(id, needsOf(task));
       if (sent && sameOrder(sent, task)) {
         this.#pending.delete(id);
         this.#sent.set(id, task);
@@ -84,7 +84,7 @@ export class AssignmentFeed {
         this.#pending.set(id, task);
       }
     } else {
-      this.#noteNeeds(id, []);
+      this.#setDependencies(id, []);
       if (sent) this.#pending.set(id, "gone");
       else this.#pending.delete(id);
     }
@@ -98,18 +98,18 @@ export class AssignmentFeed {
    */
   next(read: StoreReader): FeedMessage | undefined {
     if (!this.hasUpdates) return undefined;
-    const changes: FeedChange[] = [...this.#given(read)];
+    const changes: FeedChange[] = [...this.#addedDependencies(read)];
     for (const [id, task] of this.#pending) {
       if (task === "gone") {
         changes.push({ action: Action.REMOVE, kind: "task", id });
         this.#sent.delete(id);
       } else {
-        changes.push(give(task));
+        changes.push(taskUpdate(task));
         this.#sent.set(id, task);
       }
     }
     this.#pending.clear();
-    changes.push(...this.#takenBack());
+    changes.push(...this.#removedDependencies());
     this.#touched.clear();
     return changes.length === 0 ? undefined : this.#message(Type.INCREMENTAL, changes);
   }
@@ -118,36 +118,36 @@ export class AssignmentFeed {
     return task.nodeId === this.#nodeId && stateOf(task) >= TaskState.ASSIGNED;
   }
 
-  #noteNeeds(taskId: string, needs: readonly Need[]): void {
-    const before = this.#needsByTask.get(taskId);
+  #setDependencies(taskId: string, needs: readonly Need[]): void {
+    const before = this.#dependenciesByTask.get(taskId);
     if (before === needs || (!before && needs.length === 0)) return;
-    if (needs.length === 0) this.#needsByTask.delete(taskId);
-    else this.#needsByTask.set(taskId, needs);
+    if (needs.length === 0) this.#dependenciesByTask.delete(taskId);
+    else this.#dependenciesByTask.set(taskId, needs);
     for (const need of needs) {
-      let state = this.#needs.get(need.key);
+      let state = this.#dependencies.get(need.key);
       if (!state) {
         state = { need, users: new Set(), isSent: false };
-        this.#needs.set(need.key, state);
+        this.#dependencies.set(need.key, state);
       }
       state.users.add(taskId);
       this.#touch(state);
     }
     for (const { key } of before ?? []) {
       if (needs.some((need) => need.key === key)) continue;
-      const state = this.#needs.get(key)!;
+      const state = this.#dependencies.get(key)!;
       state.users.delete(taskId);
       this.#touch(state);
     }
   }
 
-  #touch(state: NeedState): void {
+  #touch(state: DependencyState): void {
     const isNeeded = state.users.size > 0;
     if (isNeeded !== state.isSent) this.#touched.add(state);
     else this.#touched.delete(state);
-    if (!isNeeded && !state.isSent) this.#needs.delete(state.need.key);
+    if (!isNeeded && !state.isSent) this.#dependencies.delete(state.need.key);
   }
 
-  #given(read: StoreReader): readonly FeedChange[] {
+  #addedDependencies(read: StoreReader): readonly FeedChange[] {
     const changes: FeedChange[] = [];
     for (const state of this.#touched) {
       if (state.users.size === 0 || state.isSent) continue;
@@ -159,11 +159,11 @@ export class AssignmentFeed {
     return changes;
   }
 
-  #takenBack(): readonly FeedChange[] {
+  #removedDependencies(): readonly FeedChange[] {
     const changes: FeedChange[] = [];
     for (const state of this.#touched) {
       if (state.users.size > 0) continue;
-      this.#needs.delete(state.need.key);
+      this.#dependencies.delete(state.need.key);
       if (state.isSent) changes.push({ action: Action.REMOVE, kind: state.need.kind, id: state.need.id });
     }
     return changes;
@@ -176,6 +176,6 @@ export class AssignmentFeed {
   }
 }
 
-function give(object: Task): FeedChange {
+function taskUpdate(object: Task): FeedChange {
   return { action: Action.UPDATE, item: { kind: "task", object } };
 }

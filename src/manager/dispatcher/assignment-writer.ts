@@ -1,6 +1,6 @@
 /**
- * The assignment writer encodes messages to nodes. What many of them have in common (a specification, a network, a secret, the list of managers) is
- * encoded once and copied. The same content is sent by itself for SwarmKit's calls, or wrapped in an order of tswarm's stream.
+ * Encodes messages to nodes. What many of them have in common (a specification, a network, a secret, the list of managers) is encoded once and copied.
+ * The same content is sent by itself for SwarmKit's calls, or wrapped in a tswarm.v1.NodeOrder on tswarm's stream.
  */
 import { AssignmentChange_AssignmentAction as Action } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import { Config, Node, Secret, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -23,8 +23,9 @@ const TASKS = { task: 10 } as const;
 const CHANGE = { assignment: 10, action: 16 } as const;
 const ITEM = { task: 10, secret: 18, config: 26 } as const;
 const OBJECT_ID = 10;
-/** Most messages have a length that fits into this many bytes. */
+/** The bytes reserved for a length prefix. A varint of two bytes covers 16 KiB, which is enough for most objects. */
 const LENGTH_BYTES = 2;
+/** A whole assignment message holds many objects, so three bytes are reserved for its length, which cover 2 MiB. */
 const MESSAGE_LENGTH_BYTES = 3;
 
 export class AssignmentWriter {

@@ -10,6 +10,7 @@ export interface DispatcherServices {
   readonly nodeSession: UntypedServiceImplementation;
 }
 
+/** Creates the handlers of SwarmKit's Dispatcher service and of tswarm's NodeSession service. */
 export function dispatcherServices(dispatcher: Dispatcher, log: Log): DispatcherServices {
   return { dispatcher: swarmKitDispatcher(dispatcher, log), nodeSession: nodeSessionService(dispatcher, log) };
 }

@@ -36,21 +36,20 @@ export interface DispatcherOptions {
   readonly managerAddress: () => string;
 }
 
-/** An arrival is a node's request for a session that has not been established yet. */
-interface Arriving {
+/** A node's request for a session that has not been established yet. */
+interface PendingRegistration {
   /** True once the leader has recorded that this manager holds the node. */
   isHeld: boolean;
-  /** True when the node has turned to another manager after that. */
+  /** True when the node has since registered with another manager. */
   isOvertaken: boolean;
 }
 
-/**
- * Sessions are kept without a leader for this number of heartbeat periods, within these bounds; after that, agents do better to connect to another
- * manager.
- */
-const PATIENCE_PERIODS = 2;
-const MIN_PATIENCE_MS = 3000;
-const MAX_PATIENCE_MS = 10_000;
+/** Sessions are kept without a leader for this many heartbeat periods. That is less than the grace period, so agents have time to try another manager. */
+const LEADERLESS_PERIODS = 2;
+/** The lower bound keeps a short heartbeat period from ending sessions during an ordinary election. */
+const MIN_LEADERLESS_MS = 3000;
+/** The upper bound keeps a long heartbeat period from tying agents to a partitioned manager. */
+const MAX_LEADERLESS_MS = 10_000;
 
 const SUPERSEDED = aborted("the node has begun another session");
 const SUPERSEDED_ELSEWHERE = aborted("the node counts as down, or has begun a session with another manager");
@@ -60,23 +59,23 @@ export class Dispatcher {
   readonly #options: DispatcherOptions;
   readonly #sessions: NodeSessions;
   readonly #agentSessions = new Map<string, AgentSession>();
-  /** The pending arrivals of each node; a node that retries has more than one. */
-  readonly #arriving = new Map<string, Set<Arriving>>();
+  /** The pending registrations of each node; a node that retries has more than one. */
+  readonly #registering = new Map<string, Set<PendingRegistration>>();
   readonly #leader: LeaderSwitch;
   readonly #period = new HeartbeatPeriod();
   readonly #updates: SessionUpdates;
   readonly #writer = new AssignmentWriter();
-  readonly #rounds: FlushRounds<AgentSession>;
+  readonly #flusher: FlushRounds<AgentSession>;
   #isServing = false;
-  #over: Error | undefined;
+  #stopReason: Error | undefined;
   #endWatch: () => void = () => {};
   /** Cancels the timeout that ends all sessions; it is set while there is no leader. */
-  #patience: (() => void) | undefined;
+  #cancelLeaderlessTimeout: (() => void) | undefined;
 
   constructor(options: DispatcherOptions) {
     const { store, clock, random, managerNodeId, managerAddress } = options;
     this.#options = options;
-    this.#rounds = new FlushRounds(store.turns, (agentSession) => agentSession.flush());
+    this.#flusher = new FlushRounds(store.turns, (agentSession) => agentSession.flush());
     this.#updates = new SessionUpdates(() => ({ peer: { nodeId: managerNodeId, addr: managerAddress() }, weight: 1 }));
     this.#sessions = new NodeSessions(
       clock,
@@ -84,7 +83,7 @@ export class Dispatcher {
       () => this.#period.settings,
       (nodeId, graceMs) => this.#ended(nodeId, graceMs),
     );
-    this.#leader = new LeaderSwitch(clock, () => this.#patienceMs);
+    this.#leader = new LeaderSwitch(clock, () => this.#leaderlessTimeoutMs);
   }
 
   start(): void {
@@ -95,18 +94,18 @@ export class Dispatcher {
         this.#updates.refresh(read);
       },
       [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }],
-      (events) => this.#seen(events),
+      (events) => this.#handleEvents(events),
     );
     this.#endWatch = end;
   }
 
   /** Stops the dispatcher at once; it accepts nothing afterwards. */
   stop(reason: Error = unavailable("the manager is stopping")): void {
-    this.#over = reason;
+    this.#stopReason = reason;
     this.#isServing = false;
     this.#endWatch();
-    this.#patience?.();
-    this.#rounds.stop();
+    this.#cancelLeaderlessTimeout?.();
+    this.#flusher.stop();
     this.#leader.stop(reason);
     this.#sessions.endAll(reason);
     for (const nodeId of [...this.#agentSessions.keys()]) this.#closeAgentSession(nodeId);
@@ -124,18 +123,18 @@ export class Dispatcher {
 
   /** Sets the link to the current leader; undefined while the leader is unreachable. Sessions are kept for a while in the meantime. */
   follow(link: LeaderLink | undefined): void {
-    if (this.#over) return;
+    if (this.#stopReason) return;
     if (link) {
-      this.#patience?.();
-      this.#patience = undefined;
+      this.#cancelLeaderlessTimeout?.();
+      this.#cancelLeaderlessTimeout = undefined;
       this.#isServing = true;
       this.#leader.attach(link, this.#sessions.held());
       return;
     }
     this.#leader.detach();
-    if (!this.#isServing || this.#patience) return;
-    this.#patience = this.#options.clock.after(this.#patienceMs, () => {
-      this.#patience = undefined;
+    if (!this.#isServing || this.#cancelLeaderlessTimeout) return;
+    this.#cancelLeaderlessTimeout = this.#options.clock.after(this.#leaderlessTimeoutMs, () => {
+      this.#cancelLeaderlessTimeout = undefined;
       this.#isServing = false;
       this.#sessions.endAll(LEADERLESS);
       for (const nodeId of [...this.#agentSessions.keys()]) this.#closeAgentSession(nodeId);
@@ -145,7 +144,8 @@ export class Dispatcher {
   /** Ends sessions that the leader has declared over. */
   superseded(nodeIds: readonly string[]): void {
     for (const nodeId of nodeIds) {
-      for (const arriving of this.#arriving.get(nodeId) ?? []) if (arriving.isHeld) arriving.isOvertaken = true;
+      for (const registration of this.#registering.get(nodeId) ?? [])
+        if (registration.isHeld) registration.isOvertaken = true;
       this.#sessions.endOf(nodeId, SUPERSEDED_ELSEWHERE);
     }
   }
@@ -167,22 +167,22 @@ export class Dispatcher {
     const caller = identity.identify(context);
     const { nodeId } = caller;
     const origin = { instance, address: store.view((read) => addressOf(caller, read, managerAddress())) };
-    const arriving = { isHeld: false, isOvertaken: false };
-    const others = this.#arriving.get(nodeId);
-    if (others) others.add(arriving);
-    else this.#arriving.set(nodeId, new Set([arriving]));
+    const registration = { isHeld: false, isOvertaken: false };
+    const others = this.#registering.get(nodeId);
+    if (others) others.add(registration);
+    else this.#registering.set(nodeId, new Set([registration]));
     let isAdmitted = false;
     try {
       await this.#leader.arrive({ nodeId, description, ...origin }, () => {
-        arriving.isHeld = true;
-        arriving.isOvertaken = false;
+        registration.isHeld = true;
+        registration.isOvertaken = false;
       });
-      isAdmitted = isOpen() && !this.#over && !arriving.isOvertaken;
+      isAdmitted = isOpen() && !this.#stopReason && !registration.isOvertaken;
     } finally {
-      this.#arrived(nodeId, arriving, isAdmitted);
+      this.#finishRegistration(nodeId, registration, isAdmitted);
     }
-    if (this.#over) throw this.#over;
-    if (arriving.isOvertaken) throw SUPERSEDED_ELSEWHERE;
+    if (this.#stopReason) throw this.#stopReason;
+    if (registration.isOvertaken) throw SUPERSEDED_ELSEWHERE;
     return isAdmitted ? this.#open(nodeId, origin) : undefined;
   }
 
@@ -229,12 +229,12 @@ export class Dispatcher {
 
   /** Sends pending messages now that the node reads again. */
   drained(agentSession: AgentSession): void {
-    this.#rounds.note(agentSession);
+    this.#flusher.note(agentSession);
   }
 
-  get #patienceMs(): number {
+  get #leaderlessTimeoutMs(): number {
     const { periodMs } = this.#period.settings;
-    return Math.min(Math.max(PATIENCE_PERIODS * periodMs, MIN_PATIENCE_MS), MAX_PATIENCE_MS);
+    return Math.min(Math.max(LEADERLESS_PERIODS * periodMs, MIN_LEADERLESS_MS), MAX_LEADERLESS_MS);
   }
 
   #open(nodeId: string, origin: SessionOrigin): AgentSession {
@@ -250,15 +250,15 @@ export class Dispatcher {
     const agentSession = this.#agentSessions.get(nodeId);
     if (!agentSession) return;
     this.#agentSessions.delete(nodeId);
-    this.#rounds.delete(agentSession);
+    this.#flusher.delete(agentSession);
     agentSession.close();
   }
 
-  /** Removes a pending arrival after the leader has answered it. */
-  #arrived(nodeId: string, arriving: Arriving, isAdmitted: boolean): void {
-    const all = this.#arriving.get(nodeId)!;
-    all.delete(arriving);
-    if (all.size === 0) this.#arriving.delete(nodeId);
+  /** Removes a pending registration after the leader has answered it. */
+  #finishRegistration(nodeId: string, registration: PendingRegistration, isAdmitted: boolean): void {
+    const all = this.#registering.get(nodeId)!;
+    all.delete(registration);
+    if (all.size === 0) this.#registering.delete(nodeId);
     if (isAdmitted || all.size > 0 || this.#sessions.has(nodeId)) return;
     const { periodMs, graceFactor } = this.#period.settings;
     this.#leader.left(nodeId, periodMs * graceFactor);
@@ -267,10 +267,10 @@ export class Dispatcher {
   #ended(nodeId: string, graceMs: number): void {
     this.#closeAgentSession(nodeId);
     // While the node's next session is being established, the leader must not take the node to have left.
-    if (!this.#arriving.has(nodeId)) this.#leader.left(nodeId, graceMs);
+    if (!this.#registering.has(nodeId)) this.#leader.left(nodeId, graceMs);
   }
 
-  #seen(events: readonly StoreEvent[]): void {
+  #handleEvents(events: readonly StoreEvent[]): void {
     let hasChanged = false;
     for (const event of events) {
       if (event.kind === "task") {
@@ -283,7 +283,7 @@ export class Dispatcher {
           this.#sessions.endOf(id, notFound(`node ${id} was removed from the cluster`));
         } else {
           const agentSession = this.#agentSessions.get(id);
-          if (agentSession) this.#rounds.note(agentSession);
+          if (agentSession) this.#flusher.note(agentSession);
         }
         if (role === NodeRole.MANAGER || event.previous?.role === NodeRole.MANAGER) hasChanged = true;
       } else if (event.kind === "cluster") {
@@ -292,11 +292,11 @@ export class Dispatcher {
       }
     }
     if (!hasChanged || !this.#options.store.view((read) => this.#updates.refresh(read))) return;
-    for (const agentSession of this.#agentSessions.values()) this.#rounds.note(agentSession);
+    for (const agentSession of this.#agentSessions.values()) this.#flusher.note(agentSession);
   }
 
   #noteTask(nodeId: string, id: string, task: Parameters<AgentSession["noteTask"]>[1]): void {
     const agentSession = this.#agentSessions.get(nodeId);
-    if (agentSession?.noteTask(id, task)) this.#rounds.note(agentSession);
+    if (agentSession?.noteTask(id, task)) this.#flusher.note(agentSession);
   }
 }

@@ -1,14 +1,16 @@
 /**
- * Flush rounds decide when changes are sent: at once when nothing had changed for a while; otherwise after a quiet moment, or when the first change
- * has waited long enough. They are not all sent in one turn, so that other work need not wait for them.
+ * Debounces messages to agents. An isolated change is sent at once; a burst is sent when it pauses, or when its first change has waited long enough.
+ * Sending is done in time slices, so that other work is not delayed.
  */
 import type { Turns } from "../../store/turns.js";
 
-const QUIET_MS = 10;
-const LATEST_MS = 50;
-/** A change that follows a pause of this length is sent at once. */
-const PAUSE_MS = 100;
-/** How long messages are sent before other work gets its turn. */
+/** The debounce interval: long enough to combine consecutive commits, and short compared with the start of a task. */
+const DEBOUNCE_MS = 10;
+/** The longest debounce delay, so that a steady stream of changes cannot hold assignments back. */
+const MAX_DELAY_MS = 50;
+/** A change after this much idle time is sent at once, because it is unlikely to be part of a burst. */
+const IDLE_MS = 100;
+/** Sending yields to the event loop after this time, so that a flush to many nodes does not delay heartbeats. */
 const SLICE_MS = 2;
 
 interface Waiting {
@@ -27,10 +29,10 @@ export class Debounce<Key> {
 
   note(key: Key, nowMs: number): void {
     const waiting = this.#waiting.get(key);
-    const isAlone = nowMs - this.#lastNoteMs >= PAUSE_MS;
+    const wasIdle = nowMs - this.#lastNoteMs >= IDLE_MS;
     this.#lastNoteMs = nowMs;
     if (waiting) waiting.lastMs = nowMs;
-    else this.#waiting.set(key, { firstMs: isAlone ? nowMs - LATEST_MS : nowMs, lastMs: nowMs });
+    else this.#waiting.set(key, { firstMs: wasIdle ? nowMs - MAX_DELAY_MS : nowMs, lastMs: nowMs });
   }
 
   delete(key: Key): void {
@@ -41,13 +43,13 @@ export class Debounce<Key> {
   due(nowMs: number): readonly Key[] {
     const due: Key[] = [];
     for (const [key, { firstMs, lastMs }] of this.#waiting) {
-      if (nowMs - lastMs >= QUIET_MS || nowMs - firstMs >= LATEST_MS) due.push(key);
+      if (nowMs - lastMs >= DEBOUNCE_MS || nowMs - firstMs >= MAX_DELAY_MS) due.push(key);
     }
     return due;
   }
 }
 
-/** Flush rounds only pace I/O: no decision depends on them. */
+/** Sends the pending messages of each key when its debounce delay has passed. It only paces I/O: no decision depends on it. */
 export class FlushRounds<Key> {
   readonly #turns: Turns;
   readonly #send: (key: Key) => void;
@@ -56,7 +58,10 @@ export class FlushRounds<Key> {
   #isInRound = false;
   #stopped = false;
 
-  /** @param send sends everything that is pending for one key */
+  /**
+   * Creates an idle flusher.
+   * @param send sends everything that is pending for one key
+   */
   constructor(turns: Turns, send: (key: Key) => void) {
     this.#turns = turns;
     this.#send = send;
@@ -87,7 +92,7 @@ export class FlushRounds<Key> {
         this.#timer = undefined;
         void this.#round(this.#debounce.due(performance.now()));
       },
-      isDue ? 0 : QUIET_MS,
+      isDue ? 0 : DEBOUNCE_MS,
     );
   }
 

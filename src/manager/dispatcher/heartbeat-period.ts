@@ -3,11 +3,14 @@ import { durationMs } from "../../api/time.js";
 import type { StoreReader } from "../../store/reader.js";
 import type { HeartbeatSettings } from "./node-sessions.js";
 
+/** SwarmKit's default heartbeat period. */
 const DEFAULT_PERIOD_MS = 5000;
+/** A node is down after this many heartbeat periods of silence, as in SwarmKit. */
 const GRACE_FACTOR = 3;
-/** After another manager has taken over, nodes have longer to find it. */
+/** After a leader change, nodes have this many heartbeat periods to reconnect: twice the usual grace, as in SwarmKit. */
 export const TAKEOVER_FACTOR = 6;
 
+/** Caches the heartbeat settings of the cluster object. */
 export class HeartbeatPeriod {
   #settings: HeartbeatSettings = { periodMs: DEFAULT_PERIOD_MS, graceFactor: GRACE_FACTOR };
 

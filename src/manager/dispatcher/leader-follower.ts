@@ -1,4 +1,4 @@
-/** The leader follower keeps a manager's dispatcher connected to the leader: to itself when it leads, or to another manager through the relay. */
+/** Keeps a manager's dispatcher connected to the leader: directly when this manager leads, and through the relay otherwise. */
 import type { Log } from "../../api/log/log.js";
 import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
 import type { Clock } from "../../store/clock.js";
@@ -20,23 +20,24 @@ export interface LeaderFollowerOptions {
 }
 
 /** Retries start quickly, because a leader is known before its address is, and leads before it accepts relays. */
-const FIRST_PAUSE_MS = 100;
-const LAST_PAUSE_MS = 1000;
-/** A leader that does not know the relay may be replaced by one of a newer version at the same address, so it is tried again. */
-const UNKNOWN_PAUSE_MS = 60_000;
+const MIN_RETRY_MS = 100;
+/** The back-off stays well below the time for which the dispatcher keeps sessions without a leader. */
+const MAX_RETRY_MS = 1000;
+/** The retry delay for a leader that does not implement the relay. It is long because only an upgrade of that leader helps. */
+const UNIMPLEMENTED_RETRY_MS = 60_000;
 
-interface Way {
+interface Connection {
   /** The registrar, or the client that is connected to the other manager. */
   readonly to: object | undefined;
   close(): void;
 }
 
-const NOWHERE: Way = { to: undefined, close: () => {} };
+const DISCONNECTED: Connection = { to: undefined, close: () => {} };
 
 export class LeaderFollower {
   readonly #options: LeaderFollowerOptions;
-  #way: Way = NOWHERE;
-  #pauseMs = FIRST_PAUSE_MS;
+  #connection: Connection = DISCONNECTED;
+  #pauseMs = MIN_RETRY_MS;
   #cancelRetry: () => void = () => {};
   #stopped = false;
 
@@ -50,61 +51,61 @@ export class LeaderFollower {
     const registrar = this.#options.registrar();
     const target = registrar ? undefined : this.#options.target();
     const to = registrar ?? target?.client;
-    if (to !== undefined && to === this.#way.to) return;
-    this.#leave();
-    if (registrar) this.#stay(registrar);
-    else if (target) this.#relay(target);
-    else this.#again(this.#nextPauseMs());
+    if (to !== undefined && to === this.#connection.to) return;
+    this.#disconnect();
+    if (registrar) this.#connectLocally(registrar);
+    else if (target) this.#connectByRelay(target);
+    else this.#scheduleRetry(this.#nextPauseMs());
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#leave();
+    this.#disconnect();
   }
 
-  #leave(): void {
+  #disconnect(): void {
     this.#cancelRetry();
-    const way = this.#way;
-    this.#way = NOWHERE;
-    way.close();
+    const connection = this.#connection;
+    this.#connection = DISCONNECTED;
+    connection.close();
     this.#options.dispatcher.follow(undefined);
   }
 
-  #stay(registrar: Registrar): void {
+  #connectLocally(registrar: Registrar): void {
     const { dispatcher, managerNodeId } = this.#options;
-    const hold = registrar.open(managerNodeId, (nodeIds) => dispatcher.superseded(nodeIds));
-    this.#way = { to: registrar, close: () => registrar.close(hold) };
-    dispatcher.follow(hold);
+    const link = registrar.open(managerNodeId, (nodeIds) => dispatcher.superseded(nodeIds));
+    this.#connection = { to: registrar, close: () => registrar.close(link) };
+    dispatcher.follow(link);
   }
 
-  #relay({ client }: ProxyTarget): void {
+  #connectByRelay({ client }: ProxyTarget): void {
     const { dispatcher, clock, whenApplied, log } = this.#options;
     const relay: RelayClient = new RelayClient({
       client,
       clock,
       whenApplied,
       ready: () => {
-        this.#pauseMs = FIRST_PAUSE_MS;
+        this.#pauseMs = MIN_RETRY_MS;
         dispatcher.follow(relay);
       },
       superseded: (nodeIds) => dispatcher.superseded(nodeIds),
       lost: (reason, isUnknown) => {
-        this.#leave();
+        this.#disconnect();
         if (isUnknown)
           log(`dispatcher: the leader takes no relay, agents' calls are passed on to it: ${reason}`, "warning");
-        this.#again(isUnknown ? UNKNOWN_PAUSE_MS : this.#nextPauseMs());
+        this.#scheduleRetry(isUnknown ? UNIMPLEMENTED_RETRY_MS : this.#nextPauseMs());
       },
     });
-    this.#way = { to: client, close: () => relay.close() };
+    this.#connection = { to: client, close: () => relay.close() };
   }
 
-  #again(pauseMs: number): void {
+  #scheduleRetry(pauseMs: number): void {
     if (!this.#stopped) this.#cancelRetry = this.#options.clock.after(pauseMs, () => this.look());
   }
 
   #nextPauseMs(): number {
     const pauseMs = this.#pauseMs;
-    this.#pauseMs = Math.min(pauseMs * 2, LAST_PAUSE_MS);
+    this.#pauseMs = Math.min(pauseMs * 2, MAX_RETRY_MS);
     return pauseMs;
   }
 }

@@ -11,7 +11,7 @@ import type { Arrival } from "./node-registry.js";
 import type { HeldNode } from "./session-origin.js";
 import type { StatusReport } from "./status-collector.js";
 
-interface Question {
+interface PendingRequest {
   readonly sinceMs: number;
   readonly ask: (link: LeaderLink) => Promise<unknown>;
   readonly resolve: (answer: never) => void;
@@ -24,16 +24,19 @@ const NO_LEADER = unavailable(
 
 export class LeaderSwitch {
   readonly #clock: Clock;
-  readonly #patienceMs: () => number;
+  readonly #timeoutMs: () => number;
   readonly #deadlineTimer: DeadlineTimer;
-  readonly #waiting = new Set<Question>();
+  readonly #waiting = new Set<PendingRequest>();
   #link: LeaderLink | undefined;
 
-  /** @param patienceMs how long a request waits for a leader */
-  constructor(clock: Clock, patienceMs: () => number) {
+  /**
+   * Creates a switch that has no leader yet.
+   * @param timeoutMs how long a request waits for a leader
+   */
+  constructor(clock: Clock, timeoutMs: () => number) {
     this.#clock = clock;
-    this.#patienceMs = patienceMs;
-    this.#deadlineTimer = new DeadlineTimer(clock, (nowMs) => this.#giveUp(nowMs));
+    this.#timeoutMs = timeoutMs;
+    this.#deadlineTimer = new DeadlineTimer(clock, (nowMs) => this.#expire(nowMs));
   }
 
   /** Sends requests to this leader from now on. @param held the nodes that have sessions here */
@@ -43,7 +46,7 @@ export class LeaderSwitch {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     this.#deadlineTimer.set(undefined);
-    for (const question of waiting) this.#ask(question);
+    for (const request of waiting) this.#send(request);
   }
 
   detach(): void {
@@ -58,18 +61,25 @@ export class LeaderSwitch {
     this.#waiting.clear();
   }
 
-  /** @param held as in {@link LeaderLink.arrive}; it is called again by the next leader @throws StatusError */
+  /**
+   * Registers a node's new session with the leader.
+   * @param held as in {@link LeaderLink.arrive}; it is called again by the next leader
+   * @throws StatusError
+   */
   arrive(arrival: Arrival, held?: () => void): Promise<void> {
-    return this.#put(async (link) => {
+    return this.#submit(async (link) => {
       await link.arrive(arrival, held);
       // Another manager leads by now, and was only told of the sessions that existed when it took over.
       if (this.#link !== link) this.#link?.claim([{ nodeId: arrival.nodeId, origin: arrival }]);
     });
   }
 
-  /** @throws StatusError */
+  /**
+   * Sends task status reports to the leader, and resolves with those that it refused.
+   * @throws StatusError
+   */
   report(nodeId: string, reports: readonly StatusReport[]): Promise<readonly RefusedReport[]> {
-    return this.#put((link) => link.report(nodeId, reports));
+    return this.#submit((link) => link.report(nodeId, reports));
   }
 
   /** Announces the end of a session to the current leader only; one that takes over later is not told of the node at all. */
@@ -77,38 +87,38 @@ export class LeaderSwitch {
     this.#link?.left(nodeId, graceMs);
   }
 
-  #put<T>(ask: (link: LeaderLink) => Promise<T>): Promise<T> {
+  #submit<T>(ask: (link: LeaderLink) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#ask({ sinceMs: this.#clock.now(), ask, resolve, reject });
+      this.#send({ sinceMs: this.#clock.now(), ask, resolve, reject });
     });
   }
 
-  #ask(question: Question): void {
+  #send(request: PendingRequest): void {
     const link = this.#link;
     if (!link) {
-      this.#wait(question);
+      this.#wait(request);
       return;
     }
-    question.ask(link).then(
-      (answer) => question.resolve(answer as never),
+    request.ask(link).then(
+      (answer) => request.resolve(answer as never),
       (error: Error) => {
-        if (!(error instanceof LinkLostError)) question.reject(error);
-        else if (this.#link !== link) this.#ask(question);
-        else this.#wait(question);
+        if (!(error instanceof LinkLostError)) request.reject(error);
+        else if (this.#link !== link) this.#send(request);
+        else this.#wait(request);
       },
     );
   }
 
-  #wait(question: Question): void {
-    this.#waiting.add(question);
+  #wait(request: PendingRequest): void {
+    this.#waiting.add(request);
     if (this.#waiting.size === 1) this.#arm();
   }
 
-  #giveUp(nowMs: number): void {
-    for (const question of this.#waiting) {
-      if (nowMs - question.sinceMs < this.#patienceMs()) continue;
-      this.#waiting.delete(question);
-      question.reject(NO_LEADER);
+  #expire(nowMs: number): void {
+    for (const request of this.#waiting) {
+      if (nowMs - request.sinceMs < this.#timeoutMs()) continue;
+      this.#waiting.delete(request);
+      request.reject(NO_LEADER);
     }
     this.#arm();
   }
@@ -117,6 +127,6 @@ export class LeaderSwitch {
     let firstMs = Number.POSITIVE_INFINITY;
     // All requests are compared, because those that were repeated are no longer in order.
     for (const { sinceMs } of this.#waiting) firstMs = Math.min(firstMs, sinceMs);
-    this.#deadlineTimer.set(this.#waiting.size === 0 ? undefined : firstMs + this.#patienceMs());
+    this.#deadlineTimer.set(this.#waiting.size === 0 ? undefined : firstMs + this.#timeoutMs());
   }
 }

@@ -10,7 +10,11 @@ import {
  */
 const WEIGHT = { leader: 5, reachable: 10, unreachable: 1 } as const;
 
-/** @param nodes nodes that all have the role of a manager @returns the managers in the order of their ids */
+/**
+ * Lists the managers with their weights.
+ * @param nodes nodes that all have the role of a manager
+ * @returns the managers in the order of their ids
+ */
 export function managerPeers(nodes: readonly Node[]): readonly WeightedPeer[] {
   return nodes
     .flatMap(({ id, managerStatus }) => {

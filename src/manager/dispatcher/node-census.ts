@@ -1,22 +1,21 @@
 /**
- * The node census is the leader's record of which nodes are alive: each is held by one manager, or awaited. It is pure: times go in, and what must be
- * written of a node comes out.
- * A manager vouches for the nodes whose sessions it holds. A node that is awaited is first *away*, and gets no new tasks; then it is *down*, and its
- * tasks are given to others. No more nodes are declared down than the partition guard allows.
+ * The leader's record of node liveness: each node either has a session with one manager, which holds it, or is expected to reconnect. The class is pure:
+ * times go in, and node status changes come out. A node without a session first becomes DISCONNECTED or UNKNOWN and gets no new tasks; then it is DOWN,
+ * and its tasks are rescheduled. The partition guard limits how many nodes are declared down.
  */
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DeadlineWheel } from "./deadline-wheel.js";
 import type { HeartbeatSettings } from "./node-sessions.js";
 import { askAgainMs, countLosses, maxLosses } from "./partition-guard.js";
 
-/** A holder is a manager that holds nodes, from the beginning of its link to the end. */
+/** A manager that holds node sessions, for the lifetime of its link to the leader. */
 export interface Holder {
   /** The id of the manager's node. */
   readonly managerId: string;
 }
 
 export interface CensusSettings extends HeartbeatSettings {
-  /** After a takeover, nodes have this number of periods to find a new leader, or their manager has them to do so. */
+  /** After a leader change, nodes or their managers have this many heartbeat periods to reach the new leader. */
   readonly takeoverFactor: number;
 }
 
@@ -27,7 +26,7 @@ export interface NodeBefore {
   readonly downSinceMs: number;
 }
 
-/** A verdict is the state of a node that must be written. */
+/** A change of a node's status that must be written to the store. */
 export interface Verdict {
   readonly nodeId: string;
   readonly state: NodeState;
@@ -43,14 +42,18 @@ interface Entry {
   away: Omit<Verdict, "nodeId">;
 }
 
+/** The resolution of deadlines. It is small compared with a heartbeat period, and lets many nodes share one timer. */
 const SLOT_MS = 100;
-/** A node that looks for a manager has this number of periods before its state shows that. */
-const AWAY_PERIODS = 1;
-/** This is longer after a takeover, because the managers that hold nodes need a moment themselves. */
-const TAKEOVER_AWAY_PERIODS = 2;
+/** A node without a session becomes DISCONNECTED after this many heartbeat periods, so that a quick reconnect does not change its state. */
+const DISCONNECTED_PERIODS = 1;
+/** After a leader change, a node becomes UNKNOWN only after this many periods, because its manager must first reconnect too. */
+const UNKNOWN_PERIODS = 2;
 
-const LOOKING = { state: NodeState.DISCONNECTED, message: "node is currently trying to find new manager" } as const;
-const TAKEN_OVER = {
+const DISCONNECTED = {
+  state: NodeState.DISCONNECTED,
+  message: "node is currently trying to find new manager",
+} as const;
+const LEADER_CHANGED = {
   state: NodeState.UNKNOWN,
   message: "it was not heard of since the leadership of the cluster changed",
 } as const;
@@ -83,9 +86,9 @@ export class NodeCensus {
         entry.downSinceMs = downSinceMs;
         continue;
       }
-      entry.away = TAKEN_OVER;
+      entry.away = LEADER_CHANGED;
       entry.downAtMs = nowMs + periodMs * takeoverFactor;
-      this.#deadlines.set(id, nowMs + periodMs * TAKEOVER_AWAY_PERIODS);
+      this.#deadlines.set(id, nowMs + periodMs * UNKNOWN_PERIODS);
     }
   }
 
@@ -143,41 +146,41 @@ export class NodeCensus {
   }
 
   /**
-   * Returns the states of the nodes that are due.
-   * @param isBlind true when the manager itself was suspended: the nodes that were due get their whole time again
+   * Returns the status changes of the nodes whose deadline has passed.
+   * @param wasSuspended true when the manager itself was suspended: those nodes get a new grace period
    */
-  look(nowMs: number, isBlind: boolean): readonly Verdict[] {
+  look(nowMs: number, wasSuspended: boolean): readonly Verdict[] {
     const due = this.#deadlines.take(nowMs);
     if (due.length === 0) return [];
-    const verdicts: Verdict[] = [];
+    const changes: Verdict[] = [];
     const lost: string[] = [];
     const { periodMs, graceFactor } = this.#settings();
     for (const nodeId of due) {
       const entry = this.#entries.get(nodeId)!;
-      if (isBlind) {
+      if (wasSuspended) {
         this.#await(nodeId, entry, nowMs + periodMs * graceFactor, nowMs);
       } else if (entry.downAtMs <= nowMs) {
         lost.push(nodeId);
       } else {
-        verdicts.push({ nodeId, ...entry.away });
+        changes.push({ nodeId, ...entry.away });
         this.#deadlines.set(nodeId, entry.downAtMs);
       }
     }
-    if (lost.length > 0) verdicts.push(...this.#lose(lost, nowMs));
-    return verdicts;
+    if (lost.length > 0) changes.push(...this.#declareDown(lost, nowMs));
+    return changes;
   }
 
-  #lose(nodeIds: readonly string[], nowMs: number): readonly Verdict[] {
+  #declareDown(nodeIds: readonly string[], nowMs: number): readonly Verdict[] {
     const counts = countLosses(this.#known(), nowMs);
     const allowed = Math.max(0, maxLosses(counts.nodes) - counts.lost);
-    const again = allowed < nodeIds.length ? askAgainMs(this.#known(), nowMs) : 0;
+    const recheckMs = allowed < nodeIds.length ? askAgainMs(this.#known(), nowMs) : 0;
     return nodeIds.map((nodeId, i) => {
       const entry = this.#entries.get(nodeId)!;
       if (i < allowed) {
         entry.downSinceMs = nowMs;
         return { nodeId, state: NodeState.DOWN, message: "heartbeat failure" };
       }
-      this.#deadlines.set(nodeId, Math.max(again, nowMs + SLOT_MS));
+      this.#deadlines.set(nodeId, Math.max(recheckMs, nowMs + SLOT_MS));
       const message =
         "heartbeat failure; it does not count as down: too many nodes fell silent at once, it may be the managers that are cut off";
       return { nodeId, state: NodeState.UNKNOWN, message };
@@ -192,9 +195,9 @@ export class NodeCensus {
 
   #await(nodeId: string, entry: Entry, downAtMs: number, nowMs: number): void {
     entry.holder = undefined;
-    entry.away = LOOKING;
+    entry.away = DISCONNECTED;
     entry.downAtMs = downAtMs;
-    this.#deadlines.set(nodeId, Math.min(downAtMs, nowMs + this.#settings().periodMs * AWAY_PERIODS));
+    this.#deadlines.set(nodeId, Math.min(downAtMs, nowMs + this.#settings().periodMs * DISCONNECTED_PERIODS));
   }
 
   #hold(nodeId: string, entry: Entry, holder: Holder): void {
@@ -211,7 +214,7 @@ export class NodeCensus {
   #entry(nodeId: string): Entry {
     let entry = this.#entries.get(nodeId);
     if (!entry) {
-      entry = { holder: undefined, downSinceMs: undefined, downAtMs: 0, away: LOOKING };
+      entry = { holder: undefined, downSinceMs: undefined, downAtMs: 0, away: DISCONNECTED };
       this.#entries.set(nodeId, entry);
     }
     return entry;

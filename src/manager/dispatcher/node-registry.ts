@@ -25,7 +25,7 @@ interface Registration extends Arrival {
   isRefused: boolean;
 }
 
-/** Batches are large because all nodes connect at once after a takeover. */
+/** Registrations wait only briefly for others, and not at all once they fill a commit. The queue is large because all nodes may reconnect at once. */
 const BATCH = { gatherMs: 2, enough: 200, most: 100_000 } as const;
 
 export class NodeRegistry {
@@ -50,12 +50,12 @@ export class NodeRegistry {
     if (registration.isRefused) throw permissionDenied(`node ${arrival.nodeId} was removed from the cluster`);
   }
 
-  /** Writes the states of nodes. @param stillHolds called at the time of the write, because the node may have connected meanwhile */
-  async mark(verdicts: readonly Verdict[], stillHolds: (verdict: Verdict) => boolean): Promise<void> {
-    await this.#store.batch(verdicts, (tx, verdict) => {
-      const node = tx.get("node", verdict.nodeId);
-      if (!node || !stillHolds(verdict)) return;
-      const { state, message } = verdict;
+  /** Writes the states of nodes. @param isStillValid called at the time of the write, because the node may have connected meanwhile */
+  async mark(changes: readonly Verdict[], isStillValid: (change: Verdict) => boolean): Promise<void> {
+    await this.#store.batch(changes, (tx, change) => {
+      const node = tx.get("node", change.nodeId);
+      if (!node || !isStillValid(change)) return;
+      const { state, message } = change;
       if (node.status?.state === state && node.status.message === message) return;
       tx.update("node", { ...node, status: { state, message, addr: node.status?.addr ?? "" } });
     });

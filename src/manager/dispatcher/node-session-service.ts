@@ -29,12 +29,12 @@ class AgentStream implements RequestListener<NodeReport>, Outlet {
   #hasBegun = false;
   #agentSession: AgentSession | undefined;
   /** The period that the agent was told last. Answering each heartbeat would cost more than everything else about it. */
-  #toldPeriodMs: number | undefined;
+  #sentPeriodMs: number | undefined;
   /** True while reports are being written. */
   #isReporting = false;
   /** The answers that are sent once the agent reads again: at most one of each kind. */
-  #owedBeat: Buffer | undefined;
-  #owedReceipt: Buffer | undefined;
+  #pendingHeartbeat: Buffer | undefined;
+  #pendingAck: Buffer | undefined;
 
   constructor(dispatcher: Dispatcher, stream: ResponseStream<Buffer>) {
     this.#dispatcher = dispatcher;
@@ -83,31 +83,31 @@ class AgentStream implements RequestListener<NodeReport>, Outlet {
 
   #beat(agentSession: AgentSession): void {
     const periodMs = this.#dispatcher.beatRegularly(agentSession);
-    if (periodMs === this.#toldPeriodMs) return;
-    this.#toldPeriodMs = periodMs;
+    if (periodMs === this.#sentPeriodMs) return;
+    this.#sentPeriodMs = periodMs;
     const answer = encode({ $case: "heartbeat", value: { period: durationOf(periodMs) } });
-    if (this.blocked) this.#owedBeat = answer;
+    if (this.blocked) this.#pendingHeartbeat = answer;
     else this.send(answer);
   }
 
   #report(agentSession: AgentSession, { number, updates }: TaskReports): void {
-    if (this.#isReporting || this.#owedReceipt) throw resourceExhausted("reports are sent one batch after the other");
+    if (this.#isReporting || this.#pendingAck) throw resourceExhausted("reports are sent one batch after the other");
     this.#isReporting = true;
     writing(() => this.#dispatcher.report(agentSession, reportsOf(updates))).then(
       (refused) => {
         this.#isReporting = false;
-        const receipt = encode({ $case: "taken", value: { number, refused } });
-        if (this.blocked) this.#owedReceipt = receipt;
-        else this.send(receipt);
+        const ack = encode({ $case: "taken", value: { number, refused } });
+        if (this.blocked) this.#pendingAck = ack;
+        else this.send(ack);
       },
       (error: unknown) => this.#stream.end(error),
     );
   }
 
   #drained(): void {
-    for (const owed of [this.#owedBeat, this.#owedReceipt]) if (owed) this.send(owed);
-    this.#owedBeat = undefined;
-    this.#owedReceipt = undefined;
+    for (const pending of [this.#pendingHeartbeat, this.#pendingAck]) if (pending) this.send(pending);
+    this.#pendingHeartbeat = undefined;
+    this.#pendingAck = undefined;
     if (this.#agentSession) this.#dispatcher.drained(this.#agentSession);
   }
 }

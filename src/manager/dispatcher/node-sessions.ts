@@ -1,4 +1,4 @@
-/** Node sessions records which nodes have a session with this manager, and until when each counts as alive without another heartbeat. */
+/** Tracks which nodes have a session with this manager and from which machine, and until when each counts as alive under the cluster's heartbeat settings. */
 import { invalidArgument, notFound } from "../../api/status-error.js";
 import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
 import type { Clock } from "../../store/clock.js";
@@ -20,7 +20,10 @@ export interface NodeSession {
   onEnd(listener: (error: Error) => void): void;
 }
 
-/** @param graceMs how long the node still counts as alive; 0 when it was silent for too long */
+/**
+ * Called when a node's session has ended.
+ * @param graceMs how long the node still counts as alive; 0 when it was silent for too long
+ */
 export type SessionEnded = (nodeId: string, graceMs: number) => void;
 
 interface Entry extends NodeSession {
@@ -29,10 +32,11 @@ interface Entry extends NodeSession {
   readonly endListeners: ((error: Error) => void)[];
 }
 
-/** Heartbeats of many nodes are spread by this fraction of the period, in both directions, and in this number of steps. */
+/** Heartbeat periods vary by this fraction in both directions, which at the default period is SwarmKit's 500 ms. */
 const JITTER = 0.1;
+/** The number of jitter values. It divides 256, so one random byte chooses among them without bias. */
 const JITTER_STEPS = 64;
-/** A node that falls silent is noticed at most this much later. */
+/** The resolution of heartbeat deadlines. It is small compared with a period, and lets many nodes share one timer. */
 const SLOT_MS = 100;
 
 export class NodeSessions {
@@ -44,7 +48,10 @@ export class NodeSessions {
   readonly #deadlines = new DeadlineWheel<string>(SLOT_MS);
   readonly #deadlineTimer: DeadlineTimer;
 
-  /** @param ended called when a node has no session any more; not when another session replaces it, nor when all sessions end */
+  /**
+   * Creates an empty session table.
+   * @param ended called when a node has no session any more; not when another session replaces it, nor when all sessions end
+   */
   constructor(clock: Clock, random: RandomBytes, settings: () => HeartbeatSettings, ended: SessionEnded) {
     this.#clock = clock;
     this.#random = random;
@@ -78,12 +85,15 @@ export class NodeSessions {
       onEnd: (listener) => endListeners.push(listener),
     };
     this.#sessions.set(nodeId, session);
-    this.#heard(nodeId);
-    if (earlier) tell(earlier, superseded);
+    this.#renewDeadline(nodeId);
+    if (earlier) notifyEnd(earlier, superseded);
     return session;
   }
 
-  /** @throws StatusError as SwarmKit does: NOT_FOUND for a node without a session, INVALID_ARGUMENT for another session */
+  /**
+   * Returns a node's session, after checking its id.
+   * @throws StatusError as SwarmKit does: NOT_FOUND for a node without a session, INVALID_ARGUMENT for another session
+   */
   check(nodeId: string, sessionId: string): NodeSession {
     const session = this.#sessions.get(nodeId);
     if (!session) throw notFound("node not registered");
@@ -91,17 +101,23 @@ export class NodeSessions {
     return session;
   }
 
-  /** @returns the milliseconds within which the next heartbeat is expected: always the same, until the settings change */
+  /**
+   * Records a heartbeat, using the session's fixed jitter.
+   * @returns the milliseconds within which the next heartbeat is expected: always the same, until the settings change
+   */
   beatRegularly(nodeId: string, sessionId: string): number {
     const { jitter } = this.check(nodeId, sessionId) as Entry;
-    this.#heard(nodeId);
+    this.#renewDeadline(nodeId);
     return Math.round(this.#settings().periodMs * jitter);
   }
 
-  /** @returns the milliseconds within which the next heartbeat is expected: a different number each time */
+  /**
+   * Records a heartbeat, using a new random jitter.
+   * @returns the milliseconds within which the next heartbeat is expected: a different number each time
+   */
   beat(nodeId: string, sessionId: string): number {
     this.check(nodeId, sessionId);
-    this.#heard(nodeId);
+    this.#renewDeadline(nodeId);
     return Math.round(this.#settings().periodMs * this.#jitter());
   }
 
@@ -120,17 +136,17 @@ export class NodeSessions {
     const dueMs = this.#deadlines.dueOf(nodeId) ?? 0;
     const session = this.#remove(nodeId);
     if (!session) return;
-    tell(session, error);
+    notifyEnd(session, error);
     this.#ended(nodeId, Math.max(0, dueMs - this.#clock.now()));
   }
 
   /** Ends all sessions. New ones may begin afterwards. */
   endAll(error: Error): void {
     this.#deadlineTimer.stop();
-    for (const nodeId of [...this.#sessions.keys()]) tell(this.#remove(nodeId)!, error);
+    for (const nodeId of [...this.#sessions.keys()]) notifyEnd(this.#remove(nodeId)!, error);
   }
 
-  #heard(nodeId: string): void {
+  #renewDeadline(nodeId: string): void {
     const { periodMs, graceFactor } = this.#settings();
     this.#deadlines.set(nodeId, this.#clock.now() + periodMs * graceFactor);
     this.#deadlineTimer.set(this.#deadlines.nextMs);
@@ -145,22 +161,22 @@ export class NodeSessions {
 
   #endExpired(nowMs: number, lateMs: number): void {
     // A manager that was suspended for so long cannot know which heartbeats it missed.
-    const isBlind = lateMs > this.#settings().periodMs;
+    const wasSuspended = lateMs > this.#settings().periodMs;
     for (const nodeId of this.#deadlines.take(nowMs)) {
-      if (isBlind) {
-        this.#heard(nodeId);
+      if (wasSuspended) {
+        this.#renewDeadline(nodeId);
         continue;
       }
       const session = this.#sessions.get(nodeId);
       this.#sessions.delete(nodeId);
       if (!session) continue;
-      tell(session, notFound("node not registered: it was not heard of for too long"));
+      notifyEnd(session, notFound("node not registered: it was not heard of for too long"));
       this.#ended(nodeId, 0);
     }
     this.#deadlineTimer.set(this.#deadlines.nextMs);
   }
 }
 
-function tell(session: Entry, error: Error): void {
+function notifyEnd(session: Entry, error: Error): void {
   for (const listener of session.endListeners.splice(0)) listener(error);
 }

@@ -4,9 +4,12 @@
  * the times and do not read a clock.
  */
 
-/** Losses within this window, in milliseconds, count as simultaneous. */
+/**
+ * Losses within this window, in milliseconds, count as simultaneous. A longer window outlasts longer partitions, but delays rescheduling after a real
+ * mass failure.
+ */
 export const LOSS_WINDOW_MS = 300_000;
-/** The share of the cluster's nodes that may be lost at once. */
+/** The share of the cluster's nodes that may be lost at once. When a majority is silent, a partition of the managers is the likelier cause. */
 const MAX_SHARE = 0.5;
 /** This many nodes may be lost in any case: when one node of a cluster of three is left, a partition cannot be recognized. */
 const ALWAYS_ALLOWED = 2;
@@ -37,13 +40,13 @@ export interface KnownNode {
 
 /** Counts the nodes and the losses of the current window. Nodes that were lost before it are left out, as they may be down for weeks. */
 export function countLosses(nodes: Iterable<KnownNode>, nowMs: number): LossCounts {
-  let there = 0;
+  let up = 0;
   let lost = 0;
   for (const { isDown, downSinceMs } of nodes) {
-    if (!isDown) there++;
+    if (!isDown) up++;
     else if (downSinceMs > nowMs - LOSS_WINDOW_MS) lost++;
   }
-  return { nodes: there + lost, lost };
+  return { nodes: up + lost, lost };
 }
 
 /** When to check again after a node could not be declared lost: when the oldest loss has left the window, in ms since 1970. */

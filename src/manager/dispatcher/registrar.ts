@@ -29,11 +29,14 @@ export interface RegistrarOptions {
   readonly log: Log;
 }
 
+/** The tasks of a node that has been down for this long become ORPHANED, as in SwarmKit. */
 const ORPHAN_AFTER_MS = 24 * 3_600_000;
+/** A resolution of a second is ample for a deadline of a day. */
 const ORPHAN_SLOT_MS = 1000;
+/** The delay after a failed write of node states. Rescheduling waits for the write, but a busy log needs time to drain. */
 const RETRY_MS = 1000;
-/** A copy is remembered for longer than its agent takes to retry, which is some seconds at most. */
-const COPY_REMEMBERED_MS = 60_000;
+/** How long a cloned machine stays reported in its original's status. It exceeds the agent's retry interval of some seconds, so the status does not flap. */
+const CLONE_REPORT_MS = 60_000;
 
 export class Registrar {
   readonly #options: RegistrarOptions;
@@ -41,16 +44,16 @@ export class Registrar {
   readonly #statuses: StatusCollector;
   readonly #limit = new RegistrationLimit();
   readonly #period = new HeartbeatPeriod();
-  readonly #census: NodeCensus;
+  readonly #liveness: NodeCensus;
   readonly #deadlineTimer: DeadlineTimer;
   /** The agents that speak for the nodes that are held, by node id. */
   readonly #origins = new Map<string, SessionOrigin>();
-  /** Nodes whose identity another machine claims too, each with the function that ends the memory of that. */
-  readonly #copied = new Map<string, () => void>();
+  /** Nodes whose identity a cloned machine also claims, each with the function that cancels the expiry of that report. */
+  readonly #cloned = new Map<string, () => void>();
   /** Nodes that are DOWN, and the time at which their tasks become orphaned. */
   readonly #orphans = new DeadlineWheel<string>(ORPHAN_SLOT_MS);
   readonly #orphanTimer: DeadlineTimer;
-  #over = false;
+  #stopped = false;
   #endWatch: () => void = () => {};
 
   constructor(options: RegistrarOptions) {
@@ -58,8 +61,8 @@ export class Registrar {
     this.#options = options;
     this.#registry = new NodeRegistry(store, clock);
     this.#statuses = new StatusCollector(store, clock, managerNodeId);
-    this.#census = new NodeCensus(() => ({ ...this.#period.settings, takeoverFactor: TAKEOVER_FACTOR }));
-    this.#deadlineTimer = new DeadlineTimer(clock, (nowMs, lateMs) => this.#writeVerdicts(nowMs, lateMs));
+    this.#liveness = new NodeCensus(() => ({ ...this.#period.settings, takeoverFactor: TAKEOVER_FACTOR }));
+    this.#deadlineTimer = new DeadlineTimer(clock, (nowMs, lateMs) => this.#checkDeadlines(nowMs, lateMs));
     this.#orphanTimer = new DeadlineTimer(clock, (nowMs) => this.#orphan(nowMs));
   }
 
@@ -76,9 +79,9 @@ export class Registrar {
           if (event.kind === "cluster") store.view((read) => this.#period.look(read));
           if (event.kind !== "node") continue;
           if (event.action === "remove") this.#removed(event.object.id);
-          else this.#watchPatience(event.object);
-          if (event.action === "create") this.#census.created(event.object.id);
-          if (event.action === "update") this.#heal(event.object);
+          else this.#updateOrphanDeadline(event.object);
+          if (event.action === "create") this.#liveness.created(event.object.id);
+          if (event.action === "update") this.#markReady(event.object);
         }
         this.#arm();
       },
@@ -89,17 +92,17 @@ export class Registrar {
       isDown: node.status?.state === NodeState.DOWN,
       downSinceMs: timestampMs(node.meta?.updatedAt),
     }));
-    this.#census.begin(before, clock.now());
-    for (const node of seen) this.#watchPatience(node);
+    this.#liveness.begin(before, clock.now());
+    for (const node of seen) this.#updateOrphanDeadline(node);
     this.#arm();
     this.#attempt("orphan the tasks of nodes that are gone", this.#registry.orphanTasksOfGoneNodes());
   }
 
   /** Stops the registrar at once; it accepts nothing afterwards. */
   stop(): void {
-    this.#over = true;
+    this.#stopped = true;
     this.#endWatch();
-    for (const forget of this.#copied.values()) forget();
+    for (const forget of this.#cloned.values()) forget();
     this.#deadlineTimer.stop();
     this.#orphanTimer.stop();
   }
@@ -109,75 +112,75 @@ export class Registrar {
    * @param superseded called with the nodes whose session there is over
    */
   open(managerId: string, superseded: (nodeIds: readonly string[]) => void): Hold {
-    const hold = new Hold(managerId, superseded, {
-      claim: (held) => this.#claim(hold, held),
-      arrive: (arrival, held) => this.#arrive(hold, arrival, held),
+    const link = new Hold(managerId, superseded, {
+      claim: (held) => this.#claim(link, held),
+      arrive: (arrival, held) => this.#arrive(link, arrival, held),
       report: (nodeId, reports) => this.#report(nodeId, reports),
-      left: (nodeId, graceMs) => this.#left(hold, nodeId, graceMs),
+      left: (nodeId, graceMs) => this.#left(link, nodeId, graceMs),
     });
-    return hold;
+    return link;
   }
 
   /** Closes the link of a manager that is unreachable. */
-  close(hold: Hold): void {
-    hold.isClosed = true;
-    if (this.#over) return;
-    this.#census.holderGone(hold, this.#options.clock.now());
+  close(link: Hold): void {
+    link.isClosed = true;
+    if (this.#stopped) return;
+    this.#liveness.holderGone(link, this.#options.clock.now());
     this.#arm();
   }
 
-  #claim(hold: Hold, held: readonly HeldNode[]): void {
-    if (this.#over) return;
+  #claim(link: Hold, held: readonly HeldNode[]): void {
+    if (this.#stopped) return;
     const nodeIds = held.map(({ nodeId }) => nodeId);
-    const over = this.#census.claimed(nodeIds, hold);
-    if (over.length > 0) hold.superseded(over);
+    const stale = this.#liveness.claimed(nodeIds, link);
+    if (stale.length > 0) link.superseded(stale);
     for (const { nodeId, origin } of held) {
-      if (origin && this.#census.holderOf(nodeId) === hold) this.#origins.set(nodeId, origin);
+      if (origin && this.#liveness.holderOf(nodeId) === link) this.#origins.set(nodeId, origin);
     }
     this.#options.store.view((read) => {
-      for (const nodeId of nodeIds) this.#heal(read.get("node", nodeId));
+      for (const nodeId of nodeIds) this.#markReady(read.get("node", nodeId));
     });
     this.#arm();
   }
 
-  async #arrive(hold: Hold, arrival: Arrival, held: () => void = () => {}): Promise<void> {
+  async #arrive(link: Hold, arrival: Arrival, held: () => void = () => {}): Promise<void> {
     const { nodeId } = arrival;
-    if (this.#over) throw new LinkLostError();
-    const first = this.#census.holderOf(nodeId) && this.#origins.get(nodeId);
-    if (first && isOtherMachine(first, arrival)) throw this.#refuseCopy(arrival, first);
+    if (this.#stopped) throw new LinkLostError();
+    const first = this.#liveness.holderOf(nodeId) && this.#origins.get(nodeId);
+    if (first && isOtherMachine(first, arrival)) throw this.#refuseClone(arrival, first);
     if (!this.#limit.admit(nodeId, this.#options.clock.now())) {
       throw unavailable(`node ${nodeId} exceeded rate limit count of registrations`);
     }
-    await lostWithTheTerm(() => this.#registry.register(arrival));
-    if (this.#over) throw new LinkLostError();
-    const earlier = this.#census.arrived(nodeId, hold) as Hold | undefined;
+    await withLinkLostError(() => this.#registry.register(arrival));
+    if (this.#stopped) throw new LinkLostError();
+    const earlier = this.#liveness.arrived(nodeId, link) as Hold | undefined;
     this.#origins.set(nodeId, { instance: arrival.instance, address: arrival.address });
     held();
     earlier?.superseded([nodeId]);
     // The manager disconnected while this was written, so nobody vouches for the node.
-    if (hold.isClosed) this.#census.holderGone(hold, this.#options.clock.now());
+    if (link.isClosed) this.#liveness.holderGone(link, this.#options.clock.now());
     this.#arm();
   }
 
   /** Refuses a copied machine. The status of the node itself reports the copy for as long as the copy tries to connect. */
-  #refuseCopy({ nodeId, address }: Arrival, first: SessionOrigin): Error {
+  #refuseClone({ nodeId, address }: Arrival, first: SessionOrigin): Error {
     const { clock, log } = this.#options;
-    const tell = (message: string) => this.#write([{ nodeId, state: NodeState.READY, message }]);
-    const forget = this.#copied.get(nodeId);
+    const setMessage = (message: string) => this.#write([{ nodeId, state: NodeState.READY, message }]);
+    const forget = this.#cloned.get(nodeId);
     if (forget) forget();
     else
       log(
         `node ${nodeId} is at ${first.address}: a machine at ${address} with the same identity is refused`,
         "warning",
       );
-    this.#copied.set(
+    this.#cloned.set(
       nodeId,
-      clock.after(COPY_REMEMBERED_MS, () => {
-        this.#copied.delete(nodeId);
-        if (!this.#over) tell("");
+      clock.after(CLONE_REPORT_MS, () => {
+        this.#cloned.delete(nodeId);
+        if (!this.#stopped) setMessage("");
       }),
     );
-    tell(
+    setMessage(
       `a machine at ${address} has the identity of this node, which is at ${first.address}; "tsctl leave --force" there ends that`,
     );
     return failedPrecondition(
@@ -186,51 +189,51 @@ export class Registrar {
   }
 
   #report(nodeId: string, reports: readonly StatusReport[]) {
-    if (this.#over) return Promise.reject(new LinkLostError());
-    return lostWithTheTerm(() => this.#statuses.report(nodeId, reports));
+    if (this.#stopped) return Promise.reject(new LinkLostError());
+    return withLinkLostError(() => this.#statuses.report(nodeId, reports));
   }
 
-  #left(hold: Hold, nodeId: string, graceMs: number): void {
-    if (this.#over) return;
-    this.#census.left(nodeId, hold, graceMs, this.#options.clock.now());
+  #left(link: Hold, nodeId: string, graceMs: number): void {
+    if (this.#stopped) return;
+    this.#liveness.left(nodeId, link, graceMs, this.#options.clock.now());
     this.#arm();
   }
 
   /** Writes READY for a node that is held: a state that was written while its session began, or before that session was known, is out of date. */
-  #heal(node: Node | undefined): void {
-    if (!node || node.status?.state === NodeState.READY || !this.#census.holderOf(node.id)) return;
+  #markReady(node: Node | undefined): void {
+    if (!node || node.status?.state === NodeState.READY || !this.#liveness.holderOf(node.id)) return;
     this.#write([{ nodeId: node.id, state: NodeState.READY, message: "" }]);
   }
 
   #removed(nodeId: string): void {
-    this.#census.removed(nodeId);
+    this.#liveness.removed(nodeId);
     this.#origins.delete(nodeId);
     this.#orphans.delete(nodeId);
   }
 
-  #writeVerdicts(nowMs: number, lateMs: number): void {
-    const verdicts = this.#census.look(nowMs, lateMs > this.#period.settings.periodMs);
-    if (verdicts.length > 0) this.#write(verdicts);
+  #checkDeadlines(nowMs: number, lateMs: number): void {
+    const changes = this.#liveness.look(nowMs, lateMs > this.#period.settings.periodMs);
+    if (changes.length > 0) this.#write(changes);
     this.#arm();
   }
 
   /** Writes states, and retries until they are written or the term is over. */
-  #write(verdicts: readonly Verdict[]): void {
-    const holds = ({ nodeId, state }: Verdict) => {
-      const isHeld = this.#census.holderOf(nodeId) !== undefined;
+  #write(changes: readonly Verdict[]): void {
+    const isStillValid = ({ nodeId, state }: Verdict) => {
+      const isHeld = this.#liveness.holderOf(nodeId) !== undefined;
       return isHeld === (state === NodeState.READY);
     };
-    this.#registry.mark(verdicts, holds).catch((error: unknown) => {
-      if (this.#over || isTermOver(error)) return;
-      this.#options.log(`dispatcher: the states of ${verdicts.length} nodes cannot be written: ${error}`, "warning");
+    this.#registry.mark(changes, isStillValid).catch((error: unknown) => {
+      if (this.#stopped || isTermOver(error)) return;
+      this.#options.log(`dispatcher: the states of ${changes.length} nodes cannot be written: ${error}`, "warning");
       this.#options.clock.after(RETRY_MS, () => {
-        if (!this.#over) this.#write(verdicts);
+        if (!this.#stopped) this.#write(changes);
       });
     });
   }
 
   /** Keeps the deadline at which a node that stays DOWN loses its tasks. */
-  #watchPatience({ id, status, meta }: Node): void {
+  #updateOrphanDeadline({ id, status, meta }: Node): void {
     if (status?.state !== NodeState.DOWN) this.#orphans.delete(id);
     else if (!this.#orphans.has(id)) this.#orphans.set(id, timestampMs(meta?.updatedAt) + ORPHAN_AFTER_MS);
   }
@@ -243,8 +246,8 @@ export class Registrar {
   }
 
   #arm(): void {
-    if (this.#over) return;
-    this.#deadlineTimer.set(this.#census.nextMs);
+    if (this.#stopped) return;
+    this.#deadlineTimer.set(this.#liveness.nextMs);
     this.#orphanTimer.set(this.#orphans.nextMs);
   }
 
@@ -255,7 +258,7 @@ export class Registrar {
   }
 }
 
-/** A hold is a manager's link to the leader, on the leader's side, together with the nodes that the manager holds. */
+/** The leader's end of the link to a manager that holds node sessions. */
 export class Hold implements Holder, LeaderLink {
   isClosed = false;
   readonly managerId: string;
@@ -275,7 +278,7 @@ export class Hold implements Holder, LeaderLink {
   }
 }
 
-async function lostWithTheTerm<T>(action: () => Promise<T>): Promise<T> {
+async function withLinkLostError<T>(action: () => Promise<T>): Promise<T> {
   try {
     return await action();
   } catch (error) {

@@ -1,7 +1,4 @@
-/**
- * The relay client is the side of the relay that managers use which do not lead: one stream to the leader carries everything that their nodes report,
- * in batches.
- */
+/** The follower's end of the session relay: one stream to the leader carries everything that its nodes report, in batches. */
 import { type Client, type ClientDuplexStream, type ServiceError, status } from "@grpc/grpc-js";
 import {
   type RefusedReport,
@@ -31,8 +28,9 @@ export interface RelayClientOptions {
   readonly lost: (reason: string, isUnknown: boolean) => void;
 }
 
+/** How long events are collected, so that those of many nodes share a message at little added latency. */
 const FLUSH_MS = 2;
-/** These limits apply to one batch. */
+/** The limits on events and task reports in one batch keep a single message from blocking the leader's event loop for long. */
 const MAX_EVENTS = 500;
 const MAX_REPORTS = 1000;
 
@@ -42,7 +40,7 @@ interface Answer {
   readonly refused: readonly RefusedReport[];
 }
 
-interface Question {
+interface PendingRequest {
   /** Called at once when the answer arrives. */
   readonly held: () => void;
   readonly resolve: (answer: Answer) => void;
@@ -52,12 +50,12 @@ interface Question {
 export class RelayClient implements LeaderLink {
   readonly #options: RelayClientOptions;
   readonly #stream: ClientDuplexStream<RelayBatch, RelayAnswer>;
-  readonly #questions = new Map<number, Question>();
+  readonly #requests = new Map<number, PendingRequest>();
   #events: RelayEvent[] = [];
   #number = 0;
   #isReady = false;
   #isBlocked = false;
-  #over = false;
+  #closed = false;
   #timer: NodeJS.Timeout | undefined;
   #cancelInterval: () => void = () => {};
 
@@ -79,45 +77,45 @@ export class RelayClient implements LeaderLink {
   claim(held: readonly HeldNode[]): void {
     const nodeIds = held.map(({ nodeId }) => nodeId);
     const origins = held.map(({ origin }) => origin ?? { instance: "", address: "" });
-    this.#tell({ event: { $case: "held", value: { nodeIds, origins } } });
+    this.#enqueue({ event: { $case: "held", value: { nodeIds, origins } } });
     this.#flush();
     this.#cancelInterval();
-    this.#keepHeard();
+    this.#scheduleKeepalive();
   }
 
   async arrive(arrival: Arrival, held?: () => void): Promise<void> {
-    const { version } = await this.#ask((number) => ({ $case: "arrival", value: { number, ...arrival } }), held);
+    const { version } = await this.#request((number) => ({ $case: "arrival", value: { number, ...arrival } }), held);
     await this.#options.whenApplied(version);
   }
 
   async report(nodeId: string, updates: readonly StatusReport[]): Promise<readonly RefusedReport[]> {
-    const { refused } = await this.#ask((number) => ({ $case: "tasks", value: { number, nodeId, updates } }));
+    const { refused } = await this.#request((number) => ({ $case: "tasks", value: { number, nodeId, updates } }));
     return refused;
   }
 
   left(nodeId: string, graceMs: number): void {
-    this.#tell({ event: { $case: "left", value: { nodeId, graceMs: Math.round(graceMs) } } });
+    this.#enqueue({ event: { $case: "left", value: { nodeId, graceMs: Math.round(graceMs) } } });
   }
 
   /** Closes the relay. Requests in flight fail with {@link LinkLostError}. */
   close(): void {
-    if (this.#over) return;
+    if (this.#closed) return;
     this.#end();
     this.#stream.cancel();
   }
 
-  #ask(event: (number: number) => RelayEvent["event"], held: () => void = () => {}): Promise<Answer> {
-    if (this.#over) return Promise.reject(new LinkLostError());
+  #request(event: (number: number) => RelayEvent["event"], held: () => void = () => {}): Promise<Answer> {
+    if (this.#closed) return Promise.reject(new LinkLostError());
     this.#number++;
     const number = this.#number;
     return new Promise((resolve, reject) => {
-      this.#questions.set(number, { held, resolve, reject });
-      this.#tell({ event: event(number) });
+      this.#requests.set(number, { held, resolve, reject });
+      this.#enqueue({ event: event(number) });
     });
   }
 
-  #tell(event: RelayEvent): void {
-    if (this.#over) return;
+  #enqueue(event: RelayEvent): void {
+    if (this.#closed) return;
     this.#events.push(event);
     this.#timer ??= setTimeout(() => this.#flush(), FLUSH_MS);
   }
@@ -126,7 +124,7 @@ export class RelayClient implements LeaderLink {
   #flush(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    if (this.#isBlocked || this.#over || this.#events.length === 0) return;
+    if (this.#isBlocked || this.#closed || this.#events.length === 0) return;
     const end = batchEnd(this.#events);
     const batch = this.#events.slice(0, end);
     this.#events = this.#events.slice(end);
@@ -138,15 +136,15 @@ export class RelayClient implements LeaderLink {
     if (!this.#stream.write({ events })) this.#isBlocked = true;
   }
 
-  #keepHeard(): void {
+  #scheduleKeepalive(): void {
     this.#cancelInterval = this.#options.clock.after(RELAY_INTERVAL_MS, () => {
       if (!this.#isBlocked) this.#write([]);
-      this.#keepHeard();
+      this.#scheduleKeepalive();
     });
   }
 
   #received({ results, superseded }: RelayAnswer): void {
-    if (this.#over) return;
+    if (this.#closed) return;
     if (!this.#isReady) {
       this.#isReady = true;
       this.#options.ready();
@@ -154,29 +152,29 @@ export class RelayClient implements LeaderLink {
     // These come before the results, which were answered later: a node that has returned to this manager is held again.
     if (superseded.length > 0) this.#options.superseded(superseded);
     for (const { number, code, text, version, refused } of results) {
-      const question = this.#questions.get(number);
-      if (!question) continue;
-      this.#questions.delete(number);
+      const request = this.#requests.get(number);
+      if (!request) continue;
+      this.#requests.delete(number);
       if (code === status.OK) {
-        question.held();
-        question.resolve({ version, refused });
-      } else question.reject(new StatusError(code, text));
+        request.held();
+        request.resolve({ version, refused });
+      } else request.reject(new StatusError(code, text));
     }
   }
 
   #lost(reason: string, isUnknown: boolean): void {
-    if (this.#over) return;
+    if (this.#closed) return;
     this.#end();
     this.#options.lost(reason, isUnknown);
   }
 
   #end(): void {
-    this.#over = true;
+    this.#closed = true;
     clearTimeout(this.#timer);
     this.#cancelInterval();
     this.#events = [];
-    for (const { reject } of this.#questions.values()) reject(new LinkLostError());
-    this.#questions.clear();
+    for (const { reject } of this.#requests.values()) reject(new LinkLostError());
+    this.#requests.clear();
   }
 }
 

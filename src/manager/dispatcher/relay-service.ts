@@ -30,11 +30,13 @@ export interface RelayServiceOptions {
   readonly log: Log;
 }
 
-/** Each manager sends something at this interval. */
+/** The keepalive interval of the relay. It is well below the default heartbeat period, so a lost manager is noticed before its nodes' grace ends. */
 export const RELAY_INTERVAL_MS = 1000;
-const SILENCE_MS = 3 * RELAY_INTERVAL_MS;
-/** One manager may have this many unanswered requests: one arrival and one batch of reports for each of its nodes. */
+/** A relay is closed after three missed keepalives, so that one late message does not end it. */
+const KEEPALIVE_TIMEOUT_MS = 3 * RELAY_INTERVAL_MS;
+/** The limit on unanswered requests of one manager. Each node has at most a registration and a batch of reports pending, so this allows 50,000 nodes. */
 const MAX_UNANSWERED = 100_000;
+/** The limit on results in one message keeps it from blocking the follower's event loop for long. */
 const MAX_RESULTS_AT_ONCE = 1000;
 
 /** A manager reads which sessions are over before it reads the results in the same batch. */
@@ -56,7 +58,7 @@ interface Relay {
 export class RelayService {
   readonly #options: RelayServiceOptions;
   readonly #relays = new Map<string, Relay>();
-  #over: Error | undefined;
+  #stopReason: Error | undefined;
   #cancelWatch: () => void = () => {};
 
   constructor(options: RelayServiceOptions) {
@@ -64,12 +66,12 @@ export class RelayService {
   }
 
   start(): void {
-    this.#watch();
+    this.#checkKeepalives();
   }
 
   /** Stops the service at once. */
   stop(reason: Error): void {
-    this.#over = reason;
+    this.#stopReason = reason;
     this.#cancelWatch();
     for (const relay of [...this.#relays.values()]) relay.stream.end(reason);
   }
@@ -84,7 +86,7 @@ export class RelayService {
   }
 
   #accept(stream: ResponseStream<RelayAnswer>): RequestListener<RelayBatch> {
-    if (this.#over) throw this.#over;
+    if (this.#stopReason) throw this.#stopReason;
     const { registrar, identity, clock } = this.#options;
     const { nodeId } = identity.identify(stream.context);
     this.#relays.get(nodeId)?.stream.end(aborted("the manager has begun another relay"));
@@ -93,7 +95,7 @@ export class RelayService {
       // Earlier results must be read first, because a node may have connected there and then to another manager.
       if (last && last.results.length === 0) last.superseded.push(...nodeIds);
       else relay.answers.push({ results: [], superseded: [...nodeIds] });
-      this.#answer(relay);
+      this.#scheduleFlush(relay);
     });
     const relay: Relay = {
       stream,
@@ -108,18 +110,18 @@ export class RelayService {
       if (this.#relays.get(nodeId) === relay) this.#relays.delete(nodeId);
       registrar.close(hold);
     });
-    stream.onDrain(() => this.#answer(relay));
+    stream.onDrain(() => this.#scheduleFlush(relay));
     stream.send({ results: [], superseded: [] });
     return {
       received: ({ events }) => {
         relay.heardMs = clock.now();
-        for (const event of events) this.#take(relay, event);
+        for (const event of events) this.#handleEvent(relay, event);
       },
       ended: () => stream.end(),
     };
   }
 
-  #take(relay: Relay, { event }: RelayEvent): void {
+  #handleEvent(relay: Relay, { event }: RelayEvent): void {
     switch (event?.$case) {
       case "held": {
         const { nodeIds, origins } = event.value;
@@ -128,12 +130,12 @@ export class RelayService {
       }
       case "arrival": {
         const { number, ...arrival } = event.value;
-        this.#ask(relay, number, (held) => relay.hold.arrive(arrival, held).then(() => []));
+        this.#handleRequest(relay, number, (held) => relay.hold.arrive(arrival, held).then(() => []));
         return;
       }
       case "tasks": {
         const { number, nodeId, updates } = event.value;
-        this.#ask(relay, number, () => relay.hold.report(nodeId, reportsOf(updates)));
+        this.#handleRequest(relay, number, () => relay.hold.report(nodeId, reportsOf(updates)));
         return;
       }
       case "left":
@@ -144,8 +146,11 @@ export class RelayService {
     }
   }
 
-  /** @param ask may call `done` before its promise resolves, where the order matters */
-  #ask(relay: Relay, number: number, ask: (done: () => void) => Promise<readonly RefusedReport[]>): void {
+  /**
+   * Runs one relayed request, and queues its result.
+   * @param ask may call `done` before its promise resolves, where the order matters
+   */
+  #handleRequest(relay: Relay, number: number, ask: (done: () => void) => Promise<readonly RefusedReport[]>): void {
     relay.unanswered++;
     let isAnswered = false;
     const answer = (result: Omit<RelayResult, "number" | "version">) => {
@@ -156,7 +161,7 @@ export class RelayService {
       const last = relay.answers.at(-1);
       if (last && last.results.length < MAX_RESULTS_AT_ONCE) last.results.push(full);
       else relay.answers.push({ results: [full], superseded: [] });
-      this.#answer(relay);
+      this.#scheduleFlush(relay);
     };
     ask(() => answer({ code: status.OK, text: "", refused: [] })).then(
       (refused) => answer({ code: status.OK, text: "", refused }),
@@ -171,7 +176,7 @@ export class RelayService {
   }
 
   /** Sends all results of this turn together, or those of several turns while the other manager does not read. */
-  #answer(relay: Relay): void {
+  #scheduleFlush(relay: Relay): void {
     if (relay.isSending || relay.stream.blocked) return;
     relay.isSending = true;
     setImmediate(() => {
@@ -180,22 +185,23 @@ export class RelayService {
       const batch = relay.answers.shift();
       if (!batch) return;
       relay.stream.send(batch);
-      if (relay.answers.length > 0) this.#answer(relay);
+      if (relay.answers.length > 0) this.#scheduleFlush(relay);
     });
   }
 
-  #watch(): void {
+  #checkKeepalives(): void {
     const { clock } = this.#options;
     const nextMs = clock.now() + RELAY_INTERVAL_MS;
     this.#cancelWatch = clock.after(RELAY_INTERVAL_MS, () => {
       const nowMs = clock.now();
       // A manager that was suspended itself has received nothing from others.
-      const isBlind = nowMs - nextMs > RELAY_INTERVAL_MS;
+      const wasSuspended = nowMs - nextMs > RELAY_INTERVAL_MS;
       for (const relay of [...this.#relays.values()]) {
-        if (isBlind) relay.heardMs = nowMs;
-        else if (nowMs - relay.heardMs > SILENCE_MS) relay.stream.end(unavailable("nothing was heard of the manager"));
+        if (wasSuspended) relay.heardMs = nowMs;
+        else if (nowMs - relay.heardMs > KEEPALIVE_TIMEOUT_MS)
+          relay.stream.end(unavailable("nothing was heard of the manager"));
       }
-      this.#watch();
+      this.#checkKeepalives();
     });
   }
 }

@@ -3,6 +3,7 @@ import type { SessionOrigin } from "../../api/generated/tswarm/v1/dispatcher.js"
 
 export type { SessionOrigin };
 
+/** A node that has a session with a manager. Its origin tells the node from a cloned machine with the same identity. */
 export interface HeldNode {
   readonly nodeId: string;
   /** Undefined when the manager that holds the session does not report it. */

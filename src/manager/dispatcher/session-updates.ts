@@ -1,4 +1,4 @@
-/** Session updates are what every session is told alike: the cluster's managers, the roots that it trusts, and the keys of its networks. */
+/** Encodes the part of the session message that is the same for all nodes: the cluster's managers, its trusted roots and its network keys. */
 import { isDeepStrictEqual } from "node:util";
 import { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -50,14 +50,14 @@ export class SessionUpdates {
   }
 }
 
-/** Returns whether a change concerns what an agent acts on; its own status is no news to it. */
-export function concernsAgent(node: Node, told: Node): boolean {
+/** Returns whether a change of a node must be sent to its agent. Changes of its status need not be. */
+export function concernsAgent(node: Node, sent: Node): boolean {
   return (
-    !isSame(node.spec, told.spec) ||
-    node.role !== told.role ||
-    !isSame(node.attachments, told.attachments) ||
-    !isSame(node.certificate, told.certificate) ||
-    node.VXLANUDPPort !== told.VXLANUDPPort
+    !isSame(node.spec, sent.spec) ||
+    node.role !== sent.role ||
+    !isSame(node.attachments, sent.attachments) ||
+    !isSame(node.certificate, sent.certificate) ||
+    node.VXLANUDPPort !== sent.VXLANUDPPort
   );
 }
 

@@ -20,6 +20,7 @@ interface NodeReport extends StatusReport {
   readonly nodeId: string;
 }
 
+/** A short wait lets the reports of many nodes share a commit. The queue is large because all nodes may report all their tasks after reconnecting. */
 const BATCH = { gatherMs: 10, enough: 1000, most: 200_000 } as const;
 
 export class StatusCollector {
@@ -36,7 +37,7 @@ export class StatusCollector {
    * @returns the reports that the node had no right to make
    */
   async report(nodeId: string, reports: readonly StatusReport[]): Promise<readonly RefusedReport[]> {
-    const { refused, accepted } = this.#store.view((read) => sorted(nodeId, reports, read));
+    const { refused, accepted } = this.#store.view((read) => partitionReports(nodeId, reports, read));
     if (accepted.length > 0) await this.#batches.add(accepted);
     return refused;
   }
@@ -44,7 +45,7 @@ export class StatusCollector {
 
 const NONE: readonly RefusedReport[] = [];
 
-function sorted(nodeId: string, reports: readonly StatusReport[], read: StoreReader) {
+function partitionReports(nodeId: string, reports: readonly StatusReport[], read: StoreReader) {
   const accepted: NodeReport[] = [];
   let refused = NONE;
   for (const { taskId, status } of reports) {

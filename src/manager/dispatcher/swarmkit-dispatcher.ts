@@ -44,19 +44,19 @@ export function swarmKitDispatcher(dispatcher: Dispatcher, log: Log) {
       ),
       assignments: serverStream(
         ({ sessionId }: AssignmentsRequest, stream: ResponseStream<Buffer>) =>
-          tell(sessionId, stream, (agentSession, outlet) => agentSession.tellAssignments(outlet)),
+          serveAssignments(sessionId, stream, (agentSession, outlet) => agentSession.tellAssignments(outlet)),
         log,
       ),
       tasks: serverStream(
         ({ sessionId }: TasksRequest, stream: ResponseStream<Buffer>) =>
-          tell(sessionId, stream, (agentSession, outlet) => agentSession.tellTasks(outlet)),
+          serveAssignments(sessionId, stream, (agentSession, outlet) => agentSession.tellTasks(outlet)),
         log,
       ),
     },
     log,
   );
 
-  function tell(
+  function serveAssignments(
     sessionId: string,
     stream: ResponseStream<Buffer>,
     begin: (agentSession: AgentSession, outlet: Outlet) => void,

@@ -1,4 +1,4 @@
-/** A task's needs are the secrets and configs without which it cannot run. The module is pure. */
+/** Finds a task's dependencies: the secrets and configs without which it cannot run. The module is pure. */
 import type { Config, Secret, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -27,7 +27,7 @@ export function needsOf(task: Task): readonly Need[] {
 }
 
 /**
- * Returns the object that a node is given for a need. Payloads with placeholders are sent as they are: the node that runs the task fills them in.
+ * Returns the secret or config to send for a dependency. Templates are sent as they are: the node that runs the task expands them.
  * @returns undefined for a deleted object, and for a secret whose value only a driver knows
  */
 export function neededObject({ kind, id }: Need, read: StoreReader): NeededObject | undefined {

@@ -26,7 +26,10 @@ export class WriteBatches<Item> {
   #gathering: Batch<Item> | undefined;
   #writing: Promise<void> = Promise.resolve();
 
-  /** @param write may run several times for one item */
+  /**
+   * Creates a batcher that applies `write` to each item in a transaction.
+   * @param write may run several times for one item
+   */
   constructor(store: Store, settings: BatchSettings, write: (tx: Transaction, item: Item) => void) {
     this.#store = store;
     this.#settings = settings;

@@ -13,7 +13,9 @@ import type { RandomBytes } from "../../store/object-id.js";
 /** The subsystems have SwarmKit's names. */
 export const SUBSYSTEMS = ["networking:gossip", "networking:ipsec"] as const;
 
+/** Each ring has three keys, as in SwarmKit, so that nodes that are one rotation apart still share keys. */
 const RING_SIZE = 3;
+/** The key length of AES-128-GCM. */
 const KEY_BYTES = 16;
 
 /** Returns when the ring was rotated last, in milliseconds since 1970; undefined without keys, or when they do not say. */
@@ -25,7 +27,7 @@ export function hasAllKeys(cluster: Cluster): boolean {
   return SUBSYSTEMS.every((subsystem) => ringOf(cluster.networkBootstrapKeys, subsystem).length === RING_SIZE);
 }
 
-/** @returns the cluster with its rings filled up, and everything else unchanged */
+/** Returns the cluster with its rings filled up, and everything else unchanged. */
 export function withAllKeys(cluster: Cluster, random: RandomBytes, nowMs: number): Cluster {
   let next = cluster;
   for (let count = 0; count < RING_SIZE && !hasAllKeys(next); count++) {
@@ -34,7 +36,7 @@ export function withAllKeys(cluster: Cluster, random: RandomBytes, nowMs: number
   return next;
 }
 
-/** @returns the cluster with a new key in each ring */
+/** Rotates the keys: returns the cluster with a new key in place of the oldest one of each ring. */
 export function turned(cluster: Cluster, random: RandomBytes, nowMs: number): Cluster {
   return withNewKeys(cluster, random, nowMs, () => true);
 }

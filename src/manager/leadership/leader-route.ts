@@ -4,7 +4,7 @@ import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 
-interface Way {
+interface Connection {
   readonly address: string;
   readonly client: Client;
 }
@@ -12,15 +12,18 @@ interface Way {
 export class LeaderRoute {
   readonly #raft: Raft<unknown>;
   readonly #channelTo: (address: string) => Client;
-  #way: Way | undefined;
+  #connection: Connection | undefined;
 
-  /** @param channelTo opens a channel to the manager at an address; on it, this manager vouches for the callers whose requests it forwards */
+  /**
+   * Creates a route that connects on first use.
+   * @param channelTo opens a channel to the manager at an address; on it, this manager vouches for the callers whose requests it forwards
+   */
   constructor(raft: Raft<unknown>, channelTo: (address: string) => Client) {
     this.#raft = raft;
     this.#channelTo = channelTo;
   }
 
-  /** @returns undefined while there is no leader, or while this manager leads */
+  /** Returns the client of the leader; undefined while there is no leader, or while this manager leads. */
   target(): ProxyTarget | undefined {
     const { leader } = this.#raft.leadership;
     if (leader === NOBODY || leader === this.#raft.id) return undefined;
@@ -29,16 +32,16 @@ export class LeaderRoute {
   }
 
   close(): void {
-    this.#way?.client.close();
-    this.#way = undefined;
+    this.#connection?.client.close();
+    this.#connection = undefined;
   }
 
   /** Returns a client for the address. Calls in flight on an older channel continue until they end. */
   #clientTo(address: string): Client {
-    if (this.#way?.address !== address) {
-      this.#way?.client.close();
-      this.#way = { address, client: this.#channelTo(address) };
+    if (this.#connection?.address !== address) {
+      this.#connection?.client.close();
+      this.#connection = { address, client: this.#channelTo(address) };
     }
-    return this.#way.client;
+    return this.#connection.client;
   }
 }

@@ -1,9 +1,9 @@
-/** A leader wait holds calls back during an election, which takes a moment: long enough for an election where all is well, and no longer. */
+/** Holds calls back while there is no leader, for as long as a normal election takes. */
 import { Timeout } from "../../api/timers/timeout.js";
 
 export class LeaderWait {
   readonly #hasLeader: () => boolean;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   #change: Promise<void> = Promise.resolve();
   #changed: () => void = () => {};
   /** The last time at which there was a known leader, by performance.now(). */
@@ -12,12 +12,13 @@ export class LeaderWait {
   #giveUpAt: number | undefined;
 
   /**
+   * Creates a wait whose timeout counts from the last time that a leader was seen.
    * @param hasLeader tells whether calls can be served, here or by another manager
-   * @param patienceMs how long calls wait; after that none waits until there is a leader again
+   * @param timeoutMs how long calls wait; after that none waits until there is a leader again
    */
-  constructor(hasLeader: () => boolean, patienceMs: number) {
+  constructor(hasLeader: () => boolean, timeoutMs: number) {
     this.#hasLeader = hasLeader;
-    this.#patienceMs = patienceMs;
+    this.#timeoutMs = timeoutMs;
     this.#renew();
   }
 
@@ -35,7 +36,7 @@ export class LeaderWait {
       this.#leaderSeenAt = performance.now();
       return undefined;
     }
-    const leftMs = this.#leaderSeenAt + this.#patienceMs - performance.now();
+    const leftMs = this.#leaderSeenAt + this.#timeoutMs - performance.now();
     return leftMs > 0 ? this.#until(leftMs) : undefined;
   }
 
@@ -45,7 +46,7 @@ export class LeaderWait {
    * changes
    */
   waitForChange(): Promise<void> | undefined {
-    this.#giveUpAt ??= performance.now() + this.#patienceMs;
+    this.#giveUpAt ??= performance.now() + this.#timeoutMs;
     const leftMs = this.#giveUpAt - performance.now();
     if (leftMs <= 0) return undefined;
     const timeout = new Timeout(leftMs);

@@ -3,7 +3,7 @@ import type { Leadership } from "../../raft/node/raft.js";
 import type { Clock } from "../../store/clock.js";
 import { isTermOver } from "./term-over.js";
 
-/** A term is what is started and stopped; see LeaderTerm. */
+/** The work that runs while this manager leads; see LeaderTerm. */
 export interface Term {
   start(): Promise<void>;
   /** Stops the term, at once where it matters; this may happen in the middle of a start. */
@@ -17,6 +17,7 @@ interface Entry<T> {
   running: boolean;
 }
 
+/** The delay after a term failed to start. Nothing is scheduled meanwhile, so it is only long enough to avoid a busy loop. */
 const RETRY_MS = 1000;
 
 export class Terms<T extends Term> {
@@ -32,6 +33,7 @@ export class Terms<T extends Term> {
   #cancelRetry: () => void = () => {};
 
   /**
+   * Creates a runner without a term.
    * @param onFailure called when a term could not start although this manager leads; the start is retried after a second
    * @param onChange called when a term has started or ended
    */
@@ -81,13 +83,13 @@ export class Terms<T extends Term> {
       (error: unknown) => {
         if (this.#entry !== entry || isTermOver(error)) return;
         this.#onFailure(error);
-        this.#cancelRetry = this.#clock.after(RETRY_MS, () => this.#again(number));
+        this.#cancelRetry = this.#clock.after(RETRY_MS, () => this.#restart(number));
       },
     );
   }
 
   /** Starts the term again from the beginning, with nothing of the first attempt. */
-  #again(number: number): void {
+  #restart(number: number): void {
     this.#end(new Error("its work could not begin"));
     this.#ending.then(() => {
       if (this.#wanted === number && !this.#entry) this.#begin(number);

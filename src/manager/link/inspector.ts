@@ -14,6 +14,7 @@ import { unary } from "../../api/server-call.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "./link-service.js";
 
+/** How long a node has to answer. The user waits for the slowest node, so a hung one must not delay the result for long. */
 const OBSERVE_TIMEOUT_MS = 5000;
 
 export class Inspector {

@@ -7,8 +7,9 @@ import { resourceExhausted } from "../../api/status-error.js";
 import { isOwnRow, type NodeScope } from "./node-scope.js";
 import type { ManagerRelayMachine } from "./relay-machine.js";
 
-/** These limits apply to everything that one node subscribes to and publishes, allowed or not. */
+/** The limit on networks that one node subscribes to, authorized or not. It is far above normal use, and bounds the memory that a faulty node can take. */
 export const MAX_NETWORKS = 4096;
+/** The limit on rows that one node publishes, authorized or not. It allows thousands of tasks on several networks each, and bounds the leader's memory. */
 export const MAX_ROWS = 16_384;
 
 interface Gate {
@@ -37,7 +38,10 @@ export class LinkGate {
     this.#machine.linkDown(nodeId);
   }
 
-  /** @throws StatusError RESOURCE_EXHAUSTED */
+  /**
+   * Subscribes a node to those of the networks that it is authorized for.
+   * @throws StatusError RESOURCE_EXHAUSTED
+   */
   subscribe(nodeId: string, networkIds: readonly string[]): void {
     const gate = this.#gates.get(nodeId);
     if (!gate) return;
@@ -46,7 +50,10 @@ export class LinkGate {
     this.#machine.subscribe(nodeId, allowed(gate));
   }
 
-  /** @throws StatusError RESOURCE_EXHAUSTED */
+  /**
+   * Passes those of a node's rows to the relay that it is authorized to publish.
+   * @throws StatusError RESOURCE_EXHAUSTED
+   */
   update(nodeId: string, update: EndpointUpdate): void {
     const gate = this.#gates.get(nodeId);
     if (!gate) return;

@@ -31,9 +31,10 @@ export interface LinkServiceOptions {
   readonly log: Log;
 }
 
+/** How long row changes are collected, so that a burst becomes one message at little added latency. */
 const FLUSH_DELAY_MS = 3;
-/** A new manager waits this long for nodes that it knows of before it tells others that their rows are removed. */
-const TAKEOVER_PATIENCE_MS = 15_000;
+/** How long a new leader waits for known nodes to publish their rows before it sends complete updates without them. It equals the default heartbeat grace. */
+const TAKEOVER_TIMEOUT_MS = 15_000;
 
 /** Combines what happens within a few milliseconds into one action. It only paces I/O: no decision depends on it. */
 class Coalescer {
@@ -75,16 +76,16 @@ export class LinkService {
   readonly #gate = new LinkGate(this.#machine);
   readonly #links = new Map<string, LinkEntry>();
   /** Linked nodes whose allowed scope must be read again from the store. */
-  readonly #unlooked = new Set<string>();
+  readonly #staleScopes = new Set<string>();
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#send());
   /** Listeners that are called when a node's agent has said hello, by node id. */
-  readonly #expected = new Map<string, Set<() => void>>();
+  readonly #helloListeners = new Map<string, Set<() => void>>();
   #ingressId: string | undefined;
   #requestId = 0;
   /** The reason why the service has stopped. */
-  #over: Error | undefined;
+  #stopReason: Error | undefined;
   #endWatch: () => void = () => {};
-  #endPatience: () => void = () => {};
+  #cancelTakeoverTimeout: () => void = () => {};
 
   constructor(options: LinkServiceOptions) {
     this.#options = options;
@@ -96,12 +97,12 @@ export class LinkService {
       (read) => this.#begin(read),
       [{ kind: "service" }, { kind: "node" }, { kind: "network" }],
       (events) => {
-        for (const event of events) this.#noticed(event);
+        for (const event of events) this.#handleEvent(event);
         this.#flush.trigger();
       },
     );
     this.#endWatch = end;
-    this.#endPatience = clock.after(TAKEOVER_PATIENCE_MS, () => {
+    this.#cancelTakeoverTimeout = clock.after(TAKEOVER_TIMEOUT_MS, () => {
       this.#machine.stopExpecting();
       this.#flush.trigger();
     });
@@ -109,12 +110,12 @@ export class LinkService {
 
   /** Stops the service at once; it accepts nothing afterwards. */
   stop(reason: Error = unavailable("the manager is stopping")): void {
-    this.#over = reason;
+    this.#stopReason = reason;
     this.#endWatch();
-    this.#endPatience();
+    this.#cancelTakeoverTimeout();
     this.#flush.stop();
     for (const nodeId of [...this.#links.keys()]) this.#close(nodeId, reason);
-    for (const heard of [...this.#expected.values()].flatMap((listeners) => [...listeners])) heard();
+    for (const notify of [...this.#helloListeners.values()].flatMap((listeners) => [...listeners])) notify();
   }
 
   /** Creates the handlers of the gRPC service that {@link LINK_SERVICE} defines. */
@@ -148,11 +149,12 @@ export class LinkService {
 
   /**
    * Tells a node's agent that there is a call for it.
-   * @param patienceMs how long to wait for an agent that is not linked at present
+   * @param timeoutMs how long to wait for an agent that is not linked at present
    * @returns "away" when the agent has not connected in that time, "older" when it takes no calls
    */
-  async call(nodeId: string, call: NodeCall, patienceMs: number): Promise<"told" | "away" | "older"> {
-    if (this.#links.get(nodeId)?.takesCalls === undefined && !this.#over) await this.#hello(nodeId, patienceMs);
+  async call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away" | "older"> {
+    if (this.#links.get(nodeId)?.takesCalls === undefined && !this.#stopReason)
+      await this.#waitForHello(nodeId, timeoutMs);
     const link = this.#links.get(nodeId);
     if (link?.takesCalls === undefined) return "away";
     if (!link.takesCalls) return "older";
@@ -161,18 +163,18 @@ export class LinkService {
   }
 
   /** Resolves when the agent has said hello, or when the time is up. */
-  async #hello(nodeId: string, patienceMs: number): Promise<void> {
-    const listeners = this.#expected.get(nodeId) ?? new Set();
-    this.#expected.set(nodeId, listeners);
+  async #waitForHello(nodeId: string, timeoutMs: number): Promise<void> {
+    const listeners = this.#helloListeners.get(nodeId) ?? new Set();
+    this.#helloListeners.set(nodeId, listeners);
     await new Promise<void>((resolve) => {
-      const cancel = this.#options.clock.after(patienceMs, () => heard());
-      const heard = () => {
+      const cancel = this.#options.clock.after(timeoutMs, () => notify());
+      const notify = () => {
         cancel();
-        listeners.delete(heard);
-        if (listeners.size === 0) this.#expected.delete(nodeId);
+        listeners.delete(notify);
+        if (listeners.size === 0) this.#helloListeners.delete(nodeId);
         resolve();
       };
-      listeners.add(heard);
+      listeners.add(notify);
     });
   }
 
@@ -184,7 +186,7 @@ export class LinkService {
     this.#machine.expect(alive.map(({ id }) => id));
   }
 
-  #noticed(event: StoreEvent): void {
+  #handleEvent(event: StoreEvent): void {
     if (event.kind === "service") {
       if (event.action === "remove") this.#machine.serviceChanged(event.object.id, []);
       else this.#serviceChanged(event.object);
@@ -194,7 +196,7 @@ export class LinkService {
         // A link that is still open must begin anew, so that its agent publishes all its rows again.
         this.#close(event.object.id, unavailable(`node ${event.object.id} counts as down`));
       } else if (event.previous?.attachments !== event.object.attachments && this.#links.has(event.object.id)) {
-        this.#unlooked.add(event.object.id);
+        this.#staleScopes.add(event.object.id);
       }
     } else if (event.kind === "network" && event.object.spec?.ingress) {
       const ingressId = event.action === "remove" ? undefined : event.object.id;
@@ -202,7 +204,7 @@ export class LinkService {
       if (ingressId === this.#ingressId) return;
       this.#ingressId = ingressId;
       for (const service of this.#options.store.view((read) => read.all("service"))) this.#serviceChanged(service);
-      for (const nodeId of this.#links.keys()) this.#unlooked.add(nodeId);
+      for (const nodeId of this.#links.keys()) this.#staleScopes.add(nodeId);
     }
   }
 
@@ -210,7 +212,7 @@ export class LinkService {
     const concerns = (event: StoreEvent) =>
       event.kind === "task" && changesScope(event.object, event.action === "update" ? event.previous : undefined);
     if (!events.some(concerns)) return;
-    this.#unlooked.add(nodeId);
+    this.#staleScopes.add(nodeId);
     this.#flush.trigger();
   }
 
@@ -219,7 +221,7 @@ export class LinkService {
   }
 
   #accept(stream: ResponseStream<ManagerMessage>): RequestListener<AgentMessage> {
-    if (this.#over) throw this.#over;
+    if (this.#stopReason) throw this.#stopReason;
     const { nodeId } = this.#options.identity.identify(stream.context);
     this.#close(nodeId, aborted("the node has begun another link"));
     const { seen: scope, end: endWatch } = this.#options.store.viewAndWatch(
@@ -256,7 +258,7 @@ export class LinkService {
           throw invalidArgument(`the link of node ${nodeId} says that it is of node ${message.value.nodeId}`);
         }
         link.takesCalls = message.value.takesCalls;
-        for (const heard of [...(this.#expected.get(nodeId) ?? [])]) heard();
+        for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
         return;
       case "subscription":
         this.#gate.subscribe(nodeId, message.value.networkIds);
@@ -276,13 +278,13 @@ export class LinkService {
   }
 
   #send(): void {
-    for (const nodeId of this.#unlooked) {
+    for (const nodeId of this.#staleScopes) {
       this.#gate.scopeChanged(
         nodeId,
         this.#options.store.view((read) => nodeScope(read, nodeId, this.#ingressId)),
       );
     }
-    this.#unlooked.clear();
+    this.#staleScopes.clear();
     for (const { nodeId, message } of this.#machine.flush()) {
       const stream = this.#links.get(nodeId)?.stream;
       if (!stream) continue;
@@ -302,7 +304,7 @@ export class LinkService {
     const link = this.#links.get(nodeId)!;
     link.endWatch();
     this.#links.delete(nodeId);
-    this.#unlooked.delete(nodeId);
+    this.#staleScopes.delete(nodeId);
     this.#gate.linkDown(nodeId);
     for (const answer of [...link.answers.values()]) answer(new Error("the link to the node's agent broke"));
     this.#flush.trigger();

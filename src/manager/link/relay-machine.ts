@@ -17,7 +17,10 @@ export interface RelayOutput {
   readonly message: ManagerMessage;
 }
 
-/** A link with more pending changes than this gets all rows again instead. */
+/**
+ * A link with more pending changes than this gets all rows again instead. That bounds the backlog of a slow link, and is high enough that ordinary
+ * bursts stay incremental.
+ */
 const MAX_PENDING = 4096;
 
 interface Link {
@@ -131,13 +134,13 @@ export class ManagerRelayMachine {
     for (const key of this.rows.rowsOfService(serviceId)) {
       if (kept.has(key)) continue;
       const removed = this.rows.removeService(key);
-      if (removed) this.#tell(removed.networkId, (link) => link.services.add(key));
+      if (removed) this.#notifySubscribers(removed.networkId, (link) => link.services.add(key));
     }
     for (const row of rows) {
       const key = serviceKey(row);
       if (sameRow(this.rows.services.get(key), row)) continue;
       this.rows.putService(row);
-      this.#tell(row.networkId, (link) => link.services.add(key));
+      this.#notifySubscribers(row.networkId, (link) => link.services.add(key));
     }
   }
 
@@ -148,7 +151,7 @@ export class ManagerRelayMachine {
     for (const id of this.rows.endpointsOfNode(nodeId)) this.#removeEndpoint(id);
   }
 
-  /** @returns whether {@link flush} has something to send */
+  /** Returns whether {@link flush} has something to send. */
   get hasOutput(): boolean {
     for (const { ownerNodeId } of this.#applied.values()) {
       if (this.#links.get(ownerNodeId)?.blocked === false) return true;
@@ -236,7 +239,7 @@ export class ManagerRelayMachine {
     }
     if (known && known.networkId !== endpoint.networkId) this.#removeEndpoint(endpoint.id);
     this.rows.putEndpoint(endpoint);
-    this.#tell(endpoint.networkId, (link) => link.endpoints.add(endpoint.id));
+    this.#notifySubscribers(endpoint.networkId, (link) => link.endpoints.add(endpoint.id));
     const others = [...(this.#subscribers.get(endpoint.networkId) ?? [])].filter((id) => id !== endpoint.nodeId);
     this.#markApplied(this.#acknowledgements.begin(row, this.#revision, others));
   }
@@ -245,10 +248,10 @@ export class ManagerRelayMachine {
     const removed = this.rows.removeEndpoint(id);
     if (!removed) return;
     this.#acknowledgements.cancel(id);
-    this.#tell(removed.networkId, (link) => link.endpoints.add(id));
+    this.#notifySubscribers(removed.networkId, (link) => link.endpoints.add(id));
   }
 
-  #tell(networkId: string, note: (link: Link) => void): void {
+  #notifySubscribers(networkId: string, note: (link: Link) => void): void {
     this.#revision++;
     for (const nodeId of this.#subscribers.get(networkId) ?? []) {
       const link = this.#links.get(nodeId)!;

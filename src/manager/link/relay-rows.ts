@@ -36,7 +36,7 @@ export class RelayRows {
     add(this.#endpointsByNode, endpoint.nodeId, endpoint.id);
   }
 
-  /** @returns the row that was removed */
+  /** Removes an endpoint row, and returns it. */
   removeEndpoint(id: string): Endpoint | undefined {
     const endpoint = this.endpoints.get(id);
     if (!endpoint) return undefined;

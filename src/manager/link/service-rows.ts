@@ -11,7 +11,7 @@ import { canonicalIp } from "../../model/address.js";
 import { serviceNetworks } from "../../model/service-networks.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
-/** @returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done */
+/** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */
 export function serviceRows(service: Service, ingressId: string | undefined): readonly ServiceRow[] {
   const isVirtual = (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const { four, six } = virtualAddresses(service);

@@ -3,7 +3,7 @@ import type { SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1
 import type { ResponseStream } from "../../api/server-call.js";
 import { aborted, resourceExhausted } from "../../api/status-error.js";
 
-/** A node that leaves this many messages unread is disconnected. */
+/** A node that leaves this many messages unread is disconnected. That is several times what opening and closing all allowed subscriptions sends. */
 const MAX_UNREAD = 10_000;
 
 interface Listener {
@@ -15,7 +15,10 @@ export class Listeners {
   readonly #listeners = new Map<string, Listener>();
   readonly #left: (nodeId: string) => void;
 
-  /** @param left called when a node no longer listens */
+  /**
+   * Creates an empty set of listeners.
+   * @param left called when a node no longer listens
+   */
   constructor(left: (nodeId: string) => void) {
     this.#left = left;
   }
@@ -45,7 +48,10 @@ export class Listeners {
     });
   }
 
-  /** @returns false when the node does not listen */
+  /**
+   * Sends a subscription message to a node.
+   * @returns false when the node does not listen
+   */
   tell(nodeId: string, message: SubscriptionMessage): boolean {
     const listener = this.#listeners.get(nodeId);
     if (!listener) return false;

@@ -35,10 +35,11 @@ export interface LogBrokerOptions {
   readonly log: Log;
 }
 
+/** Each subscription buffers a batch per node, so their number is limited, far above what interactive use needs. */
 const MAX_SUBSCRIPTIONS = 1000;
-/** A longer line must be sent in pieces. */
+/** The longest log line that is accepted. It leaves ample room above the 16 KiB at which agents split lines. */
 const MAX_LINE_BYTES = 64 * 1024;
-/** Batches are limited because gRPC reads some messages ahead. */
+/** The largest batch that is accepted. It bounds the memory per node, since gRPC reads some messages ahead. */
 const MAX_BATCH_BYTES = 1024 * 1024;
 
 export class LogBroker {
@@ -47,7 +48,7 @@ export class LogBroker {
   readonly #listeners = new Listeners((nodeId) => {
     for (const subscription of this.#subscriptions.values()) subscription.unheard(nodeId);
   });
-  #over: Error | undefined;
+  #stopReason: Error | undefined;
 
   constructor(options: LogBrokerOptions) {
     this.#options = options;
@@ -81,21 +82,24 @@ export class LogBroker {
     );
   }
 
-  /** @param reason the error with which all streams end */
+  /**
+   * Stops the broker.
+   * @param reason the error with which all streams end
+   */
   stop(reason: Error): void {
-    this.#over = reason;
+    this.#stopReason = reason;
     for (const subscription of [...this.#subscriptions.values()]) subscription.end(reason);
     this.#listeners.end(reason);
   }
 
   #read({ selector, options }: SubscribeLogsRequest, stream: ResponseStream<SubscribeLogsMessage>): void {
-    if (this.#over) throw this.#over;
+    if (this.#stopReason) throw this.#stopReason;
     const valid = validSelector(selector);
     if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS)
       throw resourceExhausted(`${MAX_SUBSCRIPTIONS} readers of logs are there already: try again when some have gone`);
     const { store, clock, random } = this.#options;
-    const around = { store, clock, listeners: this.#listeners };
-    const subscription = new Subscription(newObjectId(random), valid, options, stream, around);
+    const dependencies = { store, clock, listeners: this.#listeners };
+    const subscription = new Subscription(newObjectId(random), valid, options, stream, dependencies);
     this.#subscriptions.set(subscription.id, subscription);
     stream.onClose(() => {
       this.#subscriptions.delete(subscription.id);
@@ -105,14 +109,14 @@ export class LogBroker {
   }
 
   #listen(stream: ResponseStream<SubscriptionMessage>): void {
-    if (this.#over) throw this.#over;
+    if (this.#stopReason) throw this.#stopReason;
     const { nodeId } = this.#options.identity.identify(stream.context);
     this.#listeners.add(nodeId, stream);
     for (const subscription of this.#subscriptions.values()) subscription.heard(nodeId);
   }
 
   async #publish(requests: AsyncIterable<PublishLogsMessage>, context: CallContext): Promise<PublishLogsResponse> {
-    if (this.#over) throw this.#over;
+    if (this.#stopReason) throw this.#stopReason;
     const { nodeId } = this.#options.identity.identify(context);
     const incoming = requests[Symbol.asyncIterator]();
     const first = await incoming.next();
@@ -156,5 +160,5 @@ function check(nodeId: string, messages: readonly LogMessage[]): void {
   if (bytes > MAX_BATCH_BYTES) throw invalidArgument(`more than ${MAX_BATCH_BYTES} bytes of lines come at once`);
 }
 
-/** The overhead of a line besides its bytes. */
+/** The approximate size of a line's ids and timestamp, which is counted so that a batch of empty lines is bounded too. */
 const LINE_COST_BYTES = 100;

@@ -9,7 +9,9 @@ import { OrderedMerge } from "../../api/logs/ordered-merge.js";
 import type { ResponseStream } from "../../api/server-call.js";
 import { NodeLane } from "./node-lane.js";
 
+/** How many lines are merged between size checks. Even lines of the maximum length then stay below gRPC's default limit of 4 MiB. */
 const BATCH_LINES = 32;
+/** A message is sent at this size: large enough to spread the cost of a message, and small enough for backpressure to act promptly. */
 const BATCH_BYTES = 64 * 1024;
 
 export class MergedOutput {

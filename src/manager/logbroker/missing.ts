@@ -2,6 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import { StatusError } from "../../api/status-error.js";
 
+/** Only a few tasks are named, so that the message stays one readable line. */
 const MAX_NAMED = 5;
 
 /** Returns a text such as "logs of web.1, web.2 and 3 more tasks are missing". */
@@ -12,6 +13,7 @@ export function missingText(node: string, reason: string, tasks: readonly string
   return `node ${node} ${reason}: logs of ${named}${more > 0 ? ` and ${more} more task${more > 1 ? "s" : ""}` : ""} are missing`;
 }
 
+/** Returns the reason why a task without a node has no logs. */
 export function unplacedText(name: string, id: string): string {
   return `task ${name === id ? id : `${name} (${id})`} has not been scheduled`;
 }

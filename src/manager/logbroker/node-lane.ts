@@ -1,4 +1,4 @@
-/** A node lane is one node's part in a subscription: what the node was asked for, how far it has got, and which of its lines wait to be passed on. */
+/** Tracks one node's part in a log subscription: what the node was asked for, how far it has got, and which of its lines wait to be forwarded. */
 import type { LogMessage, LogSubscriptionOptions } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { MergeLane, OrderedMerge } from "../../api/logs/ordered-merge.js";
@@ -18,7 +18,10 @@ export type LaneState =
   /** The node's logs cannot be retrieved; `reason` says why. */
   | "missing";
 
-/** After this many broken streams in a row without a new line, the node is not asked again. */
+/**
+ * After this many broken streams in a row without a new line, the node is not asked again. A few retries cover a reconnect without looping on a broken
+ * node.
+ */
 const MAX_BREAKS = 3;
 
 export class NodeLane {
@@ -31,10 +34,7 @@ export class NodeLane {
   silentMs = 0;
   /** The number of the current publisher; each later one replaces the one before. */
   publisher = 0;
-  /**
-   * True when the node sends a message without lines when it has nothing at present, as tswarm's agents do. With other agents a reader that follows
-   * cannot know, and does not wait for them.
-   */
+  /** Whether the node signals that it is idle by a message without lines, as tswarm's agents do. A following reader does not wait for agents that do not. */
   saysRest = true;
   readonly #tasks = new Map<string, Task>();
   readonly #services = new Set<string>();
@@ -45,10 +45,13 @@ export class NodeLane {
 
   constructor(nodeId: string, merge: OrderedMerge<LogMessage>) {
     this.nodeId = nodeId;
-    this.merge = merge.open(() => this.#usedUp());
+    this.merge = merge.open(() => this.#notifyDrained());
   }
 
-  /** @returns whether the task was not known before */
+  /**
+   * Adds or updates a selected task of the node.
+   * @returns whether the task was not known before
+   */
   add(task: Task): boolean {
     const isNew = !this.#tasks.has(task.id);
     this.#tasks.set(task.id, task);
@@ -86,7 +89,7 @@ export class NodeLane {
     return this.#hasPublished && since ? { ...first, since, tail: TAIL_ALL } : first;
   }
 
-  /** @returns the messages that have not arrived before */
+  /** Drops the messages that were already received before a reconnect, and returns the others. */
   fresh(messages: readonly LogMessage[]): readonly LogMessage[] {
     if (messages.length > 0) this.#hasPublished = true;
     const fresh = messages.filter((message) => this.#resume.take(message));
@@ -96,13 +99,13 @@ export class NodeLane {
 
   /** Resolves when all messages have been passed on; those that an earlier publisher has left go first. */
   async offer(messages: readonly LogMessage[], passOn: () => void): Promise<void> {
-    while (this.merge.isFilled) await this.#whenUsedUp();
+    while (this.merge.isFilled) await this.#whenDrained();
     if (this.state !== "publishing") return;
-    const usedUp = this.#whenUsedUp();
+    const drained = this.#whenDrained();
     this.merge.offer(messages);
     if (!this.saysRest) this.merge.rest();
     passOn();
-    await usedUp;
+    await drained;
   }
 
   /** Prepares for a node that may send again what it has sent before. */
@@ -117,11 +120,11 @@ export class NodeLane {
     return this.#breaks <= MAX_BREAKS;
   }
 
-  #whenUsedUp(): Promise<void> {
+  #whenDrained(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  #usedUp(): void {
+  #notifyDrained(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 }

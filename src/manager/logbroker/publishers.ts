@@ -30,6 +30,7 @@ export interface PublishersDependencies {
   broke(lane: NodeLane): void;
 }
 
+/** A notice is one sentence and bypasses backpressure, so a longer one is truncated. */
 const MAX_NOTICE_BYTES = 512;
 
 export class Publishers {

@@ -1,4 +1,4 @@
-/** These functions find the tasks that a log selector selects, and those of them that can have output. The module is pure. */
+/** Finds the tasks that a log selector selects and those of them that can have output, and describes which logs are missing. The module is pure. */
 import type { LogContext, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -7,9 +7,13 @@ import type { StoreReader } from "../../store/reader.js";
 import type { Selector } from "../../store/watch-hub.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 
+/** Each id adds a watch on the store and is searched linearly, so their number is limited, far above what a command line names. */
 const MAX_IDS = 1000;
 
-/** @throws StatusError (INVALID_ARGUMENT) when the selector names nothing, or too much */
+/**
+ * Validates a log selector, and returns it.
+ * @throws StatusError (INVALID_ARGUMENT) when the selector names nothing, or too much
+ */
 export function validSelector(selector: LogSelector | undefined): LogSelector {
   const count = selector ? selector.serviceIds.length + selector.nodeIds.length + selector.taskIds.length : 0;
   if (!selector || count === 0) throw invalidArgument("log selector must contain at least one service, node or task");

@@ -34,12 +34,14 @@ export interface SubscriptionDependencies {
   readonly listeners: Listeners;
 }
 
+/** The resolution of a subscription's timeouts, which is a quarter of the shortest one. */
 const POLL_INTERVAL_MS = 250;
-/** An agent that has just lost its manager is connected again within this time. */
-const LISTENER_PATIENCE_MS = 4000;
-const ANSWER_PATIENCE_MS = 10_000;
-/** Readers that follow see the lines of other nodes after this time, even when one node does not say that it has nothing. */
-const FOLLOW_PATIENCE_MS = 1000;
+/** How long a node that does not listen is waited for, which lets an agent that has just lost its manager reconnect. */
+const LISTENER_TIMEOUT_MS = 4000;
+/** How long a node may send nothing before its logs count as missing. It may be searching large files, but all other output waits for it. */
+const ANSWER_TIMEOUT_MS = 10_000;
+/** How long a silent node may delay the lines of others when following. A longer wait would order lines better, but the output would no longer feel live. */
+const FOLLOW_TIMEOUT_MS = 1000;
 const DEFAULT_OPTIONS: LogSubscriptionOptions = { streams: [], follow: false, tail: TAIL_ALL, since: undefined };
 
 export class Subscription {
@@ -72,8 +74,8 @@ export class Subscription {
     this.#publishers = new Publishers({
       store: dependencies.store,
       selector,
-      passOn: () => this.#passOn(),
-      say: (context, text) => this.#say(context, text),
+      passOn: () => this.#flush(),
+      say: (context, text) => this.#sendNotice(context, text),
       done: (lane) => this.#done(lane),
       broke: (lane) => this.#broke(lane),
     });
@@ -82,35 +84,39 @@ export class Subscription {
   start(): void {
     if (this.#isOver) return;
     const { store } = this.#deps;
-    this.#output.onDrain(() => this.#passOn());
+    this.#output.onDrain(() => this.#flush());
     const { seen, end } = store.viewAndWatch(
       (read) => selectedTasks(read, this.#selector),
       watched(this.#selector),
       (events) => this.#changed(events),
     );
     this.#endWatch = end;
-    for (const task of seen) this.#see(task);
+    for (const task of seen) this.#handleTask(task);
     for (const nodeId of this.#selector.nodeIds) if (!this.#lanes.has(nodeId)) this.#open(nodeId);
-    for (const lane of this.#lanes.values()) this.#ask(lane);
+    for (const lane of this.#lanes.values()) this.#requestLogs(lane);
     this.#hasStarted = true;
     this.#checkTimeouts();
   }
 
-  /** Asks a node that listens from now on. */
+  /** Sends the subscription to a node that has started to listen. */
   heard(nodeId: string): void {
     const lane = this.#lanes.get(nodeId);
     if (!lane || (lane.state !== "unheard" && !(this.#options.follow && lane.state === "missing"))) return;
-    if (lane.state === "missing") this.#say({ ...NOBODY, nodeId }, `node ${this.#nameOf(nodeId)} is back`);
-    this.#ask(lane);
+    if (lane.state === "missing")
+      this.#sendNotice({ ...EMPTY_CONTEXT, nodeId }, `node ${this.#nameOf(nodeId)} is back`);
+    this.#requestLogs(lane);
   }
 
   /** Handles a node that no longer listens. What it publishes meanwhile still counts. */
   unheard(nodeId: string): void {
     const lane = this.#lanes.get(nodeId);
-    if (lane?.state === "asked") this.#ask(lane);
+    if (lane?.state === "asked") this.#requestLogs(lane);
   }
 
-  /** @throws StatusError for a node that was not asked for logs */
+  /**
+   * Opens the publisher that receives a node's logs.
+   * @throws StatusError for a node that was not asked for logs
+   */
   publisher(nodeId: string): Publisher {
     const lane = this.#lanes.get(nodeId);
     if (!lane || lane.state === "done" || lane.state === "missing")
@@ -135,17 +141,17 @@ export class Subscription {
   #changed(events: readonly StoreEvent[]): void {
     if (this.#isOver) return;
     for (const { kind, object, action } of events) {
-      if (kind === "task" && action !== "remove") this.#see(object);
+      if (kind === "task" && action !== "remove") this.#handleTask(object);
       else if (kind === "task") this.#forget(object);
       else if (kind === "node") {
         const lane = this.#lanes.get(object.id);
         if (lane && (action === "remove" || object.status?.state === NodeState.DOWN)) this.#nodeLost(lane);
       }
     }
-    this.#settle();
+    this.#endIfComplete();
   }
 
-  #see(task: Task): void {
+  #handleTask(task: Task): void {
     if (!isSelected(this.#selector, task)) return;
     if (isUnplaced(task)) this.#unplaced.set(task.id, taskLabel(task));
     else this.#unplaced.delete(task.id);
@@ -156,9 +162,9 @@ export class Subscription {
       if (this.#hasStarted && !this.#options.follow) return;
       lane = this.#open(task.nodeId);
       lane.add(task);
-      if (this.#hasStarted) this.#ask(lane);
+      if (this.#hasStarted) this.#requestLogs(lane);
     } else if (lane.add(task) && this.#options.follow && (lane.state === "done" || lane.state === "missing")) {
-      this.#ask(lane);
+      this.#requestLogs(lane);
     }
   }
 
@@ -173,7 +179,7 @@ export class Subscription {
     return lane;
   }
 
-  #ask(lane: NodeLane): void {
+  #requestLogs(lane: NodeLane): void {
     const { listeners, store } = this.#deps;
     if (listeners.has(lane.nodeId)) {
       lane.state = "asked";
@@ -183,8 +189,8 @@ export class Subscription {
       return;
     }
     const node = store.view((read) => read.get("node", lane.nodeId));
-    if (!node) this.#miss(lane, "was removed from the swarm");
-    else if (node.status?.state !== NodeState.READY) this.#miss(lane, "is not available: it is down");
+    if (!node) this.#markMissing(lane, "was removed from the swarm");
+    else if (node.status?.state !== NodeState.READY) this.#markMissing(lane, "is not available: it is down");
     else this.#await(lane);
   }
 
@@ -193,7 +199,7 @@ export class Subscription {
     lane.silentMs = 0;
     if (this.#options.follow) lane.merge.rest();
     else lane.merge.expect();
-    this.#passOn();
+    this.#flush();
   }
 
   #message(lane: NodeLane) {
@@ -206,22 +212,22 @@ export class Subscription {
   }
 
   #broke(lane: NodeLane): void {
-    if (lane.broke()) this.#ask(lane);
-    else this.#miss(lane, "breaks off each time that it is asked");
+    if (lane.broke()) this.#requestLogs(lane);
+    else this.#markMissing(lane, "breaks off each time that it is asked");
   }
 
   #nodeLost(lane: NodeLane): void {
     // A node that listens is reachable, whatever has become of its session.
     if (lane.state === "done" || lane.state === "missing" || this.#deps.listeners.has(lane.nodeId)) return;
-    this.#miss(lane, "went down");
+    this.#markMissing(lane, "went down");
   }
 
-  #miss(lane: NodeLane, reason: string): void {
+  #markMissing(lane: NodeLane, reason: string): void {
     this.#publishers.end(lane, notFound(`node ${lane.nodeId} is not waited for any more`));
     lane.cut();
     lane.state = "missing";
     lane.reason = lane.isNeeded ? missingText(this.#nameOf(lane.nodeId), reason, lane.sources) : "";
-    if (lane.reason) this.#say({ ...NOBODY, nodeId: lane.nodeId }, lane.reason);
+    if (lane.reason) this.#sendNotice({ ...EMPTY_CONTEXT, nodeId: lane.nodeId }, lane.reason);
     this.#endLane(lane);
   }
 
@@ -229,27 +235,27 @@ export class Subscription {
   #endLane(lane: NodeLane): void {
     if (this.#options.follow) lane.merge.rest();
     else lane.merge.close();
-    this.#passOn();
+    this.#flush();
   }
 
-  #passOn(): void {
+  #flush(): void {
     if (!this.#isOver) this.#output.passOn();
-    this.#settle();
+    this.#endIfComplete();
   }
 
-  #say(context: LogContext | undefined, text: string): void {
-    if (!this.#isOver) this.#output.say(context ?? NOBODY, text, this.#deps.clock.now());
+  #sendNotice(context: LogContext | undefined, text: string): void {
+    if (!this.#isOver) this.#output.say(context ?? EMPTY_CONTEXT, text, this.#deps.clock.now());
   }
 
   /** Ends the stream when nothing more can come. */
-  #settle(): void {
+  #endIfComplete(): void {
     if (this.#isOver || !this.#hasStarted || !this.#output.isEmpty) return;
     const lanes = [...this.#lanes.values()];
     const areOver = lanes.every(({ state }) => state === "done" || state === "missing");
     if (this.#options.follow) {
       const { store } = this.#deps;
       if (!store.view((read) => isExhausted(read, this.#selector))) return;
-      const isQuiet = !this.#output.isAwaiting && this.#output.quietMs > FOLLOW_PATIENCE_MS;
+      const isQuiet = !this.#output.isAwaiting && this.#output.quietMs > FOLLOW_TIMEOUT_MS;
       if (!areOver && !isQuiet) return;
     } else if (!areOver) {
       return;
@@ -268,18 +274,19 @@ export class Subscription {
       lane.silentMs += POLL_INTERVAL_MS;
       const { silentMs } = lane;
       if (lane.state === "unheard") {
-        if (silentMs > LISTENER_PATIENCE_MS) this.#miss(lane, "is not available: its agent takes no log subscriptions");
+        if (silentMs > LISTENER_TIMEOUT_MS)
+          this.#markMissing(lane, "is not available: its agent takes no log subscriptions");
       } else if (!lane.merge.isAwaited) {
       } else if (this.#output.isBlocked) {
         lane.silentMs = 0;
-      } else if (follow && silentMs > FOLLOW_PATIENCE_MS) {
+      } else if (follow && silentMs > FOLLOW_TIMEOUT_MS) {
         lane.saysRest = false;
         lane.merge.rest();
-      } else if (silentMs > ANSWER_PATIENCE_MS) {
-        this.#miss(lane, `has not answered for ${ANSWER_PATIENCE_MS / 1000} seconds`);
+      } else if (silentMs > ANSWER_TIMEOUT_MS) {
+        this.#markMissing(lane, `has not answered for ${ANSWER_TIMEOUT_MS / 1000} seconds`);
       }
     }
-    this.#passOn();
+    this.#flush();
     if (!this.#isOver) this.#cancelTimeoutCheck = this.#deps.clock.after(POLL_INTERVAL_MS, () => this.#checkTimeouts());
   }
 
@@ -290,4 +297,4 @@ export class Subscription {
   }
 }
 
-const NOBODY: LogContext = { serviceId: "", nodeId: "", taskId: "" };
+const EMPTY_CONTEXT: LogContext = { serviceId: "", nodeId: "", taskId: "" };

@@ -1,4 +1,4 @@
-/** Runs the reconcilers, in their order, whenever objects that they watch change, until none has anything to do. */
+/** Defines reconcilers and runs them, in their order, whenever objects that they watch change, until none has anything to do. */
 import type { Log } from "../../api/log/log.js";
 import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
 import { RaftError } from "../../raft/node/raft.js";
@@ -8,6 +8,7 @@ import type { Store } from "../../store/store.js";
 import { isTermOver } from "../leadership/term-over.js";
 import type { Reconciler } from "./reconciler.js";
 
+/** The delay after a reconciler has failed: short enough to recover promptly, and long enough not to flood the log. */
 const RETRY_MS = 1000;
 
 interface Entry {
@@ -98,7 +99,7 @@ export class ControlLoop {
       entry.failures = 0;
     } catch (error) {
       entry.failures++;
-      if (isNews(error, entry.failures)) this.#log(`${entry.reconciler.name}: ${textOf(error)}`, "warning");
+      if (shouldLog(error, entry.failures)) this.#log(`${entry.reconciler.name}: ${textOf(error)}`, "warning");
       entry.wakeAtMs = this.#clock.now() + RETRY_MS;
     }
     await this.#store.turns.next();
@@ -124,7 +125,7 @@ export class ControlLoop {
  * Whether an error is worth logging. When another manager has become the leader, this loop is about to be stopped; while leadership is
  * transferred, the Raft log is busy for a moment.
  */
-function isNews(error: unknown, failures: number): boolean {
+function shouldLog(error: unknown, failures: number): boolean {
   if (isTermOver(error)) return false;
   return !(error instanceof RaftError && error.code === "busy" && failures === 1);
 }

@@ -3,6 +3,7 @@ import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/reader.js";
 import type { Selector } from "../../store/watch-hub.js";
 
+/** A controller that brings one aspect of the store closer to the desired state. */
 export interface Reconciler {
   readonly name: string;
   /** The changes that the reconciler is notified of. */

@@ -1,4 +1,4 @@
-/** Log keys seal a manager's log. */
+/** Opens the keys that encrypt a manager's Raft log, and keeps them sealed with the same unlock key as the private key of its certificate. */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { KeyFile } from "../../security/at-rest/key-file.js";

@@ -74,7 +74,7 @@ export class ManagerCertificate {
       this.#options.log(`${error.message}: the log is open, so this manager asks for another certificate`, "warning");
     }
     if (!certificate) {
-      certificate = await this.#first();
+      certificate = await this.#requestInitial();
       await store.remove();
       await store.reseal(kek);
       await store.save(certificate);
@@ -104,17 +104,17 @@ export class ManagerCertificate {
       },
     });
     this.#renewer = renewer;
-    let said = identity.current?.certificatePem;
+    let loggedPem = identity.current?.certificatePem;
     renewer.onChange((next) => {
       if (next !== identity.current) identity.replace(next);
-      if (next.certificatePem === said) return;
-      said = next.certificatePem;
+      if (next.certificatePem === loggedPem) return;
+      loggedPem = next.certificatePem;
       const until = new Date(certificateFacts(next.certificatePem).notAfterMs).toISOString();
       log(`the manager's certificate is valid until ${until}`);
     });
     const check = () => this.#checkRotation(cluster);
     renewer.onChange(() => {
-      // That certificate may have been requested before the cluster began to change to yet another root.
+      // That certificate may have been requested before another root rotation began.
       if (this.#lastReason.startsWith(ROTATION)) this.#lastReason = "";
       check();
     });
@@ -135,7 +135,7 @@ export class ManagerCertificate {
     await this.#renewer?.stop();
   }
 
-  async #first(): Promise<NodeCertificate> {
+  async #requestInitial(): Promise<NodeCertificate> {
     const { nodeId, issue, clock } = this.#options;
     if (!issue) throw new ManagerStartError("this manager has no certificate, and nobody to ask for one");
     const { csrPem, keyPem } = makeCsr();
@@ -187,7 +187,7 @@ export class ManagerCertificate {
   }
 }
 
-/** @returns a text that identifies the demand for a new certificate; undefined while there is none */
+/** Returns a text that identifies the demand for a new certificate; undefined while there is none. */
 function rotationReason(node: Node | undefined, { rootCa }: Cluster, current: NodeCertificate): string | undefined {
   const next = rootCa?.rootRotation?.caCert.toString();
   if (next) {

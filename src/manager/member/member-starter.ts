@@ -35,7 +35,7 @@ import { sealedKeys } from "./sealed-keys.js";
 export interface MemberStarterOptions
   extends Pick<ManagerOptions, "stateDir" | "nodeId" | "join" | "forceNewCluster" | "raft" | "disk" | "log"> {
   readonly clock: Clock;
-  /** A clock of which only differences are meaningful. */
+  /** The monotonic clock, for sessions and timeouts. */
   readonly steadyClock: Clock;
   readonly random: RandomBytes;
   readonly identity: CallerIdentity;
@@ -53,6 +53,7 @@ export interface MemberStarterOptions
   readonly onLeaderChange: () => void;
 }
 
+/** The timeout of the health check of a joining manager, as in SwarmKit. */
 const PROBE_TIMEOUT_MS = 5000;
 
 export class MemberStarter {
@@ -80,6 +81,7 @@ export class MemberStarter {
   }
 
   /**
+   * Opens the key file of the Raft log, or creates it.
    * @param kek opens the keys of a log that is locked
    * @throws LogLockedError, KeyFileError
    */
@@ -87,7 +89,10 @@ export class MemberStarter {
     return openLogKeys(this.#options.stateDir, kek);
   }
 
-  /** @throws LogLockedError, LogDamagedError, DiskError, RaftError removed, ManagerStartError */
+  /**
+   * Opens the Raft log, and starts the member.
+   * @throws LogLockedError, LogDamagedError, DiskError, RaftError removed, ManagerStartError
+   */
   async start(keys: KeyFile): Promise<RunningMember> {
     const { nodeId, tls, certificate, clock, random, log } = this.#options;
     const { stateDir, disk = new FolderDisk(logFolder(stateDir)) } = this.#options;

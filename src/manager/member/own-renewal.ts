@@ -6,11 +6,16 @@ import { IssueManagerCertificateRequest, ManagerSupportService } from "../../api
 import type { CertificateAnswer } from "../../security/node-certificate/accept-certificate.js";
 import { grpcTarget, trustingCredentials } from "../../security/transport.js";
 
+/** The timeout of a renewal, which leaves time for an election and a request to an external CA. */
 const CALL_TIMEOUT_MS = 15_000;
-/** This timeout is longer, because the daemon asks one manager after the other. */
+/** The timeout of a request through the daemon, which is longer because the daemon tries one manager after the other. */
 const SUPPORT_TIMEOUT_MS = 40_000;
 
-/** @param socket the manager's control socket @throws ServiceError */
+/**
+ * Renews the manager's certificate through its own control socket.
+ * @param socket the manager's control socket
+ * @throws ServiceError
+ */
 export async function renewOverSocket(socket: string, csrPem: string): Promise<CertificateAnswer> {
   const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
   try {
@@ -22,7 +27,11 @@ export async function renewOverSocket(socket: string, csrPem: string): Promise<C
   }
 }
 
-/** @param socket the socket of the daemon on the same host @throws ServiceError */
+/**
+ * Requests a manager certificate through the local daemon, which authenticates as the agent.
+ * @param socket the socket of the daemon on the same host
+ * @throws ServiceError
+ */
 export async function issueBySupport(socket: string, csrPem: string): Promise<CertificateAnswer> {
   const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
   try {

@@ -56,9 +56,12 @@ export interface RunningMemberOptions {
   readonly log: Log;
 }
 
-/** A manager may take this long to apply what it has written through the leader. */
+/**
+ * How long a follower may take to apply what it wrote through the leader. That normally takes one round trip; after seconds, the agent is better off
+ * elsewhere.
+ */
 const CATCH_UP_TIMEOUT_MS = 5000;
-const LEADS_NO_MORE = unavailable("this manager leads no more: turn to another, or again to this one");
+const LEADERSHIP_LOST = unavailable("this manager leads no more: turn to another, or again to this one");
 
 export class RunningMember {
   readonly store: Store;
@@ -71,7 +74,7 @@ export class RunningMember {
   readonly #options: RunningMemberOptions;
   readonly #terms: Terms<LeaderTerm>;
   readonly #dispatcher: Dispatcher;
-  readonly #follower: LeaderFollower;
+  readonly #connector: LeaderFollower;
   readonly #keys: UnlockKeyWatcher;
   readonly #settings: RaftSettingsWatcher;
   readonly #watch: StoreWatch;
@@ -97,7 +100,7 @@ export class RunningMember {
     const manager = { managerNodeId: nodeId, managerAddress: address };
     this.#dispatcher = new Dispatcher({ store, clock: options.steadyClock, random, identity, ...manager });
     this.#dispatcher.start();
-    this.#follower = new LeaderFollower({
+    this.#connector = new LeaderFollower({
       dispatcher: this.#dispatcher,
       clock,
       managerNodeId: nodeId,
@@ -121,8 +124,8 @@ export class RunningMember {
     this.clientWatch = this.#watch.service(true).implementation;
     this.#keys = new UnlockKeyWatcher(store, keys, () => raft.readBarrier(), log);
     this.#settings = new RaftSettingsWatcher(store, raft);
-    this.#endLeadership = raft.onLeadership(() => this.#seeLeadership());
-    this.#seeLeadership();
+    this.#endLeadership = raft.onLeadership(() => this.#handleLeadership());
+    this.#handleLeadership();
   }
 
   /** The term in which this manager leads, once its work has begun. */
@@ -130,7 +133,7 @@ export class RunningMember {
     return this.#terms.current;
   }
 
-  /** True when this manager knows of no other: it leads as soon as it has found that out. */
+  /** True when this manager is the only Raft member, and so elects itself. */
   get decidesAlone(): boolean {
     return this.raft.members().every(({ raftId }) => raftId === this.raft.id);
   }
@@ -152,7 +155,7 @@ export class RunningMember {
 
   /** Transfers leadership where that is possible; resolves when everything has stopped. */
   async stop(): Promise<void> {
-    this.#follower.stop();
+    this.#connector.stop();
     this.#dispatcher.stop();
     this.#settings.stop();
     this.#watch.stop();
@@ -186,9 +189,9 @@ export class RunningMember {
     });
   }
 
-  #seeLeadership(): void {
+  #handleLeadership(): void {
     const { leadership } = this.raft;
-    this.#terms.see(leadership, LEADS_NO_MORE);
+    this.#terms.see(leadership, LEADERSHIP_LOST);
     if (leadership.leader !== this.#leader) {
       this.#leader = leadership.leader;
       this.#options.onLeaderChange();
@@ -197,7 +200,7 @@ export class RunningMember {
   }
 
   #changed(): void {
-    this.#follower.look();
+    this.#connector.look();
     this.served.leadershipChanged();
     this.#onChange();
   }

@@ -4,10 +4,13 @@ import type { KeyFile } from "../../security/at-rest/key-file.js";
 import type { SealedKeys } from "../autolock/unlock-key-watcher.js";
 import type { ManagerCertificate } from "./manager-certificate.js";
 
-/** This is the version of no unlock key; it forces the keys to be sealed again when the two differ. */
+/** A version that no unlock key has. It forces resealing when only one of the log's keys and the certificate's key is sealed. */
 const NO_VERSION = -1;
 
-/** Joins both keys. They are changed one after the other, so a crash may leave them different; that counts as a pending change. */
+/**
+ * Combines the log's keys and the certificate's key. They are resealed one after the other, so a crash may leave them different; that counts as a
+ * pending change.
+ */
 export function sealedKeys(
   keys: KeyFile,
   storage: SealedLogStorage,

@@ -23,10 +23,12 @@ export interface JoinRequestOptions {
 
 /** The call takes long because the leader probes a manager that joins, and waits until the membership change is committed. */
 const CALL_TIMEOUT_MS = 15_000;
-/** Joining is retried for this long while no manager answers, or none leads. */
-const PATIENCE_MS = 30_000;
+/** Joining is retried for this long while no manager answers, or none leads. That outlasts several elections, and still reports a wrong address soon. */
+const JOIN_TIMEOUT_MS = 30_000;
+/** The delay between rounds, which is short so that the join succeeds soon after an election. */
 const PAUSE_MS = 500;
-const PASSING: ReadonlySet<status> = new Set([
+/** The status codes of transient failures, after which the request is retried. */
+const RETRYABLE_CODES: ReadonlySet<status> = new Set([
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,
   status.ABORTED,
@@ -36,7 +38,7 @@ const PASSING: ReadonlySet<status> = new Set([
 /** Asks the managers one after the other, and again while the reason for a failure may be temporary. @throws ManagerStartError */
 export async function askToJoin(options: JoinRequestOptions): Promise<JoinResponse> {
   const { managers, signal, log } = options;
-  const giveUpAt = Date.now() + PATIENCE_MS;
+  const giveUpAt = Date.now() + JOIN_TIMEOUT_MS;
   for (let round = 0; ; round++) {
     const reasons: string[] = [];
     for (const manager of managers) {
@@ -45,7 +47,8 @@ export async function askToJoin(options: JoinRequestOptions): Promise<JoinRespon
         return await ask(manager, options);
       } catch (error) {
         const { code, details } = error as ServiceError;
-        if (!PASSING.has(code)) throw new ManagerStartError(`${manager} does not take this manager in: ${details}`);
+        if (!RETRYABLE_CODES.has(code))
+          throw new ManagerStartError(`${manager} does not take this manager in: ${details}`);
         reasons.push(`${manager}: ${details}`);
       }
     }

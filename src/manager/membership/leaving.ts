@@ -9,8 +9,11 @@ import { writing } from "../write-error.js";
 import { withForce } from "./membership-service.js";
 import { checkRemovable, losesQuorum } from "./removable.js";
 
+/** The timeout of the Leave call, which is long because the leader checks the quorum and commits a change before it answers. */
 const CALL_TIMEOUT_MS = 15_000;
+/** How long to wait for the removal itself, which spans several retries of the leader's role manager. */
 const REMOVAL_TIMEOUT_MS = 30_000;
+/** Each attempt at a leadership transfer may take an election timeout, so a few cover a busy successor without making the user wait long. */
 const MAX_TRANSFERS = 5;
 
 export interface LeavingOptions {

@@ -10,6 +10,7 @@ import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/reconciler.js";
 import { changedStatuses } from "./manager-statuses.js";
 
+/** Reachability must be polled. Once a second keeps `node ls` current, and writes nothing while the statuses are unchanged. */
 const POLL_INTERVAL_MS = 1000;
 
 export class ManagerStatusReconciler implements Reconciler {

@@ -6,9 +6,10 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RaftStatus } from "../../raft/node/raft.js";
 
+/** A Raft member as the leader sees it. */
 export type SeenMember = RaftStatus["members"][number];
 
-/** @returns new versions of the nodes whose manager status must change */
+/** Returns new versions of the nodes whose manager status must change. */
 export function changedStatuses(nodes: readonly Node[], members: readonly SeenMember[]): readonly Node[] {
   const statuses = new Map(members.map((member) => [member.nodeId, statusOf(member)]));
   return nodes.flatMap((node) => {

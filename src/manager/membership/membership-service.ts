@@ -75,7 +75,10 @@ export class MembershipService {
     return { raftId: id, members, removedMembers: removed };
   }
 
-  /** @throws StatusError (PERMISSION_DENIED) for a node that the cluster does not want as a manager at this moment */
+  /**
+   * Checks that the node's desired role is manager.
+   * @throws StatusError (PERMISSION_DENIED) for a node that the cluster does not want as a manager at this moment
+   */
   #checkWanted(nodeId: string): Promise<void> {
     return this.#options.store.update((tx) => {
       if (isRemoved(tx, nodeId)) throw permissionDenied(`node ${nodeId} was removed from the cluster`);

@@ -11,7 +11,10 @@ export const LAST_MANAGER = `${BEGIN}Removing the last manager erases all curren
 /** This text is used when the state of the other managers is unknown. */
 export const MAY_LOSE_CONSENSUS = `${BEGIN}Doing so may lose the consensus of your cluster. ${FORCE}`;
 
-/** @param voters the present voters, one of which wants to leave, and whether each is reachable */
+/**
+ * Returns the message for a manager whose leaving would lose the quorum.
+ * @param voters the present voters, one of which wants to leave, and whether each is reachable
+ */
 export function losesQuorumText(voters: readonly { readonly isReachable: boolean }[]): string {
   const left = voters.filter(({ isReachable }) => isReachable).length - 1;
   return `${BEGIN}Removing this node leaves ${left} managers out of ${voters.length}. Without a Raft quorum your swarm will be inaccessible. ${FORCE}`;

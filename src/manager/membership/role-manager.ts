@@ -19,8 +19,9 @@ export interface RoleManagerOptions {
   readonly log: Log;
 }
 
+/** The delay before a blocked role change is retried, as in SwarmKit's role manager. */
 const RETRY_MS = 5000;
-/** Each round removes one member at most. */
+/** Each round removes at most one member. No cluster has this many managers, so the limit only prevents an endless loop. */
 const MAX_ROUNDS = 100;
 
 export class RoleManager implements Reconciler {
@@ -28,7 +29,7 @@ export class RoleManager implements Reconciler {
   readonly selectors: readonly Selector[] = [{ kind: "node" }];
   readonly #options: RoleManagerOptions;
   /** The last reason why roles could not be changed; it is logged only once. */
-  #said = "";
+  #lastLogged = "";
 
   constructor(options: RoleManagerOptions) {
     this.#options = options;
@@ -46,19 +47,22 @@ export class RoleManager implements Reconciler {
     );
   }
 
-  /** @returns when to run again, while something is left to do */
+  /**
+   * Promotes and demotes nodes until their roles are the desired ones.
+   * @returns when to run again, while something is left to do
+   */
   async reconcile(): Promise<number | undefined> {
     for (let round = 0; round < MAX_ROUNDS; round++) {
       const { steps, blocked } = this.#plan();
       if (steps.length === 0) {
-        this.#say(blocked);
+        this.#logOnce(blocked);
         return blocked.length > 0 ? this.#options.clock.now() + RETRY_MS : undefined;
       }
       try {
         for (const step of steps) await this.#perform(step);
       } catch (error) {
         if (!(error instanceof RaftError) || isTermOver(error)) throw error;
-        this.#say([...blocked, error.message]);
+        this.#logOnce([...blocked, error.message]);
         return this.#options.clock.now() + RETRY_MS;
       }
       // Another manager leads now, and continues.
@@ -104,9 +108,9 @@ export class RoleManager implements Reconciler {
     });
   }
 
-  #say(lines: readonly string[]): void {
+  #logOnce(lines: readonly string[]): void {
     const text = lines.join("; ");
-    if (text !== this.#said && text !== "") this.#options.log(`role manager: ${text}`);
-    this.#said = text;
+    if (text !== this.#lastLogged && text !== "") this.#options.log(`role manager: ${text}`);
+    this.#lastLogged = text;
   }
 }

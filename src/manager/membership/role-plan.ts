@@ -18,7 +18,7 @@ export type RoleStep =
   | { readonly kind: "demote"; readonly nodeId: string }
   /** The member is removed, because its node should be a worker, or is not part of the cluster. */
   | { readonly kind: "remove-member"; readonly raftId: MemberId; readonly nodeId: string }
-  /** This manager itself should be removed: another must lead first, and will remove it. */
+  /** This manager itself should be removed, so it transfers leadership; the next leader removes it. */
   | { readonly kind: "hand-over" };
 
 export interface RolePlan {

@@ -49,11 +49,11 @@ export class Actor {
         explain(tx, action.taskId, action.message);
         return;
       case "update-status":
-        if (isAsSeen(tx, action.of))
+        if (isUnchanged(tx, action.of))
           tx.update("service", { ...tx.get("service", serviceId)!, updateStatus: action.status });
         return;
       case "roll-back":
-        if (isAsSeen(tx, action.of)) rollBack(tx, serviceId, action.status);
+        if (isUnchanged(tx, action.of)) rollBack(tx, serviceId, action.status);
     }
   }
 }
@@ -92,7 +92,7 @@ function explain(tx: Transaction, taskId: string, message: string): void {
  * Whether the service still has the specification and update status that the action was based on.
  * Store objects are shared, so unchanged parts are identical and are compared by reference.
  */
-function isAsSeen(tx: Transaction, seen: Service): boolean {
+function isUnchanged(tx: Transaction, seen: Service): boolean {
   const service = tx.get("service", seen.id);
   return service !== undefined && service.spec === seen.spec && service.updateStatus === seen.updateStatus;
 }

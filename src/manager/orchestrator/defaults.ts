@@ -14,6 +14,7 @@ export interface RestartRules {
   readonly windowMs: number;
 }
 
+/** Returns the restart policy of a task, with the defaults filled in. */
 export function restartRules(spec: TaskSpec | undefined): RestartRules {
   const policy = spec?.restart ?? DEFAULT_RESTART;
   return {

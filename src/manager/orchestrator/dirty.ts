@@ -24,7 +24,10 @@ export class DirtyCheck {
     this.#constraints = parseConstraints(this.#spec.placement?.constraints ?? []);
   }
 
-  /** @param node the node of the task: when only the placement has changed, a task whose node still fits need not be replaced */
+  /**
+   * Returns whether a task differs from the service's specification, and so must be replaced.
+   * @param node the node of the task: when only the placement has changed, a task whose node still fits need not be replaced
+   */
   isDirty(task: Task, node: Node | undefined): boolean {
     if (task.specVersion !== undefined && task.specVersion.index === this.#service.specVersion?.index) return false;
     const difference = this.#compare(task.spec);

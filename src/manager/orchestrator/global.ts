@@ -19,7 +19,7 @@ export function isServed(node: Node | undefined, rules: ServiceRules): node is N
 }
 
 /**
- * Returns what the service needs on one node.
+ * Reconciles a global service on one node.
  * @param slot the node's tasks of the service, if it has any
  */
 export function careForNode(

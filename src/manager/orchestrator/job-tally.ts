@@ -20,6 +20,7 @@ export class JobTally {
   /** Every slot with a lower number has started. */
   #lowestOpen = 1;
 
+  /** Records the current phase of a slot. */
   see(slot: Slot, phase: JobPhase): void {
     const before = this.#phases.get(slot);
     if (before !== undefined) this.#counts[before]--;

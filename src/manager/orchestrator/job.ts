@@ -24,7 +24,7 @@ export function jobSize({ service }: ServiceRules): JobSize {
 
 /** The phase of the slot in the current iteration. */
 export function jobPhase(slot: Slot, { iteration }: ServiceRules): JobPhase {
-  const own = slot.tasks.filter((task) => isOf(task, iteration) && task.desiredState < TaskState.REMOVE);
+  const own = slot.tasks.filter((task) => isInIteration(task, iteration) && task.desiredState < TaskState.REMOVE);
   if (own.length === 0) return "open";
   if (own.some((task) => stateOf(task) === TaskState.COMPLETE)) return "complete";
   const newest = own.at(-1)!;
@@ -32,19 +32,19 @@ export function jobPhase(slot: Slot, { iteration }: ServiceRules): JobPhase {
   return isAlive ? "running" : "failed";
 }
 
-/** Returns what a slot of a replicated job needs. Whether the slot starts is not decided here but for all slots together. */
+/** Reconciles one slot of a replicated job. Whether the slot starts is not decided here but for all slots together. */
 export function careForJobSlot(slot: Slot, rules: ServiceRules, context: ClusterContext): Outcome {
   const { completions } = jobSize(rules);
   if (slot.number > completions) {
-    const surplus = slot.tasks.filter((task) => !isOf(task, rules.iteration) || !hasEnded(task));
+    const surplus = slot.tasks.filter((task) => !isInIteration(task, rules.iteration) || !hasEnded(task));
     return removeSlot({ tasks: surplus });
   }
-  const past = endPast(slot, rules);
-  return past.steps.length > 0 ? past : careForPresent(slot, rules, context);
+  const past = removeEarlierIterations(slot, rules);
+  return past.steps.length > 0 ? past : reconcileCurrentIteration(slot, rules, context);
 }
 
 /**
- * Returns what a global job needs on one node.
+ * Reconciles a global job on one node.
  * @param slot the node's tasks of the job, if it has any
  */
 export function careForJobNode(
@@ -55,31 +55,31 @@ export function careForJobNode(
 ): Outcome {
   const node = context.node(nodeId);
   if (!node) return slot ? deleteTasks(slot) : NOTHING;
-  const past = slot ? endPast(slot, rules) : NOTHING;
+  const past = slot ? removeEarlierIterations(slot, rules) : NOTHING;
   if (past.steps.length > 0) return past;
   if (slot && mustLeave(node, rules)) return removeSlot({ tasks: slot.tasks.filter((task) => !hasEnded(task)) });
   if (!isServed(node, rules)) return NOTHING;
   if (!slot || jobPhase(slot, rules) === "open") return create(nodeId, slot, rules);
-  return careForPresent(slot, rules, context);
+  return reconcileCurrentIteration(slot, rules, context);
 }
 
 /** Removes the unfinished tasks of earlier iterations. */
-function endPast(slot: Slot, { iteration }: ServiceRules): Outcome {
-  const unfinished = slot.tasks.filter((task) => !isOf(task, iteration) && !hasEnded(task));
+function removeEarlierIterations(slot: Slot, { iteration }: ServiceRules): Outcome {
+  const unfinished = slot.tasks.filter((task) => !isInIteration(task, iteration) && !hasEnded(task));
   const steps: Action[] = unfinished
     .filter((task) => task.desiredState < TaskState.REMOVE)
     .map(({ id }) => ({ kind: "remove", taskId: id }));
   return steps.length > 0 ? { steps: [steps] } : NOTHING;
 }
 
-function careForPresent(slot: Slot, rules: ServiceRules, context: ClusterContext): Outcome {
+function reconcileCurrentIteration(slot: Slot, rules: ServiceRules, context: ClusterContext): Outcome {
   if (jobPhase(slot, rules) === "open") return NOTHING;
   // Of earlier iterations, only tasks that are still stopping matter.
-  const tasks = slot.tasks.filter((task) => isOf(task, rules.iteration) || !isOver(task));
+  const tasks = slot.tasks.filter((task) => isInIteration(task, rules.iteration) || !isOver(task));
   const newest = newestTask({ ...slot, tasks });
   return newest ? careForSlot({ ...slot, tasks }, rules, context) : NOTHING;
 }
 
-function isOf(task: Task, iteration: number | undefined): boolean {
+function isInIteration(task: Task, iteration: number | undefined): boolean {
   return (task.jobIteration?.index ?? 0) === iteration;
 }

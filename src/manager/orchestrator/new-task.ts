@@ -1,4 +1,4 @@
-/** Creates tasks from the specification of their service. */
+/** Creates tasks from the specification of their service, and determines the iteration of a job that they belong to. */
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";

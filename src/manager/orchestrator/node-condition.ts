@@ -23,8 +23,8 @@ export function nodeCondition(task: Task, context: ClusterContext): NodeConditio
   if (!node) return "removed";
   if (isDrained(node)) return "draining";
   if (node.status?.state === NodeState.DOWN) return "unreachable";
-  const isJudged = node.spec?.availability === Availability.ACTIVE && stateOf(task) >= TaskState.ASSIGNED;
-  if (!isJudged) return "suitable";
+  const constraintsApply = node.spec?.availability === Availability.ACTIVE && stateOf(task) >= TaskState.ASSIGNED;
+  if (!constraintsApply) return "suitable";
   return nodeMatches(bindingConstraints(task.spec, context.constraints), node) ? "suitable" : "draining";
 }
 

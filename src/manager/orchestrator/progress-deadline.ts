@@ -5,14 +5,18 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 
 export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
+/** Ten minutes, which is also the default `progressDeadlineSeconds` of a Kubernetes Deployment. */
 export const DEFAULT_PROGRESS_DEADLINE_MS = 600_000;
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/;
-/** Longer deadlines count as infinite. */
+/** Deadlines of more than a year count as infinite, because nobody waits that long for an update. */
 const MAX_MS = 365 * 86_400_000;
 
-/** @returns the deadline in milliseconds, infinite for "0"; undefined when the text is not a duration */
+/**
+ * Parses the value of the progress deadline label.
+ * @returns the deadline in milliseconds, infinite for "0"; undefined when the text is not a duration
+ */
 export function parseProgressDeadline(text: string): number | undefined {
   if (/^0(?:ms|s|m|h)?$/.test(text)) return Number.POSITIVE_INFINITY;
   if (!DURATION.test(text)) return undefined;

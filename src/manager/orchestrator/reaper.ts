@@ -26,7 +26,7 @@ export function reapableTasks(slot: Slot, historyLimit: number, update: string |
 function surplusHistory(slot: Slot, historyLimit: number, update: string | undefined): readonly string[] {
   const newest = newestTask(slot)!;
   const { maxAttempts } = restartRules(newest.spec);
-  // Restart attempts are counted in the tasks that are kept, so a limit on them decides how many tasks that are.
+  // Restart attempts are counted from the task history, so a limit on attempts decides how much history is kept.
   const limit = maxAttempts > 0 ? maxAttempts + 1 : historyLimit;
   // The newest task stays, because it shows that the slot was served. While it waits to start, its predecessor stays too.
   const least = newest.desiredState === TaskState.READY ? 2 : 1;

@@ -18,7 +18,7 @@ export interface Count {
   readonly isPartial: boolean;
 }
 
-const RIGHT: Count = { steps: [], removed: [], isPartial: false };
+const NO_CHANGE: Count = { steps: [], removed: [], isPartial: false };
 
 /**
  * Adds the slots that are missing, or removes those that are surplus.
@@ -35,9 +35,9 @@ export function* countReplicas(
   const missing = replicas - table.open;
   if (missing > 0) {
     const numbers = table.lowestFree(Math.min(missing, limit));
-    return { ...RIGHT, steps: createSlots(numbers, table, rules), isPartial: missing > limit };
+    return { ...NO_CHANGE, steps: createSlots(numbers, table, rules), isPartial: missing > limit };
   }
-  if (missing === 0) return RIGHT;
+  if (missing === 0) return NO_CHANGE;
   const surplus = Math.min(-missing, limit);
   const open = openSlots(table);
   const removed = replicas === 0 ? firstOf(open, surplus) : yield* surplusSlots(open, surplus, context);
@@ -49,7 +49,7 @@ export function countJob(rules: ServiceRules, table: SlotTable, tally: JobTally,
   const size = jobSize(rules);
   const missing = tally.missing(size);
   const numbers = tally.lowestOpen((number) => table.get(number), size.completions, Math.min(missing, limit));
-  return { ...RIGHT, steps: createSlots(numbers, table, rules), isPartial: missing > limit };
+  return { ...NO_CHANGE, steps: createSlots(numbers, table, rules), isPartial: missing > limit };
 }
 
 /** Creates a task for each slot. While an old task of the slot is stopping, the new one waits for it, so that no slot runs twice. */

@@ -17,11 +17,11 @@ import { sameMake } from "./dirty.js";
 import { type ClusterContext, changedMs, createdMs, predecessors, type Slot } from "./slot.js";
 import { isMadeByUpdate } from "./task-marks.js";
 
-/** A replacement waits no longer than this for its predecessor to stop. */
+/** How long a replacement waits for its predecessor to stop, as in SwarmKit's restart supervisor. */
 const OLD_TASK_TIMEOUT_MS = 60_000;
 /** When a task has a longer grace period, its node gets this much time on top to report that the task has stopped. */
 const STOP_REPORT_MS = 10_000;
-/** Shorter waits are not explained in the status message. */
+/** Shorter waits are not explained in the status message, because they would be over before anybody read it. */
 const MIN_EXPLAINED_MS = 1000;
 
 /** Why a task that ended or lost its node gets no replacement, in words that are shown to people; undefined when it gets one. */
@@ -92,8 +92,8 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
     );
   }
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
-  const patienceMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopGraceMs(old.spec) + STOP_REPORT_MS));
-  const latestMs = earliestMs + patienceMs;
+  const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopGraceMs(old.spec) + STOP_REPORT_MS));
+  const latestMs = earliestMs + timeoutMs;
   if (before.length > 0 && context.nowMs < latestMs) {
     return waits(task, latestMs, context, `waits for task ${before[0]!.id} to stop`);
   }
@@ -136,8 +136,8 @@ function isAwaited(old: Task, context: ClusterContext): boolean {
 }
 
 function waits(task: Task, wakeAtMs: number, context: ClusterContext, message: string): Outcome {
-  const isTold = stateOf(task) !== TaskState.READY || task.status?.message === message;
-  if (isTold || wakeAtMs - context.nowMs < MIN_EXPLAINED_MS) return { steps: [], wakeAtMs };
+  const isExplained = stateOf(task) !== TaskState.READY || task.status?.message === message;
+  if (isExplained || wakeAtMs - context.nowMs < MIN_EXPLAINED_MS) return { steps: [], wakeAtMs };
   return { steps: [[{ kind: "explain", taskId: task.id, message }]], wakeAtMs };
 }
 

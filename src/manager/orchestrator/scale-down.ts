@@ -7,7 +7,7 @@ import { hasEnded, stateOf } from "../task-life.js";
 import { nodeCondition } from "./node-condition.js";
 import { type ClusterContext, currentTask, type Slot } from "./slot.js";
 
-/** How many slots are examined before the function yields. */
+/** How many slots are examined before the function yields. Ranking a slot is cheap, so yielding after each would cost more than the work. */
 const STRIDE = 200;
 
 /**
@@ -23,17 +23,17 @@ export function* surplusSlots(
 ): Generator<undefined, readonly Slot[]> {
   const ranks: readonly [useless: Slot[], waiting: Slot[], starting: Slot[], running: Slot[]] = [[], [], [], []];
   const load = new Map<string, number>();
-  let looked = 0;
+  let examined = 0;
   for (const slot of slots) {
     const rank = rankOf(slot, context);
     ranks[rank].push(slot);
     if (rank >= 2) count(load, nodeOf(slot), 1);
-    if (++looked % STRIDE === 0) yield;
+    if (++examined % STRIDE === 0) yield;
   }
   const chosen: Slot[] = [];
   for (const rank of [0, 1] as const) chosen.push(...highest(ranks[rank], surplus - chosen.length));
   for (const rank of [2, 3] as const) {
-    if (chosen.length < surplus) yield* levelled(ranks[rank], surplus - chosen.length, load, chosen);
+    if (chosen.length < surplus) yield* takeFromFullestNodes(ranks[rank], surplus - chosen.length, load, chosen);
   }
   return chosen;
 }
@@ -45,15 +45,15 @@ function rankOf(slot: Slot, context: ClusterContext): 0 | 1 | 2 | 3 {
   return stateOf(task) === TaskState.RUNNING ? 3 : 2;
 }
 
-function highest(slots: Slot[], most: number): readonly Slot[] {
-  if (most <= 0) return [];
-  return slots.length <= most ? slots : slots.sort((a, b) => b.number - a.number).slice(0, most);
+function highest(slots: Slot[], limit: number): readonly Slot[] {
+  if (limit <= 0) return [];
+  return slots.length <= limit ? slots : slots.sort((a, b) => b.number - a.number).slice(0, limit);
 }
 
 /** Takes one slot from each of the nodes that have the most tasks, until enough are taken. */
-function* levelled(
+function* takeFromFullestNodes(
   slots: readonly Slot[],
-  most: number,
+  limit: number,
   load: Map<string, number>,
   chosen: Slot[],
 ): Generator<undefined, void> {
@@ -68,7 +68,7 @@ function* levelled(
     own.sort((a, b) => a.number - b.number);
     yield;
   }
-  const end = chosen.length + most;
+  const end = chosen.length + limit;
   while (chosen.length < end && byNode.size > 0) {
     const level = Math.max(...[...byNode.keys()].map((nodeId) => load.get(nodeId)!));
     const fullest = [...byNode].filter(([nodeId]) => load.get(nodeId) === level);

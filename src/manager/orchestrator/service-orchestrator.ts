@@ -20,9 +20,9 @@ export interface OrchestratorOptions {
   readonly random: RandomBytes;
 }
 
-/** The maximum number of steps in one call, after which the allocator and the scheduler get their turn. */
+/** The maximum number of steps in one call, so that the allocator and the scheduler can start on the first tasks of a large service. */
 const MAX_STEPS_PER_TURN = 2000;
-/** How long a generator runs before other work gets its turn. */
+/** A pass yields to the event loop after this time, so that a large service does not delay heartbeats. */
 const SLICE_MS = 2;
 
 export class ServiceOrchestrator implements Reconciler {

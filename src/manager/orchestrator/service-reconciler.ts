@@ -35,9 +35,9 @@ export interface Pass {
   readonly timers: readonly ServiceTimer[];
 }
 
-/** How many slots are examined before a pass yields. */
+/** How many slots are examined before a pass yields: few enough to keep to a time slice, without reading the clock for each slot. */
 const STRIDE = 50;
-/** The maximum number of steps, each of which is one transaction, in one pass; other services get their turn in between. */
+/** The maximum number of steps, each of which is one transaction, in one pass, so that a large service does not starve the others. */
 const MAX_STEPS = 2000;
 const NO_CONSTRAINTS: readonly string[] = [];
 
@@ -50,11 +50,14 @@ export class ServiceReconciler {
   #service: Service | undefined;
   #rules: ServiceRules | undefined;
   #isLoaded = false;
-  #mustLookAtAll = true;
+  #needsResync = true;
   /** Whether something that concerns the service as a whole is to be decided. */
   #isDue = true;
 
-  /** @param service undefined for a service that was removed and has left tasks behind */
+  /**
+   * Creates a reconciler, which loads the service's tasks in its first pass.
+   * @param service undefined for a service that was removed and has left tasks behind
+   */
   constructor(id: string, service: Service | undefined) {
     this.id = id;
     this.#service = service;
@@ -64,7 +67,7 @@ export class ServiceReconciler {
 
   /** Whether there is anything to reconcile. */
   get isDirty(): boolean {
-    return this.#isDue || this.#mustLookAtAll || this.#dirty.size > 0;
+    return this.#isDue || this.#needsResync || this.#dirty.size > 0;
   }
 
   /** Whether the service and all of its tasks have been removed. */
@@ -85,11 +88,11 @@ export class ServiceReconciler {
     const before = this.#service;
     this.#service = service;
     this.#isDue = true;
-    if (!service || !before || !sameTasks(before, service)) this.#mustLookAtAll = true;
-    else if (service.jobStatus !== before.jobStatus) this.#mustLookAtAll = true;
+    if (!service || !before || !sameTasks(before, service)) this.#needsResync = true;
+    else if (service.jobStatus !== before.jobStatus) this.#needsResync = true;
     // Each update decides anew which slots take part in it, and when one is over, the history that it needed may be deleted.
-    else if (lastUpdate(service) !== lastUpdate(before)) this.#mustLookAtAll = true;
-    else if (updateInProgress(service) !== updateInProgress(before)) this.#mustLookAtAll = true;
+    else if (lastUpdate(service) !== lastUpdate(before)) this.#needsResync = true;
+    else if (updateInProgress(service) !== updateInProgress(before)) this.#needsResync = true;
   }
 
   /**
@@ -129,13 +132,13 @@ export class ServiceReconciler {
   }
 
   resyncAll(): void {
-    this.#mustLookAtAll = true;
+    this.#needsResync = true;
   }
 
   /** Decides what is to be done now. It yields now and then; what changes meanwhile, or exceeds the limit, is left to the next pass. */
   *pass(cluster: ServiceStoreView): Generator<undefined, Pass> {
     if (!this.#isLoaded) yield* this.#load(cluster);
-    if (this.#mustLookAtAll) yield* this.#noteAll(cluster);
+    if (this.#needsResync) yield* this.#markAllDirty(cluster);
     this.#isDue = false;
     const keys = [...this.#dirty];
     this.#dirty.clear();
@@ -145,13 +148,13 @@ export class ServiceReconciler {
     const rules = new ServiceRules(service, (id) => view.node(id), this.#rules);
     this.#rules = rules;
     const timers: ServiceTimer[] = [];
-    yield* this.#take(keys, rules, view, timers);
+    yield* this.#updateTallies(keys, rules, view, timers);
     const handled = new Set<Slot>();
-    const count = yield* this.#count(rules, view);
+    const count = yield* this.#scale(rules, view);
     if (count.isPartial) this.#isDue = true;
     for (const slot of count.removed) handled.add(slot);
     const steps: Step[] = [...count.steps, ...this.#replace(rules, view, handled, timers)];
-    yield* this.#care(keys, rules, view, handled, steps, timers);
+    yield* this.#reconcileSlots(keys, rules, view, handled, steps, timers);
     return { steps, timers: soonest(timers) };
   }
 
@@ -166,8 +169,8 @@ export class ServiceReconciler {
     this.#isLoaded = true;
   }
 
-  *#noteAll(view: ServiceStoreView): Generator<undefined, void> {
-    this.#mustLookAtAll = false;
+  *#markAllDirty(view: ServiceStoreView): Generator<undefined, void> {
+    this.#needsResync = false;
     this.#update.clear();
     this.#job.clear();
     let noted = 0;
@@ -179,21 +182,21 @@ export class ServiceReconciler {
   }
 
   /** Updates the tallies of the service's update or job. */
-  *#take(
+  *#updateTallies(
     keys: readonly SlotKey[],
     rules: ServiceRules,
     view: ServiceStoreView,
     timers: ServiceTimer[],
   ): Generator<undefined, void> {
-    let looked = 0;
+    let examined = 0;
     for (const key of keys) {
       const slot = this.#table.get(key);
-      if (slot) this.#sum(key, slot, rules, view, timers);
-      if (++looked % STRIDE === 0) yield;
+      if (slot) this.#tallySlot(key, slot, rules, view, timers);
+      if (++examined % STRIDE === 0) yield;
     }
   }
 
-  #sum(key: SlotKey, slot: Slot, rules: ServiceRules, view: ServiceStoreView, timers: ServiceTimer[]): void {
+  #tallySlot(key: SlotKey, slot: Slot, rules: ServiceRules, view: ServiceStoreView, timers: ServiceTimer[]): void {
     if (rules.iteration !== undefined) {
       this.#job.see(slot, jobPhase(slot, rules));
       return;
@@ -209,7 +212,7 @@ export class ServiceReconciler {
     if (busyUntilMs !== undefined && busyUntilMs > view.nowMs) timers.push({ key, atMs: busyUntilMs });
   }
 
-  *#count(rules: ServiceRules, view: ServiceStoreView): Generator<undefined, Count> {
+  *#scale(rules: ServiceRules, view: ServiceStoreView): Generator<undefined, Count> {
     switch (rules.service.spec?.mode?.$case) {
       case "replicated":
         return yield* countReplicas(rules, this.#table, view, MAX_STEPS);
@@ -236,7 +239,7 @@ export class ServiceReconciler {
     });
   }
 
-  *#care(
+  *#reconcileSlots(
     keys: readonly SlotKey[],
     rules: ServiceRules,
     view: ServiceStoreView,
@@ -244,7 +247,7 @@ export class ServiceReconciler {
     steps: Step[],
     timers: ServiceTimer[],
   ): Generator<undefined, void> {
-    let looked = 0;
+    let examined = 0;
     for (const key of keys) {
       if (steps.length >= MAX_STEPS) {
         this.#dirty.add(key);
@@ -252,15 +255,15 @@ export class ServiceReconciler {
       }
       const slot = this.#table.get(key);
       if (slot && handled.has(slot)) continue;
-      const { steps: own, wakeAtMs } = this.#careFor(key, slot, rules, view);
+      const { steps: own, wakeAtMs } = this.#reconcileByMode(key, slot, rules, view);
       steps.push(...own);
       if (wakeAtMs !== undefined) timers.push({ key, atMs: wakeAtMs });
       if (slot) steps.push(...deletions(reapableTasks(slot, view.historyLimit, rules.update)));
-      if (++looked % STRIDE === 0) yield;
+      if (++examined % STRIDE === 0) yield;
     }
   }
 
-  #careFor(key: SlotKey, slot: Slot | undefined, rules: ServiceRules, view: ServiceStoreView): Outcome {
+  #reconcileByMode(key: SlotKey, slot: Slot | undefined, rules: ServiceRules, view: ServiceStoreView): Outcome {
     switch (rules.service.spec?.mode?.$case) {
       case "global":
         return careForNode(String(key), slot, rules, view);
@@ -276,7 +279,7 @@ export class ServiceReconciler {
   /** Stops and deletes the tasks of a service that was removed. */
   *#endSlots(keys: readonly SlotKey[]): Generator<undefined, readonly Step[]> {
     const steps: Step[] = [];
-    let looked = 0;
+    let examined = 0;
     for (const key of keys) {
       const slot = this.#table.get(key);
       if (!slot) continue;
@@ -286,7 +289,7 @@ export class ServiceReconciler {
       }
       const { steps: own } = removeSlot(slot);
       steps.push(...own, ...deletions(reapableTasks(slot, 0, undefined)));
-      if (++looked % STRIDE === 0) yield;
+      if (++examined % STRIDE === 0) yield;
     }
     return steps;
   }

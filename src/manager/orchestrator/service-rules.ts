@@ -23,7 +23,10 @@ export class ServiceRules implements CareRules, ProgressRules {
   readonly #nodeOf: (id: string) => Node | undefined;
   readonly #constraints: readonly Constraint[];
 
-  /** @param before earlier rules of the same service, whose cached comparisons are kept if the specification is the same */
+  /**
+   * Derives the rules from a service.
+   * @param before earlier rules of the same service, whose cached comparisons are kept if the specification is the same
+   */
   constructor(service: Service, nodeOf: (id: string) => Node | undefined, before?: ServiceRules) {
     this.service = service;
     this.update = updateInProgress(service);

@@ -12,6 +12,7 @@ export interface ServiceStoreView extends ClusterContext {
   nodes(): readonly Node[];
 }
 
+/** SwarmKit's default for the number of tasks that a slot keeps. */
 const DEFAULT_HISTORY_LIMIT = 5;
 
 /** Creates a view that reads the current state of the store at each call. */

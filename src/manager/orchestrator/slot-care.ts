@@ -18,29 +18,32 @@ export interface CareRules {
   isFailure(slot: Slot, task: Task): boolean;
 }
 
-/** @returns the steps that keep the slot occupied; none for a slot that its restart policy leaves as it is */
+/**
+ * Reconciles one slot.
+ * @returns the steps that keep the slot occupied; none for a slot that its restart policy leaves as it is
+ */
 export function careForSlot(slot: Slot, rules: CareRules, context: ClusterContext): Outcome {
   const wanted = wantedTasks(slot);
   const current = wanted.at(-1);
   if (!current) return revive(slot);
   const done = wanted.find(isJobDone);
   if (done) return oneStep(wanted.filter((task) => task !== done).map(stop));
-  if (wanted.length === 1) return careForCurrent(slot, current, rules, context);
+  if (wanted.length === 1) return reconcileCurrentTask(slot, current, rules, context);
   const older = wanted.slice(0, -1);
   // Older tasks that have ended or have to leave their node no longer count; those on silent nodes may come back.
   const isCurrentLost = stateOf(current) === TaskState.RUNNING && nodeCondition(current, context) === "unreachable";
   // Of several tasks on silent nodes, the newest stays.
-  const standing = older.filter((task) => {
+  const alive = older.filter((task) => {
     const condition = nodeCondition(task, context);
     return !hasEnded(task) && (condition === "suitable" || (condition === "unreachable" && !isCurrentLost));
   });
-  const over = older.filter((task) => !standing.includes(task)).map((task) => desire(task.id, TaskState.SHUTDOWN));
-  if (isUp(current, context)) return oneStep([...over, ...standing.map(stop)]);
+  const shutdowns = older.filter((task) => !alive.includes(task)).map((task) => desire(task.id, TaskState.SHUTDOWN));
+  if (isUp(current, context)) return oneStep([...shutdowns, ...alive.map(stop)]);
   // The old task is up again and matches the specification, so its replacement is not needed.
-  const good = standing.findLast((task) => isUp(task, context) && rules.isClean(task));
-  if (good) return oneStep([...over, ...standing.filter((task) => task !== good).map(stop), stop(current)]);
-  const care = careForCurrent(slot, current, rules, context);
-  return over.length > 0 ? { ...care, steps: [over, ...care.steps] } : care;
+  const good = alive.findLast((task) => isUp(task, context) && rules.isClean(task));
+  if (good) return oneStep([...shutdowns, ...alive.filter((task) => task !== good).map(stop), stop(current)]);
+  const outcome = reconcileCurrentTask(slot, current, rules, context);
+  return shutdowns.length > 0 ? { ...outcome, steps: [shutdowns, ...outcome.steps] } : outcome;
 }
 
 /** Handles a slot without a task that is meant to run: the task was taken away, or the restart policy has given the slot up. */
@@ -50,7 +53,7 @@ function revive(slot: Slot): Outcome {
   return { steps: [[replacement(slot, TaskState.READY)]] };
 }
 
-function careForCurrent(slot: Slot, current: Task, rules: CareRules, context: ClusterContext): Outcome {
+function reconcileCurrentTask(slot: Slot, current: Task, rules: CareRules, context: ClusterContext): Outcome {
   if (hasEnded(current)) {
     // A task that failed before its own start was due has not waited out its delay. Its replacement is created only then; otherwise its
     // successors would follow each other at once.

@@ -12,7 +12,7 @@ export interface SlotProgress {
     | "current"
     /** The slot's task is to be replaced. */
     | "old"
-    /** This update has replaced the slot's task, but the slot still takes up a place of its parallelism. */
+    /** This update has replaced the slot's task, but the slot still counts against its parallelism. */
     | "under way"
     /** This update has replaced the slot's task, or has tried to. */
     | "done";
@@ -52,7 +52,7 @@ const OLD_RUNNING: SlotProgress = { ...CURRENT, phase: "old", isRunning: true };
 export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
   const { lastUpdate } = rules;
   const made = lastUpdate && slot.tasks.findLast((task) => isMadeBy(task, lastUpdate));
-  return made ? progressOfMade(slot, made, lastUpdate, rules, context) : progressOfOther(slot, rules, context);
+  return made ? progressOfUpdated(slot, made, lastUpdate, rules, context) : progressOfOther(slot, rules, context);
 }
 
 function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
@@ -65,7 +65,7 @@ function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterConte
   return up.length > 0 ? OLD_RUNNING : OLD_IDLE;
 }
 
-function progressOfMade(
+function progressOfUpdated(
   slot: Slot,
   made: Task,
   update: string,

@@ -22,7 +22,10 @@ export class SlotTable {
   /** Every lower number is taken. */
   #lowestFree = 1;
 
-  /** @param byNode whether the service is global, so that its slots are nodes */
+  /**
+   * Creates an empty table.
+   * @param byNode whether the service is global, so that its slots are nodes
+   */
   constructor(byNode: boolean) {
     this.#byNode = byNode;
   }
@@ -81,7 +84,10 @@ export class SlotTable {
     return key;
   }
 
-  /** @returns the key of the task's slot */
+  /**
+   * Removes a task, and its slot when that becomes empty.
+   * @returns the key of the task's slot
+   */
   remove(task: Task): SlotKey {
     const key = this.keyOf(task);
     const entry = this.#entries.get(key);

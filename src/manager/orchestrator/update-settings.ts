@@ -12,7 +12,7 @@ import { progressDeadlineMs } from "./progress-deadline.js";
 export interface UpdateSettings {
   /** How many slots are updated at a time; infinite for all at once. */
   readonly parallelism: number;
-  /** How long to wait after a slot was updated, before its place is free for the next. */
+  /** How long to wait after a slot was updated before the next one starts. */
   readonly delayMs: number;
   /** A task that ends within this time after it came up has failed. */
   readonly monitorMs: number;

@@ -7,19 +7,20 @@ export class UpdateTally {
   readonly #idle = new Set<Slot>();
   readonly #running = new Set<Slot>();
   /** The slots under way, with the task that each waits for, or undefined while only the delay passes. */
-  readonly #underWay = new Map<Slot, Task | undefined>();
+  readonly #inProgress = new Map<Slot, Task | undefined>();
   readonly #tried = new Set<Slot>();
   readonly #failed = new Map<Slot, string>();
   #lastProgressMs = 0;
   #watchedFromMs = 0;
 
+  /** Records the current progress of a slot. */
   see(slot: Slot, progress: SlotProgress): void {
     const { phase } = progress;
     put(this.#idle, slot, phase === "old" && !progress.isRunning);
     put(this.#running, slot, phase === "old" && progress.isRunning);
     put(this.#tried, slot, phase === "under way" || phase === "done");
-    if (phase === "under way") this.#underWay.set(slot, progress.awaited);
-    else this.#underWay.delete(slot);
+    if (phase === "under way") this.#inProgress.set(slot, progress.awaited);
+    else this.#inProgress.delete(slot);
     if (progress.failedTaskId === undefined) {
       this.#failed.delete(slot);
     } else if (!this.#failed.has(slot)) {
@@ -32,14 +33,14 @@ export class UpdateTally {
   /** Removes a slot that no longer takes part in the update. */
   forget(slot: Slot): void {
     for (const set of [this.#idle, this.#running, this.#tried]) set.delete(slot);
-    this.#underWay.delete(slot);
+    this.#inProgress.delete(slot);
     this.#failed.delete(slot);
   }
 
   /** Resets the tally, as when another update begins. */
   clear(): void {
     for (const set of [this.#idle, this.#running, this.#tried]) set.clear();
-    this.#underWay.clear();
+    this.#inProgress.clear();
     this.#failed.clear();
     this.#lastProgressMs = 0;
     this.#watchedFromMs = 0;
@@ -50,9 +51,9 @@ export class UpdateTally {
     return this.#idle.size + this.#running.size;
   }
 
-  /** The number of slots that take up a place of the update's parallelism. */
+  /** The number of slots that count against the update's parallelism. */
   get underWay(): number {
-    return this.#underWay.size;
+    return this.#inProgress.size;
   }
 
   /** The number of slots that the update concerns, whether it has reached them or not. */
@@ -71,7 +72,7 @@ export class UpdateTally {
 
   /** A task that the update waits for, in its current state; undefined when it waits for none. */
   get awaited(): Task | undefined {
-    for (const [slot, task] of this.#underWay) if (task) return slot.tasks.find(({ id }) => id === task.id) ?? task;
+    for (const [slot, task] of this.#inProgress) if (task) return slot.tasks.find(({ id }) => id === task.id) ?? task;
     return undefined;
   }
 

@@ -31,7 +31,7 @@ export interface UpdateDecision {
   readonly wakeAtMs?: number;
 }
 
-const REST: UpdateDecision = { start: 0 };
+const IDLE: UpdateDecision = { start: 0 };
 
 export function decideUpdate(
   service: Service,
@@ -43,12 +43,12 @@ export function decideUpdate(
   switch (status?.state ?? UpdateState.UNKNOWN) {
     case UpdateState.PAUSED:
     case UpdateState.ROLLBACK_PAUSED:
-      return REST;
+      return IDLE;
     case UpdateState.UPDATING:
     case UpdateState.ROLLBACK_STARTED:
-      return goOn(service, settings, tally, nowMs);
+      return continueUpdate(service, settings, tally, nowMs);
     default:
-      return tally.old === 0 ? REST : { start: 0, change: begin(service, nowMs) };
+      return tally.old === 0 ? IDLE : { start: 0, change: begin(service, nowMs) };
   }
 }
 
@@ -61,17 +61,17 @@ function begin(service: Service, nowMs: number): Action {
   });
 }
 
-function goOn(service: Service, settings: UpdateSettings, tally: UpdateTally, nowMs: number): UpdateDecision {
+function continueUpdate(service: Service, settings: UpdateSettings, tally: UpdateTally, nowMs: number): UpdateDecision {
   const { failureAction, maxFailureRatio, deadlineMs, delayMs } = settings;
-  const isWatched = failureAction !== FailureAction.CONTINUE;
+  const isMonitored = failureAction !== FailureAction.CONTINUE;
   // The ratio is a single-precision float on the wire, so it is compared at that precision.
-  if (isWatched && tally.failed > 0 && Math.fround(tally.failed / tally.total) > maxFailureRatio) {
+  if (isMonitored && tally.failed > 0 && Math.fround(tally.failed / tally.total) > maxFailureRatio) {
     const reason = `due to failure or early termination of task ${tally.lastFailure}`;
     return { start: 0, change: fail(service, settings, reason, nowMs) };
   }
   if (tally.old === 0 && tally.underWay === 0) {
     const monitorMs = delayMs >= settings.monitorMs ? delayMs + 1000 : settings.monitorMs;
-    const doneMs = isWatched && tally.watchedFromMs > 0 ? tally.watchedFromMs + monitorMs : 0;
+    const doneMs = isMonitored && tally.watchedFromMs > 0 ? tally.watchedFromMs + monitorMs : 0;
     return nowMs < doneMs ? { start: 0, wakeAtMs: doneMs } : { start: 0, change: complete(service, nowMs) };
   }
   const start = Math.min(tally.old, Math.max(0, settings.parallelism - tally.underWay));
@@ -80,7 +80,7 @@ function goOn(service: Service, settings: UpdateSettings, tally: UpdateTally, no
   const sinceMs = Math.max(tally.lastProgressMs, timestampMs(service.updateStatus?.startedAt), preparedMs(awaited));
   const lateMs = sinceMs + deadlineMs;
   if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
-  const reason = `for lack of progress in ${deadlineText(deadlineMs)}: ${whatKeeps(awaited)}`;
+  const reason = `for lack of progress in ${deadlineText(deadlineMs)}: ${describeBlocker(awaited)}`;
   return { start: 0, change: fail(service, settings, reason, nowMs) };
 }
 
@@ -93,14 +93,17 @@ function preparedMs(task: Task): number {
 }
 
 /** Says in one line why a task is not up. */
-function whatKeeps({ id, status, desiredState }: Task): string {
+function describeBlocker({ id, status, desiredState }: Task): string {
   const state = TaskState[status?.state ?? TaskState.NEW]!.toLowerCase();
   const why = status?.err || status?.message;
   const held = desiredState === TaskState.READY ? ", held in ready" : "";
   return `task ${id} is ${state}${held}${why ? ` (${why})` : ""}`;
 }
 
-/** @param reason the text that follows "update paused" */
+/**
+ * Pauses or rolls back an update that has failed.
+ * @param reason the text that follows "update paused"
+ */
 function fail(service: Service, { failureAction }: UpdateSettings, reason: string, nowMs: number): Action {
   const status = service.updateStatus!;
   if (status.state === UpdateState.ROLLBACK_STARTED) {

@@ -42,9 +42,11 @@ export interface ResourceAllocatorOptions {
 export const MAX_ATTACHMENTS_PER_NODE = 1000;
 /** An attachment has at most one address of each family. */
 const MAX_ADDRESSES = 2;
+/** Aliases are stored with the attachment, so their number is limited, far above what a container needs. */
 const MAX_ALIASES = 64;
 /** Docker has no limit; a task with more interfaces than this is a mistake. */
 const MAX_NETWORKS = 64;
+/** The longest name, id or alias. No DNS name is longer (RFC 1035). */
 const MAX_TEXT = 255;
 
 export class ResourceAllocator {
@@ -138,7 +140,10 @@ export class ResourceAllocator {
   }
 }
 
-/** @throws StatusError NOT_FOUND; PERMISSION_DENIED for a network that only services may use */
+/**
+ * Looks up an attachable network by id or name.
+ * @throws StatusError NOT_FOUND; PERMISSION_DENIED for a network that only services may use
+ */
 function attachableNetwork(read: StoreReader, target: string): Network {
   const network = read.get("network", target) ?? read.find("network", "name", nameKey(target))[0];
   if (!network) throw notFound(`network ${target} not found`);
@@ -146,7 +151,10 @@ function attachableNetwork(read: StoreReader, target: string): Network {
   return network;
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the addresses and aliases that an attachment requests.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 function checkConfig({ addresses, aliases }: NetworkAttachmentConfig, { spec, ipam }: Network): void {
   const name = spec?.annotations?.name;
   if (addresses.length > MAX_ADDRESSES) {

@@ -7,12 +7,12 @@ import { pluginAdvice } from "./plugin-advice.js";
 import type { Requirements } from "./requirements.js";
 
 /** The advice that was found for a cluster, by what is needed. It is valid until a node reports something else about itself. */
-interface Found {
+interface CachedAdvice {
   readonly factsAt: number;
   readonly advice: Map<string, string | undefined>;
 }
 
-const found = new WeakMap<ClusterState, Found>();
+const cache = new WeakMap<ClusterState, CachedAdvice>();
 
 /**
  * Returns advice for a task that was refused because of its plugins, or because its networks are encrypted.
@@ -24,7 +24,7 @@ export function adviceFor(
   { plugins, encryptions }: Pick<Requirements, "plugins" | "encryptions">,
   state: ClusterState,
 ): string | undefined {
-  const questions: (readonly [key: string, ask: (nodes: readonly Node[]) => string | undefined])[] = [
+  const lookups: (readonly [key: string, ask: (nodes: readonly Node[]) => string | undefined])[] = [
     ...(refusals[PLUGINS] ? plugins : []).map(
       (plugin) => [`${plugin.type} ${plugin.name}`, (nodes: readonly Node[]) => pluginAdvice(plugin, nodes)] as const,
     ),
@@ -32,9 +32,9 @@ export function adviceFor(
       (one) => [`encryption ${one}`, (nodes: readonly Node[]) => encryptionAdvice(one, nodes)] as const,
     ),
   ];
-  if (questions.length === 0) return undefined;
-  const known = knownOf(state);
-  for (const [key, ask] of questions) {
+  if (lookups.length === 0) return undefined;
+  const known = cachedAdvice(state);
+  for (const [key, ask] of lookups) {
     if (!known.has(key)) known.set(key, ask([...state.entries()].flatMap(({ node }) => node ?? [])));
     const advice = known.get(key);
     if (advice !== undefined) return advice;
@@ -42,11 +42,11 @@ export function adviceFor(
   return undefined;
 }
 
-function knownOf(state: ClusterState): Found["advice"] {
+function cachedAdvice(state: ClusterState): CachedAdvice["advice"] {
   const { factsAt } = state;
-  const before = found.get(state);
+  const before = cache.get(state);
   if (before?.factsAt === factsAt) return before.advice;
   const advice = new Map<string, string | undefined>();
-  found.set(state, { factsAt, advice });
+  cache.set(state, { factsAt, advice });
   return advice;
 }

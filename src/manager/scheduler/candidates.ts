@@ -50,7 +50,7 @@ export class OwnCandidates implements Candidates {
   end(): void {}
 }
 
-interface Aside {
+interface SkippedNode {
   readonly row: number;
   /** The sort keys of the node, as a ranking of the service's own would have them. */
   readonly first: number;
@@ -67,7 +67,7 @@ export class SharedCandidates implements Candidates {
   readonly #state: ClusterState;
   readonly #ranking: Ranking;
   readonly #rules: ServiceRules;
-  readonly #aside: PriorityQueue<Aside>[] = [];
+  readonly #aside: PriorityQueue<SkippedNode>[] = [];
   /** The rows of all nodes that were set aside and must be put back in the end. */
   readonly #rows: number[] = [];
   readonly #leafTasks: number[] | undefined;
@@ -120,7 +120,7 @@ export class SharedCandidates implements Candidates {
     this.#ranking.setAside(row);
     this.#rows.push(row);
     if (!mayTakeOneMore(tasks, this.#rules.maxReplicas)) return;
-    this.#aside[leaf] ??= new PriorityQueue<Aside>(isBefore);
+    this.#aside[leaf] ??= new PriorityQueue<SkippedNode>(isBefore);
     this.#aside[leaf].push({ row, first: this.#firstKey(entry, tasks), ...this.#ranking.keysOf(row) });
   }
 
@@ -143,7 +143,7 @@ export class SharedCandidates implements Candidates {
   }
 }
 
-function isBefore(a: Aside, b: Aside): boolean {
+function isBefore(a: SkippedNode, b: SkippedNode): boolean {
   if (a.first !== b.first) return a.first < b.first;
   if (a.second !== b.second) return a.second < b.second;
   return a.third < b.third;

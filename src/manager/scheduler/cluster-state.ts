@@ -14,7 +14,7 @@ import { RecentFailures, versionKey } from "./recent-failures.js";
 import { ServiceLoad } from "./service-load.js";
 import { isOnNode } from "./task-place.js";
 
-/** A task that holds resources on a node. */
+/** The resources that one task holds on its node. */
 export interface Place {
   readonly entry: NodeEntry;
   readonly serviceId: string;
@@ -32,13 +32,16 @@ export class ClusterState {
   readonly #entries = new Map<string, NodeEntry>();
   readonly #rows: NodeEntry[] = [];
   readonly #freeRows: number[] = [];
-  readonly #places = new LargeMap<string, Place>();
+  readonly #reservations = new LargeMap<string, Place>();
   readonly #services = new Map<string, ServiceLoad>();
   readonly #changed = new ChangedNodes();
   readonly #failures: RecentFailures;
   #factsAt = 0;
 
-  /** @param seed decides the order of nodes that are otherwise equal */
+  /**
+   * Creates an empty state.
+   * @param seed decides the order of nodes that are otherwise equal
+   */
   constructor(seed = 0) {
     this.#seed = seed;
     this.#failures = new RecentFailures((entry) => {
@@ -80,15 +83,19 @@ export class ClusterState {
     return this.#entries.values();
   }
 
+  /** Returns the reservation of a task; undefined when it holds nothing on any node. */
   place(taskId: string): Place | undefined {
-    return this.#places.get(taskId);
+    return this.#reservations.get(taskId);
   }
 
   service(id: string): ServiceLoad | undefined {
     return this.#services.get(id);
   }
 
-  /** @returns whether anything has changed that the filters look at */
+  /**
+   * Adds or updates a node.
+   * @returns whether anything has changed that the filters look at
+   */
   setNode(node: Node): boolean {
     const entry = this.#entryFor(node.id);
     const isSame = sameFacts(entry.node, node);
@@ -110,7 +117,7 @@ export class ClusterState {
    * @returns the node on which the task has released resources
    */
   see(task: Task, nowMs: number): NodeEntry | undefined {
-    const before = this.#places.get(task.id);
+    const before = this.#reservations.get(task.id);
     if (!isOnNode(task)) {
       if (before && isFailure(task)) this.#recordFailure(before.entry, task, nowMs);
       return before && this.forget(task.id);
@@ -130,7 +137,7 @@ export class ClusterState {
   }
 
   /**
-   * Records a decision on a task that has no place yet.
+   * Assumes that an unplaced task runs on a node, before the store says so.
    * @returns undefined when the node does not have enough generic resources
    */
   decide(task: Task, entry: NodeEntry, wanted: Parameters<NodeEntry["chooseGeneric"]>[0]): Place | undefined {
@@ -139,20 +146,23 @@ export class ClusterState {
     return this.#put(task, entry, generic, true, true);
   }
 
-  /** @returns the node on which the task has released resources */
+  /**
+   * Removes a task from its node.
+   * @returns the node on which the task has released resources
+   */
   forget(taskId: string): NodeEntry | undefined {
-    const place = this.#places.get(taskId);
-    if (!place) return undefined;
-    this.#places.delete(taskId);
-    this.#count(place, -1);
-    this.#dropIfUnused(place.entry);
-    return place.entry;
+    const reservation = this.#reservations.get(taskId);
+    if (!reservation) return undefined;
+    this.#reservations.delete(taskId);
+    this.#count(reservation, -1);
+    this.#dropIfUnused(reservation.entry);
+    return reservation.entry;
   }
 
-  /** Restores a place that {@link forget} has removed. */
-  restore(taskId: string, place: Place): void {
-    this.#places.set(taskId, place);
-    this.#count(place, 1);
+  /** Restores a reservation that {@link forget} has removed. */
+  restore(taskId: string, reservation: Place): void {
+    this.#reservations.set(taskId, reservation);
+    this.#count(reservation, 1);
   }
 
   /** Drops failures that are too old to count. */
@@ -161,7 +171,7 @@ export class ClusterState {
   }
 
   #put(task: Task, entry: NodeEntry, generic: readonly GenericResource[], counts: boolean, isDecision: boolean): Place {
-    const place: Place = {
+    const reservation: Place = {
       entry,
       serviceId: task.serviceId,
       version: versionKey(task.serviceId, task.specVersion?.index),
@@ -170,8 +180,8 @@ export class ClusterState {
       counts,
       isDecision,
     };
-    this.restore(task.id, place);
-    return place;
+    this.restore(task.id, reservation);
+    return reservation;
   }
 
   #count({ entry, serviceId, demand, generic, counts }: Place, sign: 1 | -1): void {

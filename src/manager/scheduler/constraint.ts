@@ -1,6 +1,7 @@
 /**
- * Placement constraints such as `node.labels.disk==ssd`. Values are compared without regard to case, and there are no patterns. The keys are
- * node.id, node.hostname, node.ip (an address or a subnet), node.role, node.platform.os, node.platform.arch, node.labels.* and engine.labels.*.
+ * Placement constraints such as `node.labels.disk==ssd`. Values are compared without regard to case, and there are no patterns. The keys are node.id,
+ * node.hostname, node.ip (an address or a subnet), node.role, node.platform.os, node.platform.arch, node.labels.* and engine.labels.*. Platforms are
+ * compared under all their names.
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -21,7 +22,10 @@ export class ConstraintError extends Error {
 const KEY = /^[a-z_][a-z0-9\-_.]*$/i;
 const VALUE = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i;
 
-/** @throws ConstraintError with the same message as SwarmKit */
+/**
+ * Parses placement constraint expressions.
+ * @throws ConstraintError with the same message as SwarmKit
+ */
 export function parseConstraints(expressions: readonly string[]): readonly Constraint[] {
   return expressions.map(parseConstraint);
 }

@@ -36,7 +36,7 @@ export function planEvictions(
 ): readonly Eviction[] {
   if (node.status?.state === NodeState.DOWN) return [];
   if ((node.spec?.availability ?? Availability.ACTIVE) !== Availability.ACTIVE) return [];
-  const room = new Room(node);
+  const remaining = new RemainingResources(node);
   return tasks
     .filter((task) => isOnNode(task) && isWanted(task))
     .sort((a, b) => createdMs(a) - createdMs(b) || (a.id < b.id ? -1 : 1))
@@ -49,7 +49,7 @@ export function planEvictions(
         const why = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
         return [{ taskId: task.id, reason: `assigned node runs no containers any more${why ? ` (${why})` : ""}` }];
       }
-      const lacking = room.take(task);
+      const lacking = remaining.take(task);
       return lacking === undefined
         ? []
         : [{ taskId: task.id, reason: `assigned node no longer has the resources that are reserved (${lacking})` }];
@@ -62,7 +62,7 @@ export function isHeldUp(task: Task, node: Node): boolean {
 }
 
 /** The resources that a node has left after its older tasks. */
-class Room {
+class RemainingResources {
   readonly #resources: NonNullable<Node["description"]>["resources"];
   #nanoCpus = 0;
   #memoryBytes = 0;
@@ -72,7 +72,10 @@ class Room {
     this.#resources = node.description?.resources;
   }
 
-  /** @returns the resources that are lacking; undefined when the task can stay */
+  /**
+   * Reserves the resources of a task, if they fit.
+   * @returns the resources that are lacking; undefined when the task can stay
+   */
   take(task: Task): string | undefined {
     // A node that does not report its resources has not lost any.
     if (!this.#resources) return undefined;
@@ -90,7 +93,7 @@ class Room {
   }
 }
 
-/** @returns the first constraint of the task that the service still has and that the node does not meet */
+/** Returns the first constraint of the task that the service still has and that the node does not meet. */
 function brokenConstraint(task: Task, node: Node, serviceOf: (id: string) => Service | undefined): string | undefined {
   const own = task.spec?.placement?.constraints ?? [];
   if (own.length === 0) return undefined;

@@ -131,7 +131,7 @@ export class FilterSet {
     this.#load = numbersOf("load");
   }
 
-  /** @returns the number of the first filter that refuses what the node reports about itself, or {@link ACCEPTED} */
+  /** Returns the number of the first filter that refuses what the node reports about itself, or {@link ACCEPTED}. */
   factsVerdict(entry: NodeEntry): number {
     for (const number of this.#facts) if (!FILTERS[number]!.accepts(entry, this.#wanted, 0, 0)) return number;
     return ACCEPTED;
@@ -149,7 +149,7 @@ export class FilterSet {
     return facts;
   }
 
-  /** @returns the first filter of all that refuses the node, or {@link ACCEPTED} */
+  /** Returns the first filter of all that refuses the node, or {@link ACCEPTED}. */
   verdict(entry: NodeEntry, serviceTasks: number, maxReplicas: number): number {
     const verdict = this.loadVerdict(this.factsVerdict(entry), entry);
     return verdict === ACCEPTED && !mayTakeOneMore(serviceTasks, maxReplicas) ? MAX_REPLICAS : verdict;

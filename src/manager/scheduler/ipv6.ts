@@ -2,6 +2,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
 
+/** Whether one of the task's networks, other than ingress, has IPv6 enabled. */
 export function needsIpv6({ networks }: Task): boolean {
   return networks.some(({ network }) => network?.spec?.ipv6Enabled && !network.spec.ingress);
 }

@@ -48,7 +48,7 @@ export class LabelTree {
     return this.#leaves;
   }
 
-  /** @returns the leaf of a node; a new one for a combination that has not occurred yet */
+  /** Returns the leaf of a node; a new one for a combination that has not occurred yet. */
   leafOf(node: Node): number {
     let branch = this.root;
     this.#labels.forEach((label, depth) => {

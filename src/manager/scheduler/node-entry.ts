@@ -7,7 +7,7 @@ import type { Demand } from "./demand.js";
 import { chooseGeneric, type GenericAmounts, GenericClaims, genericAmounts } from "./generic-resources.js";
 
 const NANO = 1e9;
-/** The amount of memory that counts as much as one CPU when free resources are compared. */
+/** The amount of memory that counts as much as one CPU when free resources are compared. It is the usual ratio of general-purpose machines. */
 const BYTES_PER_CPU = 4 * 2 ** 30;
 
 export class NodeEntry {
@@ -64,7 +64,7 @@ export class NodeEntry {
     );
   }
 
-  /** @returns the resources that a task would get; undefined when there are not enough */
+  /** Chooses the generic resources that a task would get; undefined when there are not enough. */
   chooseGeneric(wanted: GenericAmounts): readonly GenericResource[] | undefined {
     return chooseGeneric(wanted, genericAmounts(this.node?.description?.resources), this.claims);
   }

@@ -9,6 +9,7 @@ import { PendingTasks } from "./pending-tasks.js";
 import { isOnNode, isSchedulable } from "./task-place.js";
 import type { WorkBudget } from "./work-budget.js";
 
+/** The estimated costs of reading a node and a task from the store, in the units of {@link WorkBudget}. */
 const NODE_WORK = 10;
 const TASK_WORK = 5;
 
@@ -22,7 +23,7 @@ export class Observer {
   #firstTasks: readonly Task[] = [];
   #nodesSeen = 0;
   #tasksSeen = 0;
-  #isMoreRoom = false;
+  #hasNewCapacity = false;
 
   constructor(seed: number) {
     this.state = new ClusterState(seed);
@@ -54,9 +55,9 @@ export class Observer {
 
   /** Settles a decision that is in the store now, or never will be. Until then, the decision takes precedence over the store. */
   settle(taskId: string): void {
-    const place = this.state.place(taskId);
-    if (!place?.isDecision) return;
-    place.isDecision = false;
+    const reservation = this.state.place(taskId);
+    if (!reservation?.isDecision) return;
+    reservation.isDecision = false;
     this.#taskIds.add(taskId);
   }
 
@@ -90,17 +91,17 @@ export class Observer {
     this.#firstTasks = [];
     this.#nodesSeen = 0;
     this.#tasksSeen = 0;
-    if (this.#isMoreRoom) this.pending.retryGroups();
-    this.#isMoreRoom = false;
+    if (this.#hasNewCapacity) this.pending.retryGroups();
+    this.#hasNewCapacity = false;
     return true;
   }
 
-  /** @returns whether the event only confirms what the state contains already */
+  /** Returns whether the event only confirms what the state contains already. */
   #isAsDecided(task: Task): boolean {
     if (!isOnNode(task) || !isWanted(task)) return false;
-    const place = this.state.place(task.id);
-    if (!place?.isDecision || place.entry.id !== task.nodeId) return false;
-    place.isDecision = false;
+    const reservation = this.state.place(task.id);
+    if (!reservation?.isDecision || reservation.entry.id !== task.nodeId) return false;
+    reservation.isDecision = false;
     return true;
   }
 
@@ -108,22 +109,22 @@ export class Observer {
     const node = read.get("node", id);
     if (!node) this.state.removeNode(id);
     else if (!this.state.setNode(node)) return;
-    this.#isMoreRoom = true;
+    this.#hasNewCapacity = true;
     this.pending.retryNode(id);
   }
 
   #resyncTask(id: string, task: Task | undefined, nowMs: number): void {
     const before = this.state.place(id);
     if (before?.isDecision) return;
-    this.#gaveBack(task ? this.state.see(task, nowMs) : this.state.forget(id));
+    this.#resourcesReleased(task ? this.state.see(task, nowMs) : this.state.forget(id));
     const nodeId = task?.nodeId ?? before?.entry.id ?? "";
     if (task && isSchedulable(task)) this.pending.add(task);
     else this.pending.delete(id, nodeId);
   }
 
-  #gaveBack(entry: NodeEntry | undefined): void {
+  #resourcesReleased(entry: NodeEntry | undefined): void {
     if (!entry) return;
-    this.#isMoreRoom = true;
+    this.#hasNewCapacity = true;
     this.pending.retryNode(entry.id);
   }
 }

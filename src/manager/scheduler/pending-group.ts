@@ -6,7 +6,8 @@ import { type Requirements, requirementsOf } from "./requirements.js";
 import type { Strategy } from "./strategy.js";
 
 /** The shortest time after which a new reason is written to many tasks, because each node that is added may change the counts in it. */
-const RETELL_MS = 5000;
+const REASON_INTERVAL_MS = 5000;
+/** Up to this many tasks get a new reason at once, because they fit into one commit. */
 const MANY_TASKS = 100;
 
 /** A task's place in its group's queue. */
@@ -35,10 +36,10 @@ export class PendingGroup {
   #head = 0;
   #size = 0;
   /** The tasks to which the current reason has not been written yet; undefined while there has been no reason. */
-  #untold: Set<Waiting> | undefined;
-  #said = "";
-  #saidAtMs = Number.NEGATIVE_INFINITY;
-  #retellAtMs: number | undefined;
+  #unreported: Set<Waiting> | undefined;
+  #reason = "";
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
+  #nextReportMs: number | undefined;
 
   constructor(key: string, sample: Task) {
     this.key = key;
@@ -52,11 +53,12 @@ export class PendingGroup {
 
   /** When a new reason is to be written, even if there is nothing else to do. */
   get retellAtMs(): number | undefined {
-    return this.#retellAtMs;
+    return this.#nextReportMs;
   }
 
+  /** Whether the current reason has been written to all tasks of the group. */
   get isTold(): boolean {
-    return !this.#untold || this.#untold.size === 0;
+    return !this.#unreported || this.#unreported.size === 0;
   }
 
   requirements(clusterDefault: Strategy): Requirements {
@@ -73,14 +75,14 @@ export class PendingGroup {
     const waiting: Waiting = { task, group: this, isGone: false };
     this.#queue.push(waiting);
     this.#size++;
-    this.#untold?.add(waiting);
+    this.#unreported?.add(waiting);
     return waiting;
   }
 
   delete(waiting: Waiting): void {
     waiting.isGone = true;
     this.#size--;
-    this.#untold?.delete(waiting);
+    this.#unreported?.delete(waiting);
     if (this.#queue[this.#head] === waiting) this.#head++;
     if (this.#queue.length > 2 * this.#size + MANY_TASKS) this.#compact();
   }
@@ -91,8 +93,9 @@ export class PendingGroup {
     return this.#queue[this.#head];
   }
 
+  /** Marks a task so that the reason is written to it again. */
   untell(waiting: Waiting): void {
-    this.#untold?.add(waiting);
+    this.#unreported?.add(waiting);
   }
 
   /**
@@ -100,19 +103,19 @@ export class PendingGroup {
    * @returns the ids of the tasks to which the reason is to be written; each counts as done once it has been taken from the generator
    */
   *refuse(reason: string, nowMs: number): Generator<string> {
-    this.#retellAtMs = undefined;
-    if (reason !== this.#said) {
-      if (this.#size <= MANY_TASKS || nowMs >= this.#saidAtMs + RETELL_MS) {
-        this.#said = reason;
-        this.#saidAtMs = nowMs;
+    this.#nextReportMs = undefined;
+    if (reason !== this.#reason) {
+      if (this.#size <= MANY_TASKS || nowMs >= this.#reportedAtMs + REASON_INTERVAL_MS) {
+        this.#reason = reason;
+        this.#reportedAtMs = nowMs;
         this.#compact();
-        this.#untold = new Set(this.#queue);
+        this.#unreported = new Set(this.#queue);
       } else {
-        this.#retellAtMs = this.#saidAtMs + RETELL_MS;
+        this.#nextReportMs = this.#reportedAtMs + REASON_INTERVAL_MS;
       }
     }
-    for (const waiting of this.#untold ?? []) {
-      this.#untold?.delete(waiting);
+    for (const waiting of this.#unreported ?? []) {
+      this.#unreported?.delete(waiting);
       yield waiting.task.id;
     }
   }

@@ -45,7 +45,10 @@ export class PendingTasks {
     this.#dueGroups.add(group);
   }
 
-  /** @param nodeId the node that the task is bound to, if any */
+  /**
+   * Removes a task that is no longer pending.
+   * @param nodeId the node that the task is bound to, if any
+   */
   delete(taskId: string, nodeId: string): void {
     const tasks = this.#preassigned.get(nodeId);
     if (tasks?.delete(taskId)) {
@@ -76,6 +79,7 @@ export class PendingTasks {
     if (this.#dueGroups.delete(group)) this.#dueGroups.add(group);
   }
 
+  /** Marks a preassigned task as processed; it then waits for its node to change. */
   restTask(taskId: string): void {
     this.#dueTasks.delete(taskId);
   }

@@ -34,17 +34,20 @@ export class GroupPlacement {
   readonly #wanted: Requirements;
   readonly #candidates: Candidates;
   /** Chooses among the leaves; undefined when there is only one. */
-  readonly #water: WaterFilling | undefined;
+  readonly #leafChooser: WaterFilling | undefined;
   #reason: string | undefined;
 
-  /** @param isOwn whether the ranking is the service's own */
+  /**
+   * Starts a placement run.
+   * @param isOwn whether the ranking is the service's own
+   */
   constructor(state: ClusterState, ranking: Ranking, rules: ServiceRules, isOwn: boolean) {
     this.#state = state;
     this.#wanted = ranking.requirements;
     const candidates = isOwn ? new OwnCandidates(state, ranking) : new SharedCandidates(state, ranking, rules);
     this.#candidates = candidates;
     if (ranking.tree.leafCount > 1) {
-      this.#water = new WaterFilling(
+      this.#leafChooser = new WaterFilling(
         ranking.tree,
         (leaf) => candidates.tasksIn(leaf),
         (leaf) => candidates.best(leaf) === undefined,
@@ -56,17 +59,17 @@ export class GroupPlacement {
   place(task: Task): Decision {
     const taskId = task.id;
     if (this.#reason !== undefined) return { taskId, reason: this.#reason };
-    const leaf = this.#water ? this.#water.next() : 0;
+    const leaf = this.#leafChooser ? this.#leafChooser.next() : 0;
     const entry = leaf === undefined ? undefined : this.#candidates.best(leaf);
-    const place = entry && this.#state.decide(task, entry, this.#wanted.generic);
-    if (!place) {
+    const reservation = entry && this.#state.decide(task, entry, this.#wanted.generic);
+    if (!reservation) {
       const refusals = this.#candidates.refusals();
       this.#reason = explain(refusals, adviceFor(refusals, this.#wanted, this.#state));
       return { taskId, reason: this.#reason };
     }
     this.#candidates.taken(entry, leaf!);
-    this.#water?.filled();
-    return { taskId, entry, node: entry.node!, generic: place.generic };
+    this.#leafChooser?.filled();
+    return { taskId, entry, node: entry.node!, generic: reservation.generic };
   }
 
   end(): void {
@@ -86,8 +89,8 @@ export function placeOnItsNode(
   const tasks = state.service(serviceId)?.tasksOn(entry.index) ?? 0;
   // The container of an attachment is on its node already, also on one that is to run no tasks.
   const verdict = isAttachment(task) ? ACCEPTED : new FilterSet(wanted).verdict(entry, tasks, maxReplicas);
-  const place = verdict === ACCEPTED ? state.decide(task, entry, wanted.generic) : undefined;
-  if (place) return { taskId: task.id, entry, node: entry.node, generic: place.generic };
+  const reservation = verdict === ACCEPTED ? state.decide(task, entry, wanted.generic) : undefined;
+  if (reservation) return { taskId: task.id, entry, node: entry.node, generic: reservation.generic };
   const refusals: number[] = [];
   refusals[verdict] = 1;
   return { taskId: task.id, reason: explain(refusals, adviceFor(refusals, wanted, state)) };

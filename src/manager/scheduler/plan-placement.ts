@@ -84,11 +84,11 @@ export function planPlacement(
     if (mode === "global" || mode === "globalJob") return planGlobal(view, sample, new Set(isStopFirst ? [] : without));
     const atOnce = startFirst || Number.POSITIVE_INFINITY;
     const replaced = (from: number, to: number) => {
-      for (const [taskId, place] of withdraw(state, without.slice(from, to))) gone.set(taskId, place);
+      for (const [taskId, reservation] of withdraw(state, without.slice(from, to))) gone.set(taskId, reservation);
     };
     return planReplicas(view, sample, replicas, isStopFirst ? undefined : { atOnce, replaced });
   } finally {
-    for (const [taskId, place] of gone) state.restore(taskId, place);
+    for (const [taskId, reservation] of gone) state.restore(taskId, reservation);
   }
 }
 
@@ -111,9 +111,9 @@ export function plannedTask(service: Pick<Service, "id" | "spec"> & Partial<Serv
 function withdraw(state: ClusterState, taskIds: readonly string[]): Map<string, Place> {
   const gone = new Map<string, Place>();
   for (const taskId of taskIds) {
-    const place = state.place(taskId);
-    if (!place) continue;
-    gone.set(taskId, place);
+    const reservation = state.place(taskId);
+    if (!reservation) continue;
+    gone.set(taskId, reservation);
     state.forget(taskId);
   }
   return gone;
@@ -164,7 +164,10 @@ function planReplicas(
   };
 }
 
-/** @param replaced the ids of tasks that keep their resources until their successors run */
+/**
+ * Plans the tasks of a global service.
+ * @param replaced the ids of tasks that keep their resources until their successors run
+ */
 function planGlobal({ state, strategy }: PlacementView, sample: Task, replaced: ReadonlySet<string>): PlacementPlan {
   const wanted = requirementsOf(sample, strategy);
   const filters = new FilterSet(wanted);

@@ -140,7 +140,7 @@ function isAlive(task: Task): boolean {
   return isWanted(task) && !hasEnded(task);
 }
 
-/** @returns how many tasks the service is to have; undefined when that follows from the nodes */
+/** Returns how many tasks the service is to have; undefined when that follows from the nodes. */
 function wantedTasks({ mode }: ServiceSpec): number | undefined {
   switch (mode?.$case) {
     case "replicated":

@@ -1,4 +1,4 @@
-/** Determines the drivers and rights that a task needs on its node, and whether the node has them. */
+/** Determines the drivers, privileges and IPv6 support that a task needs on its node, and whether the node has them. */
 import { PRIVILEGE_PLUGIN } from "../../api/container-labels.js";
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {

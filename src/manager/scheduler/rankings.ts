@@ -8,9 +8,9 @@ import type { Requirements } from "./requirements.js";
 
 /** The maximum number of rows in all rankings together; each row takes some 40 bytes. */
 const MAX_ROWS = 2_000_000;
-/** With fewer tasks than this a service shares a ranking, whatever the size of the cluster. */
+/** With fewer tasks than this a service shares a ranking, whatever the size of the cluster. Skipping its few nodes costs less than ranking all nodes again. */
 const MIN_OWN_TASKS = 16;
-/** A service that runs on at least one in this many nodes has a ranking of its own. */
+/** A service that runs on at least one in this many nodes has a ranking of its own. In a shared one, too many nodes would have to be skipped. */
 const OWN_SHARE = 4;
 
 export interface RankingChoice {

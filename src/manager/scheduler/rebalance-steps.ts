@@ -36,7 +36,7 @@ export interface RebalanceStatus {
   readonly failedTaskId: string | undefined;
 }
 
-/** @returns why tasks of the service are not moved; undefined when they may be */
+/** Returns why tasks of the service are not moved; undefined when they may be. */
 export function whyNotRebalanced(service: Service, clusterDefault: Strategy): string | undefined {
   if (service.spec?.mode?.$case !== "replicated") return "only replicated services are spread over nodes";
   if (service.pendingDelete) return "the service is being removed";

@@ -24,7 +24,7 @@ export interface RebalanceLimits {
   readonly moves: number;
 }
 
-/** How many more tasks a place must have than another for a move to be worthwhile. */
+/** How many more tasks a node or branch must have than another for a move. With a difference of one, the move would only swap the two. */
 const MIN_GAIN = 2;
 
 /**
@@ -122,18 +122,19 @@ class Search {
 
   /** Finds a move that is an improvement, at the coarsest level first. */
   improve(branch: LabelBranch): { readonly task: Task; readonly to: NodeEntry } | undefined {
-    if (branch.leaf !== undefined) return this.#between(this.#giver(branch), this.#taker(branch), this.#tasksOf);
+    if (branch.leaf !== undefined)
+      return this.#between(this.#findSource(branch), this.#findTarget(branch), this.#tasksOf);
     const children = [...branch.children.values()];
-    const giving = highest(
-      children.filter((child) => this.#giver(child)),
+    const source = highest(
+      children.filter((child) => this.#findSource(child)),
       this.#tasksIn,
     );
-    const taking = lowest(
-      children.filter((child) => this.#taker(child)),
+    const target = lowest(
+      children.filter((child) => this.#findTarget(child)),
       this.#tasksIn,
     );
-    if (giving && taking && this.#tasksIn(giving) - this.#tasksIn(taking) >= MIN_GAIN) {
-      return { task: this.#giver(giving)!.task, to: this.#taker(taking)! };
+    if (source && target && this.#tasksIn(source) - this.#tasksIn(target) >= MIN_GAIN) {
+      return { task: this.#findSource(source)!.task, to: this.#findTarget(target)! };
     }
     for (const child of children) {
       const found = this.improve(child);
@@ -152,11 +153,11 @@ class Search {
   }
 
   /** Finds a task that may move, in the fullest part of the branch. */
-  #giver(branch: LabelBranch): { readonly entry: NodeEntry; readonly task: Task } | undefined {
+  #findSource(branch: LabelBranch): { readonly entry: NodeEntry; readonly task: Task } | undefined {
     if (branch.leaf === undefined) {
       const fullest = [...branch.children.values()].sort((a, b) => this.#tasksIn(b) - this.#tasksIn(a));
       for (const child of fullest) {
-        const found = this.#giver(child);
+        const found = this.#findSource(child);
         if (found) return found;
       }
       return undefined;
@@ -170,11 +171,11 @@ class Search {
   }
 
   /** Finds a node that can take one more task, in the emptiest part of the branch. */
-  #taker(branch: LabelBranch): NodeEntry | undefined {
+  #findTarget(branch: LabelBranch): NodeEntry | undefined {
     if (branch.leaf === undefined) {
       const emptiest = [...branch.children.values()].sort((a, b) => this.#tasksIn(a) - this.#tasksIn(b));
       for (const child of emptiest) {
-        const found = this.#taker(child);
+        const found = this.#findTarget(child);
         if (found) return found;
       }
       return undefined;

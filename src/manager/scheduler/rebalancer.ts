@@ -32,6 +32,7 @@ import { WorkBudget } from "./work-budget.js";
 const MAX_MOVES = 1000;
 /** How long a rebalancing waits before it begins, so that several nodes that are added together cause only one. */
 const SETTLE_MS = 1000;
+/** The budget for updating a ranking before yielding, which is the same as that of a scheduler's time slice. */
 const SLICE_UNITS = 5000;
 
 export interface RebalancerOptions {
@@ -112,13 +113,13 @@ export class Rebalancer implements Reconciler {
   /** Continues the rebalancing of a service. The services are served one after the other, so that no more moves are under way than allowed. */
   async #serve(id: string): Promise<void> {
     const turn = this.#turn.then(async () => {
-      if (this.#due.delete(id)) await this.#even(id);
+      if (this.#due.delete(id)) await this.#rebalance(id);
     });
     this.#turn = turn.catch(() => this.#due.add(id));
     await turn;
   }
 
-  async #even(id: string): Promise<void> {
+  async #rebalance(id: string): Promise<void> {
     this.#wakeAtMs.delete(id);
     const sinceMs = this.#active.get(id);
     const service = this.#store.view((read) => read.get("service", id));

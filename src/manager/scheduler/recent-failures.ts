@@ -7,7 +7,7 @@ import type { NodeEntry } from "./node-entry.js";
 /** A node comes last after this many failures within the window below; both values are SwarmKit's. */
 export const MANY_FAILURES = 5;
 const WINDOW_MS = 5 * 60_000;
-/** The maximum number of failures that are remembered; the oldest are dropped first. */
+/** The maximum number of failures that are remembered, which bounds memory when many services crash in a loop. The oldest are dropped first. */
 const MAX_FAILURES = 100_000;
 
 interface Failure {
@@ -33,7 +33,10 @@ export class RecentFailures {
   #first = 0;
   readonly #onChange: (entry: NodeEntry) => void;
 
-  /** @param onChange called when the rank of a node may have changed for some service */
+  /**
+   * Creates an empty failure history.
+   * @param onChange called when the rank of a node may have changed for some service
+   */
   constructor(onChange: (entry: NodeEntry) => void) {
     this.#onChange = onChange;
   }

@@ -29,9 +29,13 @@ export interface Requirements {
 
 /** The requirements of tasks that ask for nothing but plugins, as most do. All tasks with the same plugins and strategy share one object. */
 const plain = new Map<string, Requirements>();
+/** The cache is cleared at this size. Clusters have few combinations of plugins, but users choose their names, so it could grow without bound. */
 const MAX_PLAIN = 1000;
 
-/** @param clusterDefault the strategy of services that name none */
+/**
+ * Returns what a task requires of its node.
+ * @param clusterDefault the strategy of services that name none
+ */
 export function requirementsOf(task: Task, clusterDefault: Strategy): Requirements {
   const { placement, resources } = task.spec ?? {};
   const demand = demandOf(task);

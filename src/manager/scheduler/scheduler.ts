@@ -27,12 +27,16 @@ import { WorkBudget } from "./work-budget.js";
 
 /** The budget of a slice, which takes a millisecond or less, and somewhat more before the code is compiled. */
 const SLICE_UNITS = 5000;
-/** How many decisions are collected, from several slices, before they are written together. */
+/**
+ * How many decisions are collected, from several slices, before they are written together. More would delay the first tasks; fewer would wait for the
+ * log more often.
+ */
 const COMMIT_AT = 1000;
-/** The cost of finding a node for a task, and below it the cost of reporting why there is none. */
+/** The estimated cost of finding a node for a task, in the units of {@link WorkBudget}. */
 const TASK_WORK = 15;
-const TELL_WORK = 5;
-/** The cost of reading what a group requires. */
+/** The estimated cost of recording why a task has no node, which is lower because it needs no search. */
+const REASON_WORK = 5;
+/** The estimated cost of reading a group's requirements, which is higher because constraints are parsed. */
 const GROUP_WORK = 60;
 
 export interface SchedulerOptions {
@@ -63,14 +67,14 @@ export class Scheduler implements Reconciler {
 
   noticed(events: readonly StoreEvent[]): boolean {
     for (const event of events) {
-      if (event.kind === "cluster") this.#seeStrategy(clusterStrategy(event.object));
+      if (event.kind === "cluster") this.#setStrategy(clusterStrategy(event.object));
       else this.#observer.notice(event);
     }
     return this.#hasWork;
   }
 
   async reconcile(): Promise<number | undefined> {
-    let underWay: Promise<unknown> = Promise.resolve();
+    let inFlight: Promise<unknown> = Promise.resolve();
     let waiting: Decision[] = [];
     this.#observer.pending.retell(this.#clock.now());
     for (;;) {
@@ -78,14 +82,14 @@ export class Scheduler implements Reconciler {
       waiting.push(...decisions);
       const isIdle = decisions.length === 0 && !this.#hasWork;
       if (isIdle || waiting.length >= COMMIT_AT) {
-        const failure = await underWay;
+        const failure = await inFlight;
         if (failure !== undefined) {
-          this.#takeBack(waiting);
+          this.#resyncDecisions(waiting);
           throw failure;
         }
         // The changes that were written may have caused more work.
         if (isIdle && waiting.length === 0 && !this.#hasWork) break;
-        underWay = this.#commit(waiting);
+        inFlight = this.#commit(waiting);
         waiting = [];
       }
       await this.#store.turns.next();
@@ -135,7 +139,7 @@ export class Scheduler implements Reconciler {
     return this.#observer.isBehind || this.#observer.pending.hasDue;
   }
 
-  #seeStrategy(strategy: Strategy): void {
+  #setStrategy(strategy: Strategy): void {
     if (strategy === this.#strategy) return;
     this.#strategy = strategy;
     this.#observer.pending.forgetRequirements();
@@ -152,7 +156,10 @@ export class Scheduler implements Reconciler {
     }
   }
 
-  /** @returns whether the group has been processed; false when the budget is spent */
+  /**
+   * Places as many tasks of a group as the budget allows.
+   * @returns whether the group has been processed; false when the budget is spent
+   */
   #placeGroup(group: PendingGroup, decisions: Decision[], budget: WorkBudget, nowMs: number): boolean {
     const { pending, state } = this.#observer;
     const { ranking, isOwn } = this.#rankings.choose(group.requirements(this.#strategy), group.rules, group.size);
@@ -172,7 +179,7 @@ export class Scheduler implements Reconciler {
     if (reason !== undefined) {
       for (const taskId of group.refuse(reason, nowMs)) {
         decisions.push({ taskId, reason });
-        if (!budget.spend(TELL_WORK)) break;
+        if (!budget.spend(REASON_WORK)) break;
       }
       if (group.isTold) pending.rest(group);
     }
@@ -181,7 +188,10 @@ export class Scheduler implements Reconciler {
     return false;
   }
 
-  /** @returns the error when the decisions could not be written, or undefined */
+  /**
+   * Writes decisions to the store.
+   * @returns the error when the decisions could not be written, or undefined
+   */
   async #commit(decisions: readonly Decision[]): Promise<unknown> {
     if (decisions.length === 0) return undefined;
     try {
@@ -189,13 +199,13 @@ export class Scheduler implements Reconciler {
       for (const { entry, taskId } of decisions) if (entry) this.#observer.settle(taskId);
       return undefined;
     } catch (error) {
-      this.#takeBack(decisions);
+      this.#resyncDecisions(decisions);
       return error;
     }
   }
 
   /** Handles decisions that may or may not be in the store, by reading the store again. */
-  #takeBack(decisions: readonly Decision[]): void {
+  #resyncDecisions(decisions: readonly Decision[]): void {
     for (const { entry, taskId } of decisions) {
       if (entry) this.#observer.settle(taskId);
       else this.#observer.pending.retryTask(taskId);

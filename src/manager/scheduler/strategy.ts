@@ -18,7 +18,10 @@ export function isStrategy(text: string): text is Strategy {
   return text === "spread" || text === "binpack";
 }
 
-/** @param service the annotations of the service; an unknown strategy is ignored */
+/**
+ * Returns the placement strategy of a service, or else the cluster's.
+ * @param service the annotations of the service; an unknown strategy is ignored
+ */
 export function strategyOf(service: Annotations | undefined, cluster: Strategy): Strategy {
   const text = service?.labels[STRATEGY_LABEL] ?? "";
   return isStrategy(text) ? text : cluster;

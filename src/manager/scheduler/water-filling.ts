@@ -22,6 +22,7 @@ export class WaterFilling {
   #path: BranchLoad[] = [];
 
   /**
+   * Counts the service's tasks in every branch of the tree.
    * @param tasksIn returns the number of the service's tasks in a leaf
    * @param isFull returns whether a leaf can take no more tasks; once it is full, it stays so
    */
@@ -42,7 +43,7 @@ export class WaterFilling {
     this.#root = build(tree.root);
   }
 
-  /** @returns the leaf for the next task; undefined when all are full */
+  /** Returns the leaf for the next task; undefined when all are full. */
   next(): number | undefined {
     this.#path = [];
     return this.#descend(this.#root) ? this.#path.at(-1)!.leaf : undefined;
@@ -56,16 +57,16 @@ export class WaterFilling {
     }
   }
 
-  #descend(basin: BranchLoad): boolean {
-    if (basin.leaf !== undefined) {
-      if (this.#isFull(basin.leaf)) return false;
-      this.#path.push(basin);
+  #descend(branch: BranchLoad): boolean {
+    if (branch.leaf !== undefined) {
+      if (this.#isFull(branch.leaf)) return false;
+      this.#path.push(branch);
       return true;
     }
-    this.#path.push(basin);
-    while (basin.children.top) {
-      if (this.#descend(basin.children.top)) return true;
-      basin.children.pop();
+    this.#path.push(branch);
+    while (branch.children.top) {
+      if (this.#descend(branch.children.top)) return true;
+      branch.children.pop();
     }
     this.#path.pop();
     return false;

@@ -17,7 +17,10 @@ export class WorkBudget {
     return this.#left <= 0;
   }
 
-  /** @returns whether there was anything left to spend from */
+  /**
+   * Deducts units from the budget.
+   * @returns whether there was anything left to spend from
+   */
   spend(units: number): boolean {
     if (this.#left <= 0) return false;
     this.#left -= units;

@@ -25,23 +25,23 @@ import {
 const FLUSH_AT_RESULTS = 16;
 /** The limit on concurrent calls of one stream. Programs make some hundreds. */
 export const MAX_ACTIVE = 10_000;
-/** The limit on the results of one message; a single longer result is sent alone. */
+/** A message is closed once its results reach this size, which is well below gRPC's default limit of 4 MiB. */
 const BATCH_BYTES = 1024 * 1024;
 
 type Answer = (error: object | null, response?: unknown, trailer?: Metadata) => void;
 
-interface Known {
+interface BatchableMethod {
   readonly method: Method;
   readonly handle: (call: ServedCall, answer: Answer) => void;
 }
 
 /** Creates the handlers. @param services the services whose unary calls can be made in batches */
 export function callBatches(services: readonly RawService[], log: DefectLog): UntypedServiceImplementation {
-  const known = new Map<string, Known>();
+  const known = new Map<string, BatchableMethod>();
   for (const { definition, implementation } of services) {
     for (const [name, method] of Object.entries(definition as Record<string, Method>)) {
       if (method.requestStream || method.responseStream) continue;
-      known.set(method.path, { method, handle: implementation[name] as unknown as Known["handle"] });
+      known.set(method.path, { method, handle: implementation[name] as unknown as BatchableMethod["handle"] });
     }
   }
   const handlers: Pick<CallBatchesServer, "exchange"> = {
@@ -62,13 +62,13 @@ export function callBatches(services: readonly RawService[], log: DefectLog): Un
   return handlers as unknown as UntypedServiceImplementation;
 }
 
-interface Served {
+interface StreamState {
   readonly stream: ResponseStream<ResultBatch>;
   readonly results: Results;
   readonly active: Set<ServedCall>;
 }
 
-function serve(asked: BatchedCall, known: Known | undefined, { stream, results, active }: Served): void {
+function serve(asked: BatchedCall, known: BatchableMethod | undefined, { stream, results, active }: StreamState): void {
   const { id, path } = asked;
   if (!known) {
     results.add(failure(id, status.UNIMPLEMENTED, `The server does not implement the method ${path}`));
@@ -104,7 +104,10 @@ class ServedCall extends EventEmitter implements CallFacts {
   readonly #context: CallContext;
   readonly #deadline: Date;
 
-  /** @param stream the context of the stream, whose caller also counts as the caller of this call */
+  /**
+   * Wraps one call of a batch.
+   * @param stream the context of the stream, whose caller also counts as the caller of this call
+   */
   constructor({ path, request, timeoutMs }: BatchedCall, stream: CallContext) {
     super();
     this.request = request;

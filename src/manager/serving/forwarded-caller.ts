@@ -5,6 +5,7 @@ import type { CallerIdentity } from "../../security/identity.js";
 import { ORGANIZATIONAL_UNIT } from "../../security/pki/organizational-unit.js";
 
 /**
+ * Returns on whose behalf a call is forwarded to the leader.
  * @returns "self" for a call over this host's socket, because anybody who may open it speaks for this manager
  * @throws StatusError for a caller that may not call
  */

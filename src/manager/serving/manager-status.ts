@@ -1,4 +1,4 @@
-/** The manager status describes one manager to an operator. The module is pure. */
+/** Describes one manager to an operator: its Raft status, and how many objects its store has. The module is pure. */
 import {
   ManagerState,
   type ManagerStatusResponse,
@@ -34,7 +34,10 @@ const REPLICATION: Readonly<Record<FollowerStatus["state"], ReplicationState>> =
   snapshot: ReplicationState.REPLICATION_SNAPSHOT,
 };
 
-/** @param status undefined while the log is not open */
+/**
+ * Builds the status response of this manager.
+ * @param status undefined while the log is not open
+ */
 export function managerStatus(
   nodeId: string,
   phase: Phase,

@@ -3,8 +3,10 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import type { ObjectCount } from "../../api/generated/tswarm/v1/manager.js";
 import type { Store } from "../../store/store.js";
 
+/** The kinds of objects that have no state to be counted by. */
 const PLAIN_KINDS = ["service", "network", "secret", "config"] as const;
 
+/** Counts the objects of the store by kind, and nodes and tasks also by state. */
 export function countObjects(store: Store): ObjectCount[] {
   return store.view((read) => [
     ...byState("node", NodeState, read.all("node")),
@@ -13,7 +15,7 @@ export function countObjects(store: Store): ObjectCount[] {
   ]);
 }
 
-/** Counts objects by state. A state without objects counts 0, because a missing figure cannot fall. */
+/** Counts objects by state. A state without objects is reported as 0, so that its metric drops to zero instead of disappearing. */
 function byState(
   kind: "node" | "task",
   states: Readonly<Record<string, string | number>>,

@@ -6,6 +6,7 @@ import type { RawService } from "../../api/proxy/raw-service.js";
 type Answer = (error: object | null, response?: unknown, trailer?: Metadata) => void;
 type Handler = (call: unknown, answer?: Answer) => void;
 
+/** The waits that let a forwarded call survive a leader change, and let its client read its own write. */
 export interface Patience {
   /** Returns undefined when there is nothing to wait for; otherwise resolves when there is a leader, or when the time is up. */
   leader(): Promise<void> | undefined;
@@ -16,14 +17,14 @@ export interface Patience {
 }
 
 /** Wraps the methods with one request and one response; others stay as they are. */
-export function patient({ definition, implementation }: RawService, patience: Patience): RawService {
+export function patient({ definition, implementation }: RawService, waits: Patience): RawService {
   const methods = definition as Record<string, MethodDefinition<unknown, unknown>>;
   return {
     definition,
     implementation: Object.fromEntries(
       Object.entries(implementation).map(([name, handler]) => {
         const { requestStream, responseStream } = methods[name]!;
-        return [name, requestStream || responseStream ? handler : unaryWith(handler as Handler, patience)];
+        return [name, requestStream || responseStream ? handler : unaryWith(handler as Handler, waits)];
       }),
     ) as UntypedServiceImplementation,
   };
@@ -33,10 +34,10 @@ function unaryWith(handler: Handler, { leader, anotherLeader, seen }: Patience):
   return (call, answer) => {
     const attempt = () => {
       const waiting = leader();
-      if (!waiting) handler(call, told);
-      else waiting.finally(() => handler(call, told));
+      if (!waiting) handler(call, onResponse);
+      else waiting.finally(() => handler(call, onResponse));
     };
-    const told: Answer = (error, response, trailer) => {
+    const onResponse: Answer = (error, response, trailer) => {
       // A leader that has just failed still counts as the leader until the others notice.
       const change = wasUnsent(error) ? anotherLeader() : undefined;
       if (change) {

@@ -21,7 +21,7 @@ const REFUSALS: Readonly<Record<Exclude<Phase, "running">, StatusError>> = {
   stopping: unavailable("the manager is stopping"),
 };
 
-/** @returns undefined while the manager runs */
+/** Returns the error with which calls fail in a phase; undefined while the manager runs. */
 export function refusalOf(phase: Phase): StatusError | undefined {
   return phase === "running" ? undefined : REFUSALS[phase];
 }

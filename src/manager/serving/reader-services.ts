@@ -10,15 +10,18 @@ const READ_ONLY = permissionDenied("this client certificate may look at the clus
 type Answer = (error: object | null, response?: object, trailer?: unknown) => void;
 type Handler = (call: unknown, answer: Answer) => void;
 
-/** @param reads the methods of the Control API that change nothing */
+/**
+ * Creates the Control API for read-only clients.
+ * @param reads the methods of the Control API that change nothing
+ */
 export function readerControl(reads: UntypedServiceImplementation): UntypedServiceImplementation {
   return {
     ...refusing(ControlService, READ_ONLY),
     ...reads,
-    getCluster: answering(reads.getCluster, ({ cluster }: { readonly cluster: Cluster | undefined }) => ({
+    getCluster: mapResponse(reads.getCluster, ({ cluster }: { readonly cluster: Cluster | undefined }) => ({
       cluster: cluster && withoutTokens(cluster),
     })),
-    listClusters: answering(reads.listClusters, ({ clusters }: { readonly clusters: readonly Cluster[] }) => ({
+    listClusters: mapResponse(reads.listClusters, ({ clusters }: { readonly clusters: readonly Cluster[] }) => ({
       clusters: clusters.map(withoutTokens),
     })),
   };
@@ -27,7 +30,10 @@ export function readerControl(reads: UntypedServiceImplementation): UntypedServi
 /** The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are, and what an update would do. */
 const READS: ReadonlySet<string> = new Set(["usage", "processes", "list", "planUpdate"]);
 
-/** @param here the methods that this manager answers itself; the others go to the leader */
+/**
+ * Restricts a service to its read-only methods.
+ * @param here the methods that this manager answers itself; the others go to the leader
+ */
 export function readerCalls(
   definition: ServiceDefinition,
   here: UntypedServiceImplementation = {},
@@ -41,12 +47,12 @@ export function refusedToReaders(definition: ServiceDefinition): UntypedServiceI
   return refusing(definition, READ_ONLY);
 }
 
-function answering<Response>(handler: unknown, show: (response: Response) => object) {
-  const told: Handler = (call, answer) =>
+function mapResponse<Response>(handler: unknown, show: (response: Response) => object) {
+  const wrapped: Handler = (call, answer) =>
     (handler as Handler)(call, (error, response, trailer) =>
       answer(error, response && show(response as Response), trailer),
     );
-  return told as unknown as UntypedServiceImplementation[string];
+  return wrapped as unknown as UntypedServiceImplementation[string];
 }
 
 function withoutTokens(cluster: Cluster): Cluster {

@@ -1,7 +1,7 @@
 /**
- * The remote server is the port for nodes. One set of services runs behind three gRPC servers, which differ in what they allow a connection: almost
- * nothing without a certificate, what an agent needs for a worker, and for a manager everything that it takes to forward the calls of others. Every
- * call is checked before its handler runs.
+ * Serves the manager's TCP port. Each kind of peer gets a gRPC server with its own connection limits: almost nothing without a certificate, what an
+ * agent or a user needs for workers and clients, and for a manager enough to forward the calls of others. Every call is authorized before its handler
+ * runs.
  */
 import {
   type ChannelOptions,
@@ -32,11 +32,13 @@ export interface RemoteServerOptions extends Omit<TlsListenerOptions, "enter"> {
   readonly callers: CallerIdentity;
   /** Admits people with a certificate of their own; nobody is admitted when this is absent. */
   readonly clients?: Pick<KnownClients, "admit">;
+  /** Overrides the connection limits for kinds of peers. */
   readonly visitors?: Partial<Record<Visitor, Partial<VisitorLimits>>>;
   /** Limits the calls without a certificate from one address. */
   readonly anonymousCalls?: AttemptLimits;
 }
 
+/** The kind of peer on a connection, according to its certificate. */
 export type Visitor = "anonymous" | "worker" | "manager" | "client" | "reader";
 
 /** These limits apply to one connection. */
@@ -71,21 +73,22 @@ const LIMITS: Readonly<Record<Visitor, VisitorLimits>> = {
 
 /** A thousand nodes behind one address may join at once, with some calls each; after that, 200 calls a second are allowed. */
 const ANONYMOUS_CALLS: AttemptLimits = { burst: 5000, refillMs: 5 };
+/** The grace period at shutdown. It lets unary calls finish, and is short because open streams would never end by themselves. */
 const SHUT_DOWN_MS = 500;
 
-const NOBODY: Pick<KnownClients, "admit"> = {
+const NO_CLIENTS: Pick<KnownClients, "admit"> = {
   admit: () => {
     throw permissionDenied("there are no client certificates here");
   },
 };
 
-interface Room {
+interface PeerServer {
   readonly server: Server;
   readonly injector: ConnectionInjector;
 }
 
 export class RemoteServer {
-  readonly #rooms: Readonly<Record<Visitor, Room>>;
+  readonly #servers: Readonly<Record<Visitor, PeerServer>>;
   readonly #listener: TlsListener;
 
   constructor(options: RemoteServerOptions) {
@@ -97,11 +100,11 @@ export class RemoteServer {
       }
       authorizer.admit(context);
     };
-    const room = (visitor: Visitor): Room => {
-      const limits = { ...LIMITS[visitor], ...options.visitors?.[visitor] };
-      const interceptor = isPerson(visitor)
+    const serverFor = (kind: Visitor): PeerServer => {
+      const limits = { ...LIMITS[kind], ...options.visitors?.[kind] };
+      const interceptor = isClientKind(kind)
         ? clientAdmission(
-            ({ certificate }) => (options.clients ?? NOBODY).admit(certificate),
+            ({ certificate }) => (options.clients ?? NO_CLIENTS).admit(certificate),
             limits.headerBytes,
             options.log,
           )
@@ -111,37 +114,45 @@ export class RemoteServer {
       if (limits.windowBytes !== undefined) widenWindows(server, limits.windowBytes);
       return { server, injector };
     };
-    this.#rooms = {
-      ...{ anonymous: room("anonymous"), worker: room("worker"), manager: room("manager") },
-      ...{ client: room("client"), reader: room("reader") },
+    this.#servers = {
+      ...{ anonymous: serverFor("anonymous"), worker: serverFor("worker"), manager: serverFor("manager") },
+      ...{ client: serverFor("client"), reader: serverFor("reader") },
     };
     this.#listener = new TlsListener({
       ...options,
-      enter: (socket, certificate) => this.#rooms[visitorOf(certificate)].injector.injectConnection(socket),
+      enter: (socket, certificate) => this.#servers[peerKindOf(certificate)].injector.injectConnection(socket),
     });
   }
 
-  /** @throws Error when no rule says who may call one of its RPCs */
+  /**
+   * Adds a service for nodes and managers.
+   * @throws Error when no rule says who may call one of its RPCs
+   */
   addService(definition: ServiceDefinition, implementation: UntypedServiceImplementation): void {
     for (const { path } of Object.values(definition)) {
       if (allowedRoles(path) === AllowedRoles.ROLES_UNSPECIFIED) throw new Error(`no rule says who may call ${path}`);
     }
-    for (const [visitor, { server }] of Object.entries(this.#rooms)) {
-      if (!isPerson(visitor as Visitor)) server.addService(definition, implementation);
+    for (const [kind, { server }] of Object.entries(this.#servers)) {
+      if (!isClientKind(kind as Visitor)) server.addService(definition, implementation);
     }
   }
 
   /** The server for the services that people with a client certificate may call. */
   get clientHost(): Pick<Server, "addService"> {
-    return this.#rooms.client.server;
+    return this.#servers.client.server;
   }
 
   /** The server for the services that people may call whose certificate only allows reading. */
   get readerHost(): Pick<Server, "addService"> {
-    return this.#rooms.reader.server;
+    return this.#servers.reader.server;
   }
 
-  /** @param address for example "0.0.0.0:2377" @returns the port @throws Error of the system, with its code */
+  /**
+   * Starts listening for TLS connections.
+   * @param address for example "0.0.0.0:2377"
+   * @returns the port
+   * @throws Error of the system, with its code
+   */
   listen(address: string): Promise<number> {
     const colon = address.lastIndexOf(":");
     return this.#listener.listen(address.slice(0, colon).replace(/^\[|\]$/g, ""), Number(address.slice(colon + 1)));
@@ -160,20 +171,20 @@ export class RemoteServer {
   /** Shuts the server down after a short time in which calls may end. */
   async shutDown(): Promise<void> {
     this.#listener.stopListening();
-    await Promise.all(Object.values(this.#rooms).map(({ server }) => shutDown(server)));
+    await Promise.all(Object.values(this.#servers).map(({ server }) => shutDown(server)));
     this.#listener.close();
   }
 }
 
-function visitorOf(certificate: CertificateSubject | undefined): Visitor {
+function peerKindOf(certificate: CertificateSubject | undefined): Visitor {
   if (!certificate) return "anonymous";
   if (certificate.organizationalUnit === CLIENT_UNIT.full) return "client";
   if (certificate.organizationalUnit === CLIENT_UNIT.readOnly) return "reader";
   return certificate.organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER] ? "manager" : "worker";
 }
 
-function isPerson(visitor: Visitor): boolean {
-  return visitor === "client" || visitor === "reader";
+function isClientKind(kind: Visitor): boolean {
+  return kind === "client" || kind === "reader";
 }
 
 function optionsFor({ streams, messageBytes, idleMs }: VisitorLimits): ChannelOptions {

@@ -24,11 +24,11 @@ export interface ServedMemberOptions {
   readonly control: UntypedServiceImplementation;
 }
 
-/**
- * A call waits for a leader for the time of this number of elections, and at least for this minimum, because elections take longer on a busy host.
- */
+/** A call waits for a leader for this many election timeouts: one to notice the loss, and the others for split votes. */
 const ELECTIONS = 3;
-const MIN_PATIENCE_MS = 3000;
+/** The shortest wait for a leader, because on a busy host an election takes longer than short ticks suggest. */
+const MIN_LEADER_WAIT_MS = 3000;
+/** How long a response waits for this manager to apply the write. That normally takes one round trip; a follower that lags for seconds answers anyway. */
 const CATCH_UP_TIMEOUT_MS = 5000;
 
 export class ServedMember implements Patience {
@@ -56,7 +56,7 @@ export class ServedMember implements Patience {
     this.#route = route;
     const { tickMs, electionTicks } = raft.status();
     const hasLeader = () => terms.current !== undefined || route.target() !== undefined;
-    this.#wait = new LeaderWait(hasLeader, Math.max(MIN_PATIENCE_MS, ELECTIONS * electionTicks * tickMs));
+    this.#wait = new LeaderWait(hasLeader, Math.max(MIN_LEADER_WAIT_MS, ELECTIONS * electionTicks * tickMs));
   }
 
   /** The services of the dispatcher; undefined while no node may connect here. */

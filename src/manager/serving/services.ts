@@ -56,8 +56,8 @@ export interface ServingManager extends LocalManagerHost {
   readonly log: Log;
 }
 
-/** People call a manager as soon as its host is up; when the start takes longer than this, they should be told the reason. */
-const START_PATIENCE_MS = 10_000;
+/** How long a call waits for a manager that is starting. Users call as soon as the host is up, but after this long they should get the reason instead. */
+const START_TIMEOUT_MS = 10_000;
 
 const MADE_ON_MANAGERS = permissionDenied("client certificates are made on a manager's own host");
 
@@ -65,7 +65,7 @@ const MADE_ON_MANAGERS = permissionDenied("client certificates are made on a man
 export type ServiceHost = Pick<Server, "addService">;
 
 /** Picks the handlers of a service for a call; the call goes to the leader when it returns undefined. */
-type Picking = (member: ServedMember) => UntypedServiceImplementation | undefined;
+type HandlerPicker = (member: ServedMember) => UntypedServiceImplementation | undefined;
 
 export class Services {
   readonly #manager: ServingManager;
@@ -100,7 +100,7 @@ export class Services {
       waiting(this.#service(ClientCertificatesService, ({ leading }) => leading?.clientCertificates, this.#own)),
     );
     for (const definition of NODE_SERVICES) {
-      const pick: Picking = ({ leading }) => leading?.nodeCalls.services.get(definition);
+      const pick: HandlerPicker = ({ leading }) => leading?.nodeCalls.services.get(definition);
       add(server, waiting(this.#service(rawDefinition(definition), pick, this.#own)));
     }
     add(
@@ -120,7 +120,7 @@ export class Services {
    */
   addForClients(server: ServiceHost, isReader: boolean): void {
     const manager = this.#manager;
-    const waiting = (definition: ServiceDefinition, pick: Picking) =>
+    const waiting = (definition: ServiceDefinition, pick: HandlerPicker) =>
       add(server, this.#waiting(this.#service(definition, pick, this.#own)));
     waiting(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
     waiting(InspectorService, ({ leading }) => leading?.inspector);
@@ -153,30 +153,32 @@ export class Services {
     this.#addNodeServices(server);
     add(server, this.#waiting(this.#service(RaftMembershipService, ({ leading }) => leading?.membership, this.#nodes)));
     // These calls come only from other managers that forward them to the leader; they are not forwarded again.
-    const led = (definition: ServiceDefinition, pick: Picking) =>
+    const leaderOnly = (definition: ServiceDefinition, pick: HandlerPicker) =>
       this.#service(
         definition,
         (member) => (member.leading && pick(member)) ?? refusing(definition, unavailable(member.noLeaderText)),
         this.#own,
       );
-    add(server, this.#waiting(led(ControlService, ({ control }) => control)));
-    add(server, this.#waiting(led(InspectorService, ({ leading }) => leading?.inspector)));
-    add(server, this.#waiting(led(PlannerService, ({ leading }) => leading?.planner)));
-    add(server, this.#waiting(led(NetworkKeysService, ({ leading }) => leading?.networkKeys)));
-    add(server, this.#waiting(led(ClientCertificatesService, ({ leading }) => leading?.clientCertificates)));
+    add(server, this.#waiting(leaderOnly(ControlService, ({ control }) => control)));
+    add(server, this.#waiting(leaderOnly(InspectorService, ({ leading }) => leading?.inspector)));
+    add(server, this.#waiting(leaderOnly(PlannerService, ({ leading }) => leading?.planner)));
+    add(server, this.#waiting(leaderOnly(NetworkKeysService, ({ leading }) => leading?.networkKeys)));
+    add(server, this.#waiting(leaderOnly(ClientCertificatesService, ({ leading }) => leading?.clientCertificates)));
     for (const definition of NODE_SERVICES) {
       add(
         server,
-        this.#waiting(led(rawDefinition(definition), ({ leading }) => leading?.nodeCalls.services.get(definition))),
+        this.#waiting(
+          leaderOnly(rawDefinition(definition), ({ leading }) => leading?.nodeCalls.services.get(definition)),
+        ),
       );
     }
     add(
       server,
-      led(LOG_SERVICES.reader, ({ leading }) => leading?.logs),
+      leaderOnly(LOG_SERVICES.reader, ({ leading }) => leading?.logs),
     );
     add(
       server,
-      led(SessionRelayService, ({ leading }) => leading?.relay),
+      leaderOnly(SessionRelayService, ({ leading }) => leading?.relay),
     );
   }
 
@@ -200,8 +202,12 @@ export class Services {
       this.#nodes,
     );
     add(server, this.#waiting(attachments));
-    const several = this.#service(ContainerNetworksService, ({ leading }) => leading?.containerNetworks, this.#nodes);
-    add(server, this.#waiting(several));
+    const containerNetworks = this.#service(
+      ContainerNetworksService,
+      ({ leading }) => leading?.containerNetworks,
+      this.#nodes,
+    );
+    add(server, this.#waiting(containerNetworks));
     add(server, this.#waiting(this.#service(NodeIdentityService, ({ leading }) => leading?.nodeIdentity, this.#nodes)));
     add(
       server,
@@ -231,7 +237,7 @@ export class Services {
   }
 
   /** Creates a service that refuses calls while the manager does not run. */
-  #service(definition: ServiceDefinition, pick: Picking, proxy: CallProxy): RawService {
+  #service(definition: ServiceDefinition, pick: HandlerPicker, proxy: CallProxy): RawService {
     const manager = this.#manager;
     const here = () => {
       const { phase, member } = manager;
@@ -246,19 +252,19 @@ export class Services {
   #start(): Promise<void> | undefined {
     const manager = this.#manager;
     if (manager.phase !== "starting") return undefined;
-    const timeout = new Timeout(START_PATIENCE_MS);
+    const timeout = new Timeout(START_TIMEOUT_MS);
     return Promise.race([manager.started(), timeout.expired]).finally(() => timeout.cancel());
   }
 
   /** Makes the calls of a service wait for a leader. @param start returns undefined when there is nothing to wait for before that */
   #waiting(service: RawService, start: () => Promise<void> | undefined = () => undefined): RawService {
     const manager = this.#manager;
-    const patience: Patience = {
+    const waits: Patience = {
       leader: () => start()?.then(() => manager.member?.leader()) ?? manager.member?.leader(),
       anotherLeader: () => manager.member?.anotherLeader(),
       seen: (trailer) => manager.member?.seen(trailer),
     };
-    return patient(service, patience);
+    return patient(service, waits);
   }
 }
 

@@ -1,4 +1,4 @@
-/** An interest is what an entry of a WatchRequest asks for: a selector of the store, and a test for what the selector cannot express. */
+/** Compiles an entry of a WatchRequest into a selector of the store, and a predicate for what the selector cannot express. */
 
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -32,7 +32,10 @@ interface Filter {
   readonly matches: (object: StoredObject) => boolean;
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) for what cannot be watched */
+/**
+ * Compiles one entry of a watch request.
+ * @throws StatusError (INVALID_ARGUMENT) for what cannot be watched
+ */
 export function interestOf({ kind: named, action, filters }: WatchRequest_WatchEntry): Interest {
   if (named === "") throw invalidArgument("an entry of the watch names no kind of object");
   if ((action & ALL_ACTIONS) === 0) {
@@ -71,7 +74,7 @@ function filterOf(kind: Kind, by: By): Filter {
   const indexed = BY_INDEX[by.$case];
   if (indexed) {
     const [index, ...kinds] = indexed;
-    if (!kinds.includes(kind)) throw misfit(kind, by);
+    if (!kinds.includes(kind)) throw unsupportedFilter(kind, by);
     const key = keyOf(by);
     const keys = keysIn(kind, index);
     return { place: { index, key }, matches: (object) => keys(object).includes(key) };
@@ -94,7 +97,7 @@ function filterOf(kind: Kind, by: By): Filter {
     case "referencedConfigId":
       return { matches: refersTo(kind, by, "config", by.value) };
     default:
-      throw misfit(kind, by);
+      throw unsupportedFilter(kind, by);
   }
 }
 
@@ -124,7 +127,7 @@ function annotationsOf(object: StoredObject): Annotations | undefined {
 }
 
 function refersTo(kind: Kind, by: By, what: Need["kind"], id: string): Filter["matches"] {
-  if (kind !== "service" && kind !== "task") throw misfit(kind, by);
+  if (kind !== "service" && kind !== "task") throw unsupportedFilter(kind, by);
   return (object) => {
     if (!("serviceId" in object || "previousSpec" in object)) return false;
     const spec = "previousSpec" in object ? object.spec?.task : object.spec;
@@ -132,7 +135,7 @@ function refersTo(kind: Kind, by: By, what: Need["kind"], id: string): Filter["m
   };
 }
 
-const misfit = (kind: Kind, { $case }: By) =>
+const unsupportedFilter = (kind: Kind, { $case }: By) =>
   invalidArgument(
     `objects of kind ${kind} cannot be watched by ${$case.replace(/[A-Z]/g, (one) => ` ${one.toLowerCase()}`)}`,
   );

@@ -19,26 +19,30 @@ import { withoutData } from "../control/secrets.js";
 import { showService, showTask } from "../registry-credentials.js";
 import { ACTION_BITS, type Interest, interestOf } from "./filters.js";
 
+/** Every event is tested against the entries one by one, so their number is limited, far above the few that clients use. */
 const MAX_ENTRIES = 1000;
 
 export class WatchStream {
   readonly #store: Store;
   readonly #stream: ResponseStream<WatchMessage>;
-  readonly #interests: readonly Interest[];
+  readonly #matchers: readonly Interest[];
   readonly #withOld: boolean;
   /** The client has received everything up to this version. */
   #version: number;
   #isBehind = false;
   readonly #hidesSecrets: boolean;
 
-  /** @throws StatusError INVALID_ARGUMENT, OUT_OF_RANGE (compacted), FAILED_PRECONDITION (a future version) */
+  /**
+   * Validates a watch request, and the version from which it resumes.
+   * @throws StatusError INVALID_ARGUMENT, OUT_OF_RANGE (compacted), FAILED_PRECONDITION (a future version)
+   */
   constructor(store: Store, stream: ResponseStream<WatchMessage>, request: WatchRequest, hidesSecrets = false) {
     const { entries, resumeFrom, includeOldObject } = request;
     if (entries.length === 0) throw invalidArgument("the watch asks for nothing: it has no entries");
     if (entries.length > MAX_ENTRIES) throw invalidArgument(`the watch has more than ${MAX_ENTRIES} entries`);
     this.#store = store;
     this.#stream = stream;
-    this.#interests = entries.map(interestOf);
+    this.#matchers = entries.map(interestOf);
     this.#hidesSecrets = hidesSecrets;
     this.#withOld = includeOldObject;
     this.#version = resumeFrom?.index ?? store.version;
@@ -48,14 +52,14 @@ export class WatchStream {
   /** Starts the watch; the first message is empty. */
   start(): void {
     this.#stream.send({ events: [], version: undefined });
-    const selectors = this.#interests.map(({ selector }) => selector);
-    const end = this.#store.watch(selectors, (events, version) => this.#noticed(events, version));
+    const selectors = this.#matchers.map(({ selector }) => selector);
+    const end = this.#store.watch(selectors, (events, version) => this.#handleEvents(events, version));
     this.#stream.onClose(end);
     this.#stream.onDrain(() => this.#catchUp());
     this.#catchUp();
   }
 
-  #noticed(events: readonly StoreEvent[], version: number): void {
+  #handleEvents(events: readonly StoreEvent[], version: number): void {
     if (!this.#isBehind) this.#send(events, version);
     else if (this.#store.oldestVersion > this.#version) this.#cutOff();
   }
@@ -75,7 +79,7 @@ export class WatchStream {
   }
 
   #send(events: readonly StoreEvent[], version: number): void {
-    const wanted = events.filter((event) => this.#interests.some(({ wants }) => wants(event)));
+    const wanted = events.filter((event) => this.#matchers.some(({ wants }) => wants(event)));
     this.#version = version;
     if (wanted.length === 0) return;
     this.#stream.send({ events: wanted.map((event) => this.#message(event)), version: { index: version } });

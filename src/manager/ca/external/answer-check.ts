@@ -17,9 +17,13 @@ export interface AskedLeaf {
   readonly nowMs: number;
 }
 
-/** @returns the certificate alone, as PEM @throws AuthorityError for a certificate that does not match the request */
+/**
+ * Verifies a node certificate that an external CA has returned.
+ * @returns the certificate alone, as PEM
+ * @throws AuthorityError for a certificate that does not match the request
+ */
 export function checkLeaf(pem: string, { request, clusterId, rootPem, nowMs }: AskedLeaf): string {
-  return judged(() => {
+  return withAuthorityError(() => {
     const leaf = certificateFacts(pem);
     const { nodeId, role, csr } = request;
     if (!leaf.publicKeyDer.equals(csr.publicKey)) throw new AuthorityError("it signed another key");
@@ -32,9 +36,13 @@ export function checkLeaf(pem: string, { request, clusterId, rootPem, nowMs }: A
   });
 }
 
-/** @returns the next root, signed by the present one, as PEM @throws AuthorityError */
+/**
+ * Verifies a cross-signed root that an external CA has returned.
+ * @returns the next root, signed by the present one, as PEM
+ * @throws AuthorityError
+ */
 export function checkCrossSigned(pem: string, nextRootPem: string, presentRootPem: string): string {
-  return judged(() => {
+  return withAuthorityError(() => {
     const crossSigned = certificateFacts(pem);
     const next = certificateFacts(nextRootPem);
     const faults = [
@@ -61,7 +69,7 @@ function isSignedBy(certificate: CertificateFacts, rootPem: string): boolean {
   return certificate.issuerDer.equals(root.subjectDer) && hasSigned(root, certificate);
 }
 
-function judged<T>(check: () => T): T {
+function withAuthorityError<T>(check: () => T): T {
   try {
     return check();
   } catch (error) {

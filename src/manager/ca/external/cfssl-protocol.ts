@@ -7,14 +7,15 @@ import type { NameParts } from "../../../security/pki/distinguished-name.js";
 import { CA_NAME, ORGANIZATIONAL_UNIT } from "../../../security/pki/organizational-unit.js";
 import type { SigningRequest } from "../signing.js";
 
-/** An authority does not sign, or cannot be asked. The message quotes little of its answer. */
+/** An external CA refused to sign or could not be reached. The message quotes only the beginning of its response. */
 export class AuthorityError extends Error {
   override readonly name = "AuthorityError";
 }
 
 /** The profile of the authority's configuration with which it signs the certificates of CAs. */
 const CROSS_SIGN_PROFILE = "CA";
-const MAX_CITED = 300;
+/** How many characters of an external CA's error are quoted: enough for the reason, and short enough for a log line. */
+const MAX_QUOTED_LENGTH = 300;
 
 export function leafRequest({ csrPem, nodeId, role }: SigningRequest, clusterId: string): string {
   const unit = ORGANIZATIONAL_UNIT[role];
@@ -25,7 +26,10 @@ export function leafRequest({ csrPem, nodeId, role }: SigningRequest, clusterId:
   });
 }
 
-/** @param root the name of the root that the certificate is for */
+/**
+ * Builds the body of a request to cross-sign a root.
+ * @param root the name of the root that the certificate is for
+ */
 export function crossSignRequest(csrPem: string, root: NameParts): string {
   const { commonName = "", organization, organizationalUnit } = root;
   const names = organization || organizationalUnit ? [{ O: organization, OU: organizationalUnit }] : [];
@@ -36,14 +40,18 @@ export function crossSignRequest(csrPem: string, root: NameParts): string {
   });
 }
 
-/** @returns the certificate as PEM @throws AuthorityError */
+/**
+ * Parses a response of CFSSL's signing endpoint.
+ * @returns the certificate as PEM
+ * @throws AuthorityError
+ */
 export function readAnswer(status: number, body: string): string {
   const answer = parsed(body);
   const errors = Array.isArray(answer?.errors) ? answer.errors.map(textOfError).filter(Boolean) : [];
-  const said = errors.length > 0 ? `: ${errors.join("; ").slice(0, MAX_CITED)}` : "";
-  if (status !== 200) throw new AuthorityError(`it answers with status ${status}${said}`);
+  const details = errors.length > 0 ? `: ${errors.join("; ").slice(0, MAX_QUOTED_LENGTH)}` : "";
+  if (status !== 200) throw new AuthorityError(`it answers with status ${status}${details}`);
   if (!answer) throw new AuthorityError("its answer is no JSON object");
-  if (answer.success !== true) throw new AuthorityError(`it refuses${said}`);
+  if (answer.success !== true) throw new AuthorityError(`it refuses${details}`);
   const { certificate } = (answer.result ?? {}) as { readonly certificate?: unknown };
   if (typeof certificate !== "string") throw new AuthorityError("its answer holds no certificate");
   return certificate;

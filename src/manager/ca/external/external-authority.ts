@@ -21,7 +21,7 @@ export interface ExternalAuthorityOptions {
   readonly own: () => NodeCertificate | undefined;
 }
 
-/** The number of concurrent requests to each authority. */
+/** The number of concurrent requests to each external CA. It hides the latency of round trips without flooding the CA when many nodes join. */
 const CONCURRENCY = 8;
 
 export class ExternalAuthority implements ExternalSigner {

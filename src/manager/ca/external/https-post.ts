@@ -15,8 +15,9 @@ export interface PostOptions {
   readonly clock: Clock;
 }
 
-/** The timeout covers everything from the connection to the last byte of the answer. */
+/** The timeout of a whole request, from connecting to the last byte. SwarmKit gives an external CA the same 5 seconds. */
 const TIMEOUT_MS = 5000;
+/** A response holds one certificate of a few kilobytes, so this limit only stops a faulty server from filling memory. */
 const MAX_ANSWER_BYTES = 256 * 1024;
 
 /** Sends a POST request; it follows no redirect. @throws AuthorityError */

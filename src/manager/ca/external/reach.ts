@@ -10,6 +10,7 @@ export interface ReachOptions {
   readonly clock: Clock;
 }
 
+/** The probe has the same timeout as a signing request, because a slower CA could not sign either. */
 const TIMEOUT_MS = 5000;
 const HTTPS_PORT = 443;
 
@@ -36,7 +37,7 @@ export function reach({ url, rootsPem, own, clock }: ReachOptions): Promise<bool
   });
 }
 
-/** @returns undefined for a text that is not an https URL */
+/** Returns the host and port of an https URL; undefined for any other text. */
 export function httpsAddress(text: string): { readonly host: string; readonly port: number } | undefined {
   if (!URL.canParse(text)) return undefined;
   const { protocol, hostname, port } = new URL(text);

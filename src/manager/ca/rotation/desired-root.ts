@@ -1,6 +1,6 @@
 /**
- * This module derives the wanted root from the cluster's present root and the requested one. The result is the same root, another key for it, the
- * beginning of a change to another root, or the end of one without a result. Rules and words are SwarmKit's (manager/controlapi/ca_rotation.go).
+ * Derives the wanted root CA from the current one and the requested configuration. The result keeps the root, changes who holds its key, starts a root
+ * rotation or aborts one. Rules and messages are SwarmKit's (manager/controlapi/ca_rotation.go).
  */
 
 import { randomBytes } from "node:crypto";
@@ -18,7 +18,10 @@ import { authoritiesFor, normalizedPem } from "../cluster-root.js";
 /** These authorities hold a root's key outside of the cluster. */
 export interface Authorities {
   isReachable(authority: ExternalCA, rootPem: string): Promise<boolean>;
-  /** @throws AuthorityError */
+  /**
+   * Has an external CA cross-sign the next root with the current one.
+   * @throws AuthorityError
+   */
   crossSign(next: CertifiedKey, authorities: readonly ExternalCA[], presentRootPem: string): Promise<string>;
 }
 
@@ -31,7 +34,11 @@ export interface RootChange {
   readonly log: Log;
 }
 
-/** @returns the very same object when nothing changes @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Returns the root CA that the cluster should have after an update of its settings.
+ * @returns the very same object when nothing changes
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export async function desiredRoot(change: RootChange): Promise<RootCA> {
   const { cluster, config, nowMs } = change;
   const rootCa = cluster.rootCa!;
@@ -42,11 +49,11 @@ export async function desiredRoot(change: RootChange): Promise<RootCA> {
   if (!hasKey && given?.keyPem !== undefined && given.certificatePem === presentPem) {
     return keptRoot(rootCa, Buffer.from(given.keyPem), config);
   }
-  const present = hasKey ? [] : await reachable(change, presentPem, "current");
-  if (!given) return withoutWish(change, present);
+  const present = hasKey ? [] : await requireReachable(change, presentPem, "current");
+  if (!given) return defaultRoot(change, present);
   // Nobody has the key of a root that the cluster created, so its certificate is enough to keep it.
-  if (hasKey && isPresentAlone(given, presentPem, change)) return keptRoot(rootCa, rootCa.caKey, config);
-  if (given.keyPem === undefined) await reachable(change, given.certificatePem, "desired");
+  if (hasKey && isCurrentCertificateOnly(given, presentPem, change)) return keptRoot(rootCa, rootCa.caKey, config);
+  if (given.keyPem === undefined) await requireReachable(change, given.certificatePem, "desired");
   if (given.certificatePem === presentPem) return keptRoot(rootCa, Buffer.from(given.keyPem ?? ""), config);
   if (haveSameKey(given.certificatePem, presentPem)) {
     throw invalidArgument("Cannot update to a cert with an identical key");
@@ -56,7 +63,7 @@ export async function desiredRoot(change: RootChange): Promise<RootCA> {
     const caKey = Buffer.from(given.keyPem ?? "");
     return { ...rootCa, rootRotation: { ...rootRotation, caKey }, lastForcedRotation: config.forceRotate };
   }
-  return turning(change, given, present);
+  return startRotation(change, given, present);
 }
 
 /**
@@ -78,13 +85,14 @@ export function readGivenRoot({ signingCaCert, signingCaKey }: CAConfig, nowMs: 
 }
 
 /** Returns the wanted root when the user asks for no particular one. */
-async function withoutWish(change: RootChange, present: readonly ExternalCA[]): Promise<RootCA> {
+async function defaultRoot(change: RootChange, present: readonly ExternalCA[]): Promise<RootCA> {
   const { cluster, config, nowMs } = change;
   const rootCa = cluster.rootCa!;
-  if (rootCa.lastForcedRotation !== config.forceRotate) return turning(change, generatedRoot(rootCa, nowMs), present);
+  if (rootCa.lastForcedRotation !== config.forceRotate)
+    return startRotation(change, generatedRoot(rootCa, nowMs), present);
   const { rootRotation } = rootCa;
   if (rootRotation && rootRotation.caKey.length === 0) {
-    await reachable(change, normalizedPem(rootRotation.caCert), "next");
+    await requireReachable(change, normalizedPem(rootRotation.caCert), "next");
   }
   return rootCa;
 }
@@ -99,7 +107,7 @@ function generatedRoot({ caKey }: RootCA, nowMs: number): NewRoot {
 }
 
 /** Returns whether only the certificate of the present root is given, without its key, and no external authority has that key. */
-function isPresentAlone(
+function isCurrentCertificateOnly(
   { certificatePem, keyPem }: NewRoot,
   presentPem: string,
   { cluster, config }: RootChange,
@@ -108,14 +116,14 @@ function isPresentAlone(
   return authoritiesFor(presentPem, config, cluster.rootCa!).length === 0;
 }
 
-/** Keeps the root that the cluster has; a change to another one is abandoned. */
+/** Keeps the current root, and aborts a rotation that is in progress. */
 function keptRoot(rootCa: RootCA, caKey: Buffer, { forceRotate }: CAConfig): RootCA {
   if (!rootCa.rootRotation && rootCa.caKey.equals(caKey) && rootCa.lastForcedRotation === forceRotate) return rootCa;
   return { ...rootCa, caKey, rootRotation: undefined, lastForcedRotation: forceRotate };
 }
 
-/** Begins a change to another root, which always starts from the root that the cluster has and replaces a change that is in progress. */
-async function turning(change: RootChange, next: NewRoot, present: readonly ExternalCA[]): Promise<RootCA> {
+/** Starts a root rotation from the current root, replacing any rotation that is in progress. */
+async function startRotation(change: RootChange, next: NewRoot, present: readonly ExternalCA[]): Promise<RootCA> {
   const { cluster, config, authorities, log } = change;
   const rootCa = cluster.rootCa!;
   const presentPem = normalizedPem(rootCa.caCert);
@@ -142,8 +150,11 @@ async function turning(change: RootChange, next: NewRoot, present: readonly Exte
   return { ...rootCa, rootRotation, lastForcedRotation: config.forceRotate };
 }
 
-/** @returns all authorities that sign for the root @throws StatusError (INVALID_ARGUMENT) when none of them is reachable */
-async function reachable(
+/**
+ * Returns the external CAs of a root, after checking that one of them is reachable.
+ * @throws StatusError (INVALID_ARGUMENT) when none is
+ */
+async function requireReachable(
   { cluster, config, authorities, log }: RootChange,
   rootPem: string,
   which: "current" | "desired" | "next",

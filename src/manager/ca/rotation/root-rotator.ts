@@ -1,7 +1,4 @@
-/**
- * The root rotator moves the cluster from one root to the next: it asks nodes for new certificates, a batch at a time, and ends the change when all
- * have them.
- */
+/** Carries out a root rotation: asks nodes to renew their certificates, a batch at a time, and completes the rotation when all have done so. */
 
 import type { Cluster } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, type RootCA } from "../../../api/generated/docker/swarmkit/v1/types.js";
@@ -23,20 +20,23 @@ export interface RootRotatorOptions {
   readonly log: Log;
 }
 
+/** The interval between batches, as in SwarmKit's root rotation reconciler. */
 const INTERVAL_MS = 3000;
+/** How many nodes are asked to renew in each interval, as in SwarmKit, so that the CA is not flooded. */
 const BATCH = 30;
-/** A node that was asked and has its new certificate by now needs a moment to report it. */
-const PATIENCE_MS = 30_000;
+/** How long a node has to report its new certificate before it is asked again. SwarmKit's agents check their description only every 20 seconds. */
+const RENEWAL_TIMEOUT_MS = 30_000;
 
 export class RootRotator implements Reconciler {
   readonly name = "root rotation";
   readonly selectors: readonly Selector[] = [{ kind: "cluster" }, { kind: "node" }];
   readonly #options: RootRotatorOptions;
-  /** The root that the cluster changes to. The map below holds the time at which each node was asked in this term. */
+  /** The root that the cluster is rotating to. */
   #target: { readonly certificate: Buffer; readonly issuer: Issuer } | undefined;
+  /** When each node was last asked to renew in this term. */
   readonly #askedMs = new Map<string, number>();
   #nextMs = 0;
-  #said = -1;
+  #lastLoggedCount = -1;
 
   constructor(options: RootRotatorOptions) {
     this.#options = options;
@@ -54,7 +54,7 @@ export class RootRotator implements Reconciler {
   async reconcile(): Promise<number | undefined> {
     const { store, clock, log } = this.#options;
     const cluster = this.#cluster();
-    const issuer = this.#turnTo(cluster?.rootCa);
+    const issuer = this.#trackTarget(cluster?.rootCa);
     if (!issuer) return undefined;
     const nowMs = clock.now();
     if (nowMs < this.#nextMs) return this.#nextMs;
@@ -65,8 +65,8 @@ export class RootRotator implements Reconciler {
     );
     if (plan.behind === 0) {
       if (await this.#finish(cluster!.rootCa!, issuer)) return undefined;
-    } else if (plan.behind !== this.#said) {
-      this.#said = plan.behind;
+    } else if (plan.behind !== this.#lastLoggedCount) {
+      this.#lastLoggedCount = plan.behind;
       log(`the cluster turns to another root: ${plan.behind} nodes do not have a certificate of it yet`);
     }
     if (plan.mark.length > 0) await this.#mark(plan.mark, nowMs);
@@ -78,8 +78,11 @@ export class RootRotator implements Reconciler {
     return this.#options.store.view((read) => read.all("cluster"))[0];
   }
 
-  /** @returns the issuer that must sign; undefined while the cluster keeps its root */
-  #turnTo(rootCa: RootCA | undefined): Issuer | undefined {
+  /**
+   * Tracks the target of the rotation, and resets the progress when it changes.
+   * @returns the target's issuer; undefined while no rotation is in progress
+   */
+  #trackTarget(rootCa: RootCA | undefined): Issuer | undefined {
     const certificate = rootCa?.rootRotation?.caCert;
     if (!certificate) {
       this.#target = undefined;
@@ -89,21 +92,21 @@ export class RootRotator implements Reconciler {
       this.#target = { certificate, issuer: issuerOf(certificate) };
       this.#askedMs.clear();
       this.#nextMs = 0;
-      this.#said = -1;
+      this.#lastLoggedCount = -1;
     }
     return this.#target.issuer;
   }
 
   #plan(nodes: Parameters<typeof planRotation>[0]["nodes"], issuer: Issuer, nowMs: number) {
-    const wasAsked = (id: string) => nowMs - (this.#askedMs.get(id) ?? Number.NEGATIVE_INFINITY) < PATIENCE_MS;
+    const wasAsked = (id: string) => nowMs - (this.#askedMs.get(id) ?? Number.NEGATIVE_INFINITY) < RENEWAL_TIMEOUT_MS;
     return planRotation({ nodes, issuer, wasAsked, limit: BATCH });
   }
 
   async #mark(ids: readonly string[], nowMs: number): Promise<void> {
-    const isTurning = (tx: Transaction) => tx.all("cluster")[0]?.rootCa?.rootRotation !== undefined;
+    const isRotating = (tx: Transaction) => tx.all("cluster")[0]?.rootCa?.rootRotation !== undefined;
     await this.#options.store.batch(ids, (tx, id) => {
       const node = tx.get("node", id);
-      if (!node || !isTurning(tx)) return;
+      if (!node || !isRotating(tx)) return;
       const subject = { nodeId: id, role: node.role };
       const certificate = node.certificate
         ? withStatus(node.certificate, Issuance.ROTATE)
@@ -113,12 +116,15 @@ export class RootRotator implements Reconciler {
     for (const id of ids) this.#askedMs.set(id, nowMs);
   }
 
-  /** @returns whether the change is complete; false when something has changed meanwhile */
+  /**
+   * Completes the rotation by making the next root the current one.
+   * @returns false when the root or the nodes have changed meanwhile
+   */
   async #finish(before: RootCA, issuer: Issuer): Promise<boolean> {
     const { store, log } = this.#options;
     const { caCert, caKey } = before.rootRotation!;
     const next = freshRoot(caCert.toString(), caKey.toString(), before.lastForcedRotation);
-    const isOver = await store.update((tx) => {
+    const isComplete = await store.update((tx) => {
       const [cluster] = tx.all("cluster");
       if (cluster?.rootCa !== before) return false;
       // A node that joins at this very moment counts too.
@@ -126,8 +132,8 @@ export class RootRotator implements Reconciler {
       tx.update("cluster", { ...cluster, rootCa: next });
       return true;
     });
-    if (isOver) log("the cluster has turned to another root; join tokens have changed");
-    return isOver;
+    if (isComplete) log("the cluster has turned to another root; join tokens have changed");
+    return isComplete;
   }
 }
 

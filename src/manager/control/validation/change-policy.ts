@@ -1,4 +1,4 @@
-/** The change policy covers how a service is updated, rolled back and restarted; this module checks its values. */
+/** Validates the update, rollback and restart policies of a service. */
 import {
   UpdateConfig_FailureAction as FailureAction,
   RestartPolicy_RestartCondition as RestartCondition,
@@ -34,7 +34,10 @@ export function checkUpdate(config: UpdateConfig | undefined, name: "update" | "
   }
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates a restart policy.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkRestart(policy: RestartPolicy | undefined): void {
   if (!policy) return;
   checkDuration(policy.delay, "restart-delay");
@@ -44,7 +47,10 @@ export function checkRestart(policy: RestartPolicy | undefined): void {
   }
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Refuses a negative duration.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkDuration(duration: Duration | undefined, name: string): void {
   if (durationMs(duration, 0) < 0) throw invalidArgument(`TaskSpec: ${name} cannot be negative`);
 }

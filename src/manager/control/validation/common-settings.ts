@@ -4,9 +4,14 @@ import type { HealthConfig, Mount } from "../../../api/generated/docker/swarmkit
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { invalidArgument } from "../../../api/status-error.js";
 
+/** The shortest duration in a health check that SwarmKit accepts. */
 const MIN_HEALTH_MS = 1;
 
-/** @param of the beginning of the message, for example "ContainerSpec" @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the durations and retries of a health check.
+ * @param of the beginning of the message, for example "ContainerSpec"
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkHealth(health: HealthConfig | undefined, of: string): void {
   if (!health) return;
   const { interval, timeout, startPeriod, startInterval, retries } = health;
@@ -21,7 +26,10 @@ export function checkHealth(health: HealthConfig | undefined, of: string): void 
   if (retries < 0) throw invalidArgument(`${of}: Retries in HealthConfig cannot be negative`);
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Refuses two mounts with the same target.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function refuseSharedTargets(mounts: readonly Mount[], of: string): void {
   const targets = new Set<string>();
   for (const { target } of mounts) {
@@ -31,7 +39,10 @@ export function refuseSharedTargets(mounts: readonly Mount[], of: string): void 
   }
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the name of a ulimit, and that its soft limit does not exceed the hard one.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkUlimit({ name, soft, hard }: ContainerSpec_Ulimit, names: readonly string[], of: string): void {
   if (!names.includes(name)) throw invalidArgument(`${of}: no such ulimit: ${JSON.stringify(name)}`);
   const [least, most] = [soft, hard].map((value) => (value === -1 ? Number.POSITIVE_INFINITY : value)) as [

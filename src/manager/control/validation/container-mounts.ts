@@ -7,7 +7,10 @@ import { imageProblem } from "../../../model/image-reference.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
 import { refuseSharedTargets } from "./common-settings.js";
 
-/** @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for mounts that tswarm's nodes do not have */
+/**
+ * Validates the mounts of a container.
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for mounts that tswarm's nodes do not have
+ */
 export function checkContainerMounts(mounts: readonly Mount[]): void {
   refuseSharedTargets(mounts, "ContainerSpec");
   mounts.forEach(checkMount);

@@ -24,6 +24,7 @@ import { checkContainerMounts } from "./container-mounts.js";
 const OF = "ContainerSpec";
 /** This is HOST_NAME_MAX of Linux. */
 const MAX_HOSTNAME = 64;
+/** This is OOM_SCORE_ADJ_MAX of linux/oom.h. */
 const MAX_OOM_SCORE = 1000;
 /** The engine accepts these words in place of a profile. */
 const SECCOMP_KEYWORDS: ReadonlySet<string> = new Set(["unconfined", "builtin"]);
@@ -32,13 +33,16 @@ const MIN_MEMORY_BYTES = 6 * 1024 * 1024;
 /** Container runtimes support one more ulimit than processes have here. */
 const CONTAINER_ULIMITS = [...ULIMITS, "as"];
 /** These kernel settings belong to the IPC and UTS namespaces; everything in `net.` and `fs.mqueue.` is a container's own too. */
-const OWN_SYSCTLS: ReadonlySet<string> = new Set(
+const NAMESPACED_SYSCTLS: ReadonlySet<string> = new Set(
   ["msgmax", "msgmnb", "msgmni", "sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced", "domainname"].map(
     (name) => `kernel.${name}`,
   ),
 );
 
-/** @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what tswarm's nodes cannot do */
+/**
+ * Validates a container specification.
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what tswarm's nodes cannot do
+ */
 export function checkContainer(container: ContainerSpec, task: TaskSpec): void {
   checkImage(container.image);
   checkContainerMounts(container.mounts);
@@ -108,7 +112,7 @@ function checkLimits({ pidsLimit, oomScoreAdj, ulimits, sysctls }: ContainerSpec
   for (const name of Object.keys(sysctls)) {
     // When the first separator is a slash, a dot stands for a slash: net/ipv4/conf/eth0.100/rp_filter.
     const dotted = /^[^.]*\//.test(name) ? name.replace(/[./]/g, (one) => (one === "." ? "/" : ".")) : name;
-    if (/^(net|fs\.mqueue)\../.test(dotted) || OWN_SYSCTLS.has(dotted)) continue;
+    if (/^(net|fs\.mqueue)\../.test(dotted) || NAMESPACED_SYSCTLS.has(dotted)) continue;
     const hint = dotted === "kernel.hostname" ? "is set by the hostname" : "is not in a separate kernel namespace";
     throw invalidArgument(`${OF}: sysctl "${name}" ${hint}`);
   }

@@ -22,7 +22,11 @@ export interface ClusterPort {
   readonly use: string;
 }
 
-/** @param managerPort the TCP port of the managers @param dataPathPort the UDP port of VXLAN */
+/**
+ * Lists the ports that the cluster itself uses.
+ * @param managerPort the TCP port of the managers
+ * @param dataPathPort the UDP port of VXLAN
+ */
 export function clusterPorts(managerPort: number, dataPathPort: number): readonly ClusterPort[] {
   return [
     { protocol: Protocol.TCP, port: 2377, use: "managers" },
@@ -35,7 +39,10 @@ export function clusterPorts(managerPort: number, dataPathPort: number): readonl
 
 const LAST_PORT = 65_535;
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the ports of a service, none of which may be reserved for the cluster.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkEndpoint(endpoint: EndpointSpec | undefined, reserved: readonly ClusterPort[]): void {
   if (!endpoint) return;
   const published = new Set<string>();

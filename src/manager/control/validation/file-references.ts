@@ -15,7 +15,10 @@ interface Reference {
   readonly hasTarget: boolean;
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates a task's secret and config references, and their target files.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkFileReferences(task: TaskSpec): void {
   const { kind: runtime, settings } = readWorkload(task);
   const isProcess = runtime === "process";
@@ -42,7 +45,10 @@ export function checkFileReferences(task: TaskSpec): void {
   }
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) when one does not exist, or has another name */
+/**
+ * Checks that the secrets and configs that a task refers to exist.
+ * @throws StatusError (INVALID_ARGUMENT) when one does not exist, or has another name
+ */
 export function checkFilesExist(task: TaskSpec, read: StoreReader): void {
   const references = referencesOf(readWorkload(task).settings);
   for (const kind of ["secret", "config"] as const) {

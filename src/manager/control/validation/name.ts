@@ -1,6 +1,7 @@
 import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { invalidArgument } from "../../../api/status-error.js";
 
+/** Names are used as DNS labels, which have at most 63 bytes (RFC 1035). */
 const MAX_LENGTH = 63;
 
 /** Accepts letters and digits, joined by hyphens and underscores. The expressions are simple, so that no input makes the check slow. */
@@ -8,7 +9,11 @@ function isName(name: string): boolean {
   return /^[a-zA-Z0-9]/.test(name) && /[a-zA-Z0-9]$/.test(name) && /^[a-zA-Z0-9_-]+$/.test(name);
 }
 
-/** @returns the name @throws StatusError (INVALID_ARGUMENT) for one that cannot be a part of a DNS name */
+/**
+ * Validates the name of a service or network.
+ * @returns the name
+ * @throws StatusError (INVALID_ARGUMENT) for one that cannot be a part of a DNS name
+ */
 export function checkName(annotations: Annotations | undefined): string {
   const name = annotations?.name ?? "";
   if (name === "") throw invalidArgument("meta: name must be provided");
@@ -19,7 +24,10 @@ export function checkName(annotations: Annotations | undefined): string {
   return name;
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) for an empty id */
+/**
+ * Returns the id from a request, after checking that there is one.
+ * @throws StatusError (INVALID_ARGUMENT) for an empty id
+ */
 export function checkId(kind: string, id: string): string {
   if (id === "") throw invalidArgument(`invalid argument: the id of the ${kind} is missing`);
   return id;

@@ -28,12 +28,19 @@ import { readVni } from "../../allocator/network-record.js";
 import { checkName } from "./name.js";
 
 const MTU_OPTION = "com.docker.network.driver.mtu";
+/** The MTU ranges from the datagram size that every IPv4 host must accept to the largest IPv4 packet (RFC 791). */
 const MIN_MTU = 576;
 const MAX_MTU = 65_535;
-/** The allowed prefix lengths of subnets, from the largest subnet to the smallest. */
+/**
+ * The allowed prefix lengths of subnets, from the largest subnet to the smallest. The smallest has four addresses, which leaves room for a gateway and a
+ * host.
+ */
 const PREFIX_LENGTHS = { 4: [8, 30], 6: [32, 126] } as const;
 
-/** @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot build */
+/**
+ * Validates a network specification.
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot build
+ */
 export function checkNetworkSpec(spec: NetworkSpec): void {
   checkName(spec.annotations);
   if (spec.annotations?.labels[PREDEFINED_LABEL] !== undefined) {
@@ -67,7 +74,10 @@ export function checkNetworkSpec(spec: NetworkSpec): void {
   }
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) that names the other network; FAILED_PRECONDITION for a second ingress network */
+/**
+ * Checks a new network against the subnets and the ingress network that exist.
+ * @throws StatusError (INVALID_ARGUMENT) that names the other network; FAILED_PRECONDITION for a second ingress network
+ */
 export function checkNetworkConflicts(spec: NetworkSpec, all: readonly Network[]): void {
   const ingress = spec.ingress ? all.find((network) => network.spec?.ingress) : undefined;
   if (ingress) throw failedPrecondition(`ingress network (${ingress.spec?.annotations?.name}) is already present`);
@@ -113,7 +123,10 @@ function leastMtuOfIpv6(encryption: Encryption | undefined): number {
   return mtu;
 }
 
-/** @returns the family of the requested subnet */
+/**
+ * Validates one IPAM configuration.
+ * @returns the family of the requested subnet
+ */
 function checkIpam(config: IPAMConfig): IpFamily {
   const asksForIpv6 = config.family === AddressFamily.IPV6;
   if (config.subnet === "") {

@@ -6,7 +6,11 @@ import { containerOf } from "../../../model/workload.js";
 import type { StoreReader } from "../../../store/reader.js";
 import { isAllocated } from "../../allocator/published-ports.js";
 
-/** @param spec must name its networks by id @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what only Docker's engines support */
+/**
+ * Validates a service's use of a predefined node-local network, such as `host`.
+ * @param spec must name its networks by id
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what only Docker's engines support
+ */
 export function checkNodeLocalUse({ task, endpoint, networks: older }: ServiceSpec, read: StoreReader): void {
   const ids = new Set([...(task?.networks ?? []), ...older].map(({ target }) => target));
   const [name] = [...ids].flatMap((id) => predefinedNetwork(read.get("network", id)) ?? []);

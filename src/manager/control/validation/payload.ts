@@ -4,11 +4,15 @@ import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/type
 import { invalidArgument, unimplemented } from "../../../api/status-error.js";
 import { checkPayloadTemplate } from "./templates.js";
 
+/** The limits on sizes and names are SwarmKit's, so that the same secrets and configs are valid in both. */
 const MAX_SECRET_BYTES = 500 * 1024;
 const MAX_CONFIG_BYTES = 1000 * 1024;
 const MAX_NAME_LENGTH = 64;
 
-/** @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot provide */
+/**
+ * Validates the name, size and template of a secret.
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot provide
+ */
 export function checkSecretSpec(spec: SecretSpec): void {
   checkName(spec.annotations);
   if (spec.driver) throw unimplemented("secrets that a driver provides are not available in this version of tswarm");
@@ -16,7 +20,10 @@ export function checkSecretSpec(spec: SecretSpec): void {
   checkPayloadTemplate("secret", spec);
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the name, size and template of a config.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkConfigSpec(spec: ConfigSpec): void {
   checkName(spec.annotations);
   checkSize("config", spec.data, MAX_CONFIG_BYTES);

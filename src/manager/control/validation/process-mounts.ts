@@ -8,7 +8,10 @@ import { refuseSharedTargets } from "./common-settings.js";
 
 type Refuse = (reason: string) => StatusError;
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the mounts of a process.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkProcessMounts(mounts: readonly Mount[]): void {
   refuseSharedTargets(mounts, "ProcessSpec");
   mounts.forEach(checkMount);

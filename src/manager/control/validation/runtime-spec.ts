@@ -12,9 +12,13 @@ import { checkFileReferences } from "./file-references.js";
 import { checkProcessMounts } from "./process-mounts.js";
 
 const RESERVED_KINDS: ReadonlySet<string> = new Set(["container", "attachment"]);
+/** The shortest name of a generic runtime that SwarmKit accepts. */
 const MIN_KIND_LENGTH = 3;
 
-/** @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run */
+/**
+ * Validates the runtime of a task, and its secret and config references.
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run
+ */
 export function checkRuntime(task: TaskSpec): void {
   const { runtime } = task;
   if (!runtime) throw invalidArgument("TaskSpec: missing runtime");

@@ -20,7 +20,10 @@ const RULES: readonly Rule[] = [
   { label: REBALANCE_LABEL, isGood: (text) => text === "auto" || text === "off", expected: "auto or off" },
 ];
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the values of the service labels that tswarm interprets.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkServiceLabels(labels: Readonly<Record<string, string>> | undefined): void {
   for (const { label, isGood, expected } of RULES) {
     const text = labels?.[label];

@@ -10,11 +10,16 @@ import { checkRuntime } from "./runtime-spec.js";
 import { checkServiceLabels } from "./service-labels.js";
 import { checkServiceTemplates } from "./templates.js";
 
+/** The smallest CPU and memory amounts are SwarmKit's: a thousandth of a CPU, and 4 MiB. */
 const MIN_NANO_CPUS = 1e6;
 const MIN_MEMORY_BYTES = 4 * 1024 * 1024;
+/** Every task is kept in the memory of every manager, so a larger count is refused as a mistake before it exhausts them. */
 const MAX_REPLICAS = 1_000_000;
 
-/** @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run */
+/**
+ * Validates the parts of a service specification that do not depend on other objects.
+ * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run
+ */
 export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly ClusterPort[]): void {
   checkName(spec.annotations);
   checkServiceLabels(spec.annotations?.labels);

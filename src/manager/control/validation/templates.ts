@@ -6,12 +6,18 @@ import { checkTemplates } from "../../../model/task-template.js";
 import { TemplateError } from "../../../model/template/template-error.js";
 import type { StoreReader } from "../../../store/reader.js";
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the templates in a service specification.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkServiceTemplates(spec: ServiceSpec): void {
   orInvalid(() => checkTemplates(spec));
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Validates the template of a secret or config.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkPayloadTemplate(what: "secret" | "config", spec: SecretSpec | ConfigSpec): void {
   orInvalid(() => checkPayload(spec), `${what} `);
 }

@@ -7,7 +7,10 @@ import { encryptionOf } from "../../../model/network-encryption.js";
 import type { StoreReader } from "../../../store/reader.js";
 import { portKey } from "../../../store/tables.js";
 
-/** Checks a service. @throws StatusError (INVALID_ARGUMENT) */
+/**
+ * Refuses a service that publishes WireGuard's port while a network uses it.
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
 export function checkWireguardPort(endpoint: EndpointSpec | undefined, read: StoreReader): void {
   const port = portOf(read);
   const publishes = endpoint?.ports.some((one) => one.publishedPort === port && one.protocol === Protocol.UDP);
@@ -19,7 +22,10 @@ export function checkWireguardPort(endpoint: EndpointSpec | undefined, read: Sto
   );
 }
 
-/** Checks a network. @throws StatusError (FAILED_PRECONDITION) that names the service with the port */
+/**
+ * Refuses a WireGuard network while a service publishes WireGuard's port.
+ * @throws StatusError (FAILED_PRECONDITION) that names the service
+ */
 export function checkWireguardPortIsFree(spec: NetworkSpec, read: StoreReader): void {
   if (!isByWireguard(spec)) return;
   const port = portOf(read);
