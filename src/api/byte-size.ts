@@ -1,5 +1,6 @@
-/** Formats sizes in bytes for people. */
+/** Formats sizes and enum values for display. */
 
+/** The binary units of IEC 80000-13, each 1024 times the one before. */
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
 
 /** Returns a size with its unit, such as "64 MiB" or "1.5 GiB". */

@@ -25,7 +25,7 @@ export function openChannel(target: string, credentials: ChannelCredentials, isO
   return new Client(target, credentials, options);
 }
 
-/** @throws ServiceError with the server's code and details, or DEADLINE_EXCEEDED, UNAVAILABLE */
+/** Makes a unary call with a deadline. @throws ServiceError with the server's code and details, or DEADLINE_EXCEEDED, UNAVAILABLE */
 export function callUnary<Request, Response>(
   client: Client,
   method: UnaryMethod<Request, Response>,

@@ -1,6 +1,6 @@
 /**
- * Labels of a container's specification that carry what SwarmKit's ContainerSpec has no field for. They are set on the container, not on
- * the service, so that a change of them replaces the tasks.
+ * Labels that carry what SwarmKit's specifications have no field for. All but the label for platforms are set on the container, not on the service,
+ * so that a change of them replaces the tasks.
  */
 
 /** The value "true" gives a container all capabilities and devices of the host, as `docker run --privileged` does. */

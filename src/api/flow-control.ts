@@ -3,8 +3,8 @@ import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { Server } from "@grpc/grpc-js";
 
 /**
- * The window between distant managers. HTTP/2 starts with 64 KiB for each round trip, so that 1.5 MiB take 24 of them while later messages
- * wait. This value permits 100 MB/s at 80 ms.
+ * The HTTP/2 flow-control window between managers (RFC 9113, section 5.2). HTTP/2 starts with 64 KiB for each round trip, so that 1.5 MiB take 24 of them
+ * while later messages wait. This value permits 100 MB/s at 80 ms.
  */
 export const MANAGER_WINDOW_BYTES = 8 << 20;
 

@@ -6,22 +6,22 @@ import type { ResponseStream } from "./server-call.js";
 import { bidirectional, serverStream, unary } from "./server-call.js";
 import { unimplemented } from "./status-error.js";
 
-/** @returns an implementation of every method in `definition` */
+/** Completes a set of handlers with ones that answer UNIMPLEMENTED. @returns an implementation of every method in `definition` */
 export function partialService(
   definition: ServiceDefinition,
-  built: Readonly<Record<string, UntypedHandleCall>>,
+  handlers: Readonly<Record<string, UntypedHandleCall>>,
   log: Log,
 ): UntypedServiceImplementation {
   const names = new Set(Object.keys(definition));
-  for (const name of Object.keys(built)) {
+  for (const name of Object.keys(handlers)) {
     if (!names.has(name)) throw new Error(`the service has no method ${name}`);
   }
   return Object.fromEntries(
-    Object.entries(definition).map(([name, method]) => [name, built[name] ?? refusal(method, log)]),
+    Object.entries(definition).map(([name, method]) => [name, handlers[name] ?? unimplementedHandler(method, log)]),
   );
 }
 
-function refusal(
+function unimplementedHandler(
   method: { readonly path: string; readonly requestStream: boolean; readonly responseStream: boolean },
   log: Log,
 ): UntypedHandleCall {

@@ -14,7 +14,10 @@ export interface CertificateSubject {
 /** The subjects that were already read: a connection has one certificate, as one object, and many calls. */
 const known = new WeakMap<PeerCertificate, CertificateSubject>();
 
-/** @returns the subject, with an empty string for a part that is absent or there more than once; an empty string gives access to nothing */
+/**
+ * Reads the node, role and cluster from a peer's certificate.
+ * @returns the subject, with an empty string for a part that is absent or there more than once; an empty string gives access to nothing
+ */
 export function subjectOf(certificate: PeerCertificate): CertificateSubject {
   const parsed = known.get(certificate);
   if (parsed) return parsed;

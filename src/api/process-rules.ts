@@ -28,7 +28,7 @@ export function isVariableName(name: string): boolean {
   return /^[A-Za-z0-9_./:-]+$/.test(name);
 }
 
-/** @returns "CAP_NET_ADMIN" for net_admin, "ALL" for all; undefined for a text that names no capability */
+/** Normalizes the name of a capability. @returns "CAP_NET_ADMIN" for net_admin, "ALL" for all; undefined for a text that names no capability */
 export function capabilityName(text: string): string | undefined {
   const name = text.toUpperCase().replace(/^CAP_/, "");
   if (name === "ALL") return name;
@@ -39,7 +39,7 @@ export function capabilityName(text: string): string | undefined {
 export const SECRETS_FOLDER = "/run/secrets";
 export const CONFIGS_FOLDER = "/run/configs";
 
-/** @returns why a file cannot be given to a process under such a name; undefined when it can */
+/** Validates the target path of a secret or config. @returns why a file cannot be given to a process under such a name; undefined when it can */
 export function whyNoTarget(target: string): string | undefined {
   if (target === "") return "is empty";
   if (target.length > 1024 || /[\0\n]/.test(target)) return "is no path";
@@ -50,7 +50,7 @@ export function whyNoTarget(target: string): string | undefined {
   return undefined;
 }
 
-/** @returns why there can be no such folder in a volume; undefined when there can */
+/** Validates the subpath of a volume mount. @returns why there can be no such folder in a volume; undefined when there can */
 export function subpathProblem(subpath: string): string | undefined {
   return subpath.startsWith("/") ? "is not a relative path" : whyNoTarget(subpath);
 }

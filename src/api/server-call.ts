@@ -149,8 +149,9 @@ export function bidirectional<Request, Response>(
 }
 
 /**
- * @param handler gets the requests as fast as it takes them; the iteration throws when the client disconnects before it has ended its
- * stream. Requests that are unread when the handler has answered are discarded.
+ * Adapts a handler of a client-streaming method to grpc-js.
+ * @param handler gets the requests as fast as it takes them; the iteration throws when the client disconnects before it has ended its stream.
+ * Requests that are unread when the handler has answered are discarded.
  */
 export function clientStream<Request, Response>(
   handler: (requests: AsyncIterable<Request>, context: CallContext) => Response | Promise<Response>,

@@ -1,4 +1,4 @@
 /** Labels of a service that carry what SwarmKit's ServiceSpec has no field for. */
 
-/** The label that records platforms chosen by the user, which are not replaced by those of a new image. */
+/** The service label that records platforms chosen by the user, which are not replaced by those of a new image. */
 export const PLATFORMS_LABEL = "tswarm.placement.platforms";

@@ -9,14 +9,15 @@ interface Codec<T> {
   readonly read: (bytes: Buffer) => T;
 }
 
-type Parted = { readonly part: { readonly $case: string; readonly value: unknown } | undefined };
+type StreamMessage = { readonly part: { readonly $case: string; readonly value: unknown } | undefined };
 
 /**
+ * Wraps a generated codec with a fast path for messages that hold only bytes.
  * @param codec the codec for all other messages
  * @param fields the parts that are bytes, with their field numbers, which are below 16
  * @param rest the other fields of a message with such a part: their defaults, which are not written
  */
-export function streamCodec<T extends Parted>(
+export function streamCodec<T extends StreamMessage>(
   codec: Codec<T>,
   fields: Readonly<Record<string, number>>,
   rest: Omit<T, "part">,
@@ -50,7 +51,10 @@ function writeField(field: number, value: Uint8Array): Buffer {
   return bytes;
 }
 
-/** @returns a view of the only field; undefined when there is another one, or when it is incomplete */
+/**
+ * Reads a message that consists of one length-delimited field.
+ * @returns a view of the only field; undefined when there is another one, or when it is incomplete
+ */
 function readField(bytes: Buffer): Buffer | undefined {
   if ((bytes[0]! & 7) !== LENGTH_DELIMITED) return undefined;
   let length = 0;

@@ -1,8 +1,8 @@
-/** Converts protobuf's times and durations to and from milliseconds. */
+/** Converts protobuf's times and durations to and from milliseconds and nanoseconds, compares them, and formats them for display. */
 import type { Duration } from "./generated/google/protobuf/duration.js";
 import type { Timestamp } from "./generated/google/protobuf/timestamp.js";
 
-/** @param ms milliseconds since 1970 */
+/** Converts milliseconds to a protobuf timestamp. @param ms milliseconds since 1970 */
 export function timestampOf(ms: number): Timestamp {
   const seconds = Math.floor(ms / 1000);
   return { seconds, nanos: Math.min(Math.round((ms - seconds * 1000) * 1e6), LAST_NANO) };

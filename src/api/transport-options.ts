@@ -3,7 +3,9 @@ import type { ChannelOptions } from "@grpc/grpc-js";
 
 /** Objects may be large (a COMPLETE assignment of a full node); SwarmKit's own clients take messages of any size too. */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
+/** The interval of HTTP/2 pings. It trades how soon a dead peer is noticed against the pings that a manager exchanges with every node. */
 const KEEPALIVE_PERIOD_MS = 10_000;
+/** How long a ping may stay unanswered: long enough for a busy peer, while a dead connection is still noticed within 20 seconds. */
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 
 export const SERVER_OPTIONS: ChannelOptions = {
@@ -23,6 +25,7 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
   // Servers in Go, SwarmKit's among them, disconnect clients that ping them without a call.
   "grpc.keepalive_permit_without_calls": 0,
+  // This is the backoff range of SwarmKit's agent sessions.
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 8000,
   "grpc.enable_http_proxy": 0,

@@ -19,7 +19,7 @@ export interface EncryptedTraffic {
   readonly wireguardPort?: number;
 }
 
-/** @param encryptions what the node's networks are encrypted with */
+/** Returns the encrypted traffic that a node has to accept. @param encryptions what the node's networks are encrypted with */
 export function encryptedTraffic(encryptions: ReadonlySet<Encryption>, vxlanPort: number): EncryptedTraffic {
   return {
     esp: encryptions.has("ipsec"),

@@ -6,7 +6,7 @@ export interface PublishedHere {
   readonly port: number;
 }
 
-/** The limit on ports that a node reports: where a host has more, these are enough. */
+/** The most ports that a node reports, which keeps the label in its replicated node object below 3 KB. Conflicts on further ports go unreported. */
 const MAX_PORTS = 256;
 
 /** Formats listeners for a node's label: "tcp/22,udp/53". */

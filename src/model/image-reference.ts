@@ -17,6 +17,7 @@ const DEFAULT_DOMAIN = "docker.io";
 const LEGACY_DOMAIN = "index.docker.io";
 const OFFICIAL = "library/";
 const DEFAULT_TAG = "latest";
+/** The longest repository name that github.com/distribution/reference accepts. */
 const MAX_PATH = 255;
 
 const LABEL = "[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?";

@@ -1,4 +1,6 @@
-/** Reads from a network's driver options whether its packets between nodes are encrypted, and by what. */
+/**
+ * Reads from a network's driver options whether and how its traffic between nodes is encrypted, and from the cluster's keys when they were rotated.
+ */
 
 /** What can encrypt a network: IPsec as Docker sets it up, or WireGuard. */
 export type Encryption = "ipsec" | "wireguard";
@@ -27,11 +29,8 @@ export const ENCRYPTION_OPTIONS: readonly string[] = [ENCRYPTED_OPTION, ENCRYPTI
 type DriverOptions = Readonly<Record<string, string>>;
 
 /**
- * Says what encrypts a network.
- *
- * Options that {@link encryptionProblem} rejects ask for encryption wherever `encrypted` is among them, as in Docker, so that no reader sends in the clear what somebody
- * wanted encrypted.
- *
+ * Returns what encrypts a network. Options that {@link encryptionProblem} rejects ask for encryption wherever `encrypted` is among them, as in
+ * Docker, so that traffic that was meant to be encrypted is never sent in the clear.
  * @returns undefined for a network whose packets are not encrypted
  */
 export function encryptionOf(options: DriverOptions = {}): Encryption | undefined {

@@ -1,9 +1,9 @@
 /** Reads when the cluster's network keys were rotated. Nothing else of them is ever shown. */
 
-/** How long a network key stays the newest one. */
+/** The interval between rotations of the network keys, which is 12 hours as in SwarmKit. */
 export const ROTATION_MS = 12 * 3_600_000;
-/** Keys older than a year were not created by the rule below. */
-const MAX_AGE_MS = 365 * 86_400_000;
+/** A Lamport time that reads as more than a year ago is a plain counter, such as SwarmKit's, and not a timestamp. */
+const MAX_KEY_AGE_MS = 365 * 86_400_000;
 
 /**
  * Returns when the keys were rotated last, whichever manager led then: a key's Lamport time is the second in which the key was created, or the next
@@ -13,5 +13,5 @@ const MAX_AGE_MS = 365 * 86_400_000;
  */
 export function keysRotatedAtMs(lamportTime: number, nowMs: number): number | undefined {
   const rotatedMs = lamportTime * 1000;
-  return rotatedMs > nowMs - MAX_AGE_MS && rotatedMs <= nowMs + ROTATION_MS ? rotatedMs : undefined;
+  return rotatedMs > nowMs - MAX_KEY_AGE_MS && rotatedMs <= nowMs + ROTATION_MS ? rotatedMs : undefined;
 }

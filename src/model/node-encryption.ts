@@ -7,8 +7,8 @@ import type { Encryption } from "./network-encryption.js";
 const NAMES: Readonly<Record<Encryption, string>> = { ipsec: "IPsec", wireguard: "WireGuard" };
 
 /**
- * Whether the node can encrypt in all of these ways. An agent that does not report it is too old for it. Docker's engines know IPsec alone, and say
- * nothing of it.
+ * Whether the node supports all of these encryptions. An agent that reports none is too old for any. Docker's engines support only IPsec, without
+ * reporting it.
  */
 export function canEncrypt({ description }: Pick<Node, "description">, wanted: readonly Encryption[]): boolean {
   if (!isTswarmAgent(description)) return !wanted.includes("wireguard");
@@ -16,7 +16,7 @@ export function canEncrypt({ description }: Pick<Node, "description">, wanted: r
   return wanted.every((one) => known.includes(one));
 }
 
-/** Explains why none of the nodes can encrypt in one way. @returns undefined when one of them can */
+/** Explains why none of the nodes supports an encryption. @returns undefined when one of them can */
 export function encryptionAdvice(encryption: Encryption, nodes: readonly Node[]): string | undefined {
   if (nodes.some((node) => canEncrypt(node, [encryption]))) return undefined;
   const problems = nodes.flatMap(({ description }) => {

@@ -22,9 +22,9 @@ type Payload = Pick<ConfigSpec, "annotations" | "data" | "templating">;
 const DRIVER = "golang";
 
 /** Expands a secret or config for a task. @returns what the task finds in its file @throws TemplateError */
-export function expandPayload(payload: Payload, task: Task, node: TemplateNode, given: PayloadSpecs): Uint8Array {
+export function expandPayload(payload: Payload, task: Task, node: TemplateNode, specs: PayloadSpecs): Uint8Array {
   if (!payload.templating) return payload.data;
-  const functions = functionsOf(readWorkload(task.spec).settings, given);
+  const functions = functionsOf(readWorkload(task.spec).settings, specs);
   return Buffer.from(attempt(payload, (text) => new Template(text, functions).fill(factsOf(task, node))));
 }
 
@@ -33,19 +33,19 @@ export function checkPayload(payload: Payload): void {
   if (!payload.templating) return;
   const text = takes(1, 1, () => "");
   const functions = { ...FUNCTIONS, secret: text, config: text, env: text };
-  const facts = factsOf(sampleTask({} as ServiceSpec), SAMPLE_NODE);
-  attempt(payload, (template) => new Template(template, functions).check(facts, "sample"));
+  const context = factsOf(sampleTask({} as ServiceSpec), SAMPLE_NODE);
+  attempt(payload, (template) => new Template(template, functions).check(context, "sample"));
 }
 
 /** Checks a service's secrets and configs for errors that would occur in every one of its tasks. @throws TemplateError */
-export function checkPayloadsOf(service: ServiceSpec, given: PayloadSpecs): void {
+export function checkPayloadsOf(service: ServiceSpec, specs: PayloadSpecs): void {
   const task = sampleTask(service);
   const { settings } = readWorkload(task.spec);
   const payloads = [
-    ...settings.secrets.map(({ secretId }) => given.secret(secretId)),
-    ...settings.configs.map(({ configId }) => given.config(configId)),
+    ...settings.secrets.map(({ secretId }) => specs.secret(secretId)),
+    ...settings.configs.map(({ configId }) => specs.config(configId)),
   ];
-  const functions = functionsOf(settings, given);
+  const functions = functionsOf(settings, specs);
   for (const payload of payloads) {
     if (payload?.templating)
       attempt(payload, (text) => new Template(text, functions).check(factsOf(task, SAMPLE_NODE)));
@@ -53,7 +53,7 @@ export function checkPayloadsOf(service: ServiceSpec, given: PayloadSpecs): void
 }
 
 /** Returns the functions for these templates. Another secret or config is inserted as it was created: templates are not expanded recursively. */
-function functionsOf({ secrets, configs, env }: WorkloadSettings, given: PayloadSpecs): Functions {
+function functionsOf({ secrets, configs, env }: WorkloadSettings, specs: PayloadSpecs): Functions {
   const files = {
     secret: new Map(secrets.map(({ secretId, target }) => [target?.value.name, secretId])),
     config: new Map(
@@ -67,7 +67,7 @@ function functionsOf({ secrets, configs, env }: WorkloadSettings, given: Payload
         const names = [...files[kind].keys()].filter((one) => one !== undefined);
         throw new Error(`the task has no file ${name}${names.length > 0 ? `: it has ${names.join(", ")}` : ""}`);
       }
-      const payload = given[kind](id);
+      const payload = specs[kind](id);
       if (!payload) throw new Error(`${name} is not on this node`);
       return textOf(payload.data, String(name));
     });

@@ -1,4 +1,4 @@
-/** The policies and times that apply when a specification has none. */
+/** The policies and times that apply when a specification has none. The values are SwarmKit's (api/defaults/service.go). */
 import {
   UpdateConfig_FailureAction as FailureAction,
   RestartPolicy_RestartCondition as RestartCondition,

@@ -1,3 +1,4 @@
+/** Reads the mode and the networks of a service from its specification. */
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -11,7 +12,7 @@ export function serviceNetworks(spec: ServiceSpec | undefined): readonly Network
   return ofTasks.length > 0 ? ofTasks : (spec?.networks ?? []);
 }
 
-/** Returns whether the tasks of a service are on internal networks alone, so that they have no way out, and none in. */
+/** Returns whether the tasks of a service are on internal networks alone, so that they have no external connectivity. */
 export function isInternalOnly(spec: ServiceSpec | undefined, networks: readonly Network[]): boolean {
   // A port in ingress mode brings the tasks to the ingress network, which is not internal.
   if (spec?.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.INGRESS)) return false;

@@ -13,7 +13,7 @@ export interface SubnetClash extends NetworkSubnet {
   readonly route: string;
 }
 
-/** The limit on routes that a node reports: where a host has thousands, the widest ones are enough. */
+/** The most routes that a node reports. A host may have thousands; the widest 64 keep the label in its replicated node object small. */
 const MAX_ROUTES = 64;
 
 /** Formats routes for a node's label, the widest first. */
@@ -33,11 +33,11 @@ export function parseRoutes(label = ""): readonly { readonly route: string; read
 
 /** Finds the subnets that overlap one of a node's routes. @param routes as {@link formatRoutes} writes them */
 export function subnetClashes(routes: string | undefined, subnets: readonly NetworkSubnet[]): readonly SubnetClash[] {
-  const ways = parseRoutes(routes);
+  const hostRoutes = parseRoutes(routes);
   return subnets.flatMap((one) => {
     const range = rangeOf(one.subnet);
-    const way = range && ways.find((other) => overlaps(other.range, range));
-    return way ? [{ ...one, route: way.route }] : [];
+    const overlapping = range && hostRoutes.find((other) => overlaps(other.range, range));
+    return overlapping ? [{ ...one, route: overlapping.route }] : [];
   });
 }
 

@@ -27,6 +27,7 @@ export function resourceLimits(task: TaskSpec | undefined): ResourceLimits {
   };
 }
 
+/** The stop grace period of a task that specifies none, which is 10 seconds as in SwarmKit. */
 const DEFAULT_STOP_GRACE_MS = 10_000;
 
 /** Returns the time between the signal that asks a task to stop and the one that kills it. */

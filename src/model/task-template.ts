@@ -1,6 +1,6 @@
 /**
  * Expands templates in what a service's tasks run: `{{.Task.Slot}}` in the environment, the hostname and the mounts. Docker expands templates in the
- * same places with the same facts.
+ * same places with the same data.
  */
 import { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
@@ -11,7 +11,7 @@ import { TemplateError } from "./template/template-error.js";
 import type { Struct } from "./template/values.js";
 import { processRuntime, readWorkload } from "./workload.js";
 
-/** The facts about a task's node that templates can use. */
+/** The properties of a task's node that templates can use. */
 export interface TemplateNode {
   readonly id: string;
   readonly hostname: string;
@@ -22,22 +22,22 @@ export interface TemplateNode {
 /** Expands the templates of a task. @returns the task with its templates filled in @throws TemplateError */
 export function expandTask(task: Task, node: TemplateNode): Task {
   if (!task.spec) return task;
-  const facts = factsOf(task, node);
-  const spec = expandSpec(task.spec, (text) => new Template(text).fill(facts));
+  const context = factsOf(task, node);
+  const spec = expandSpec(task.spec, (text) => new Template(text).fill(context));
   return spec === task.spec ? task : { ...task, spec };
 }
 
 /** Checks a service's templates for errors that would occur on every node. @throws TemplateError */
 export function checkTemplates(service: ServiceSpec): void {
   if (!service.task) return;
-  const facts = factsOf(sampleTask(service), SAMPLE_NODE);
+  const context = factsOf(sampleTask(service), SAMPLE_NODE);
   expandSpec(service.task, (text) => {
-    new Template(text).check(facts);
+    new Template(text).check(context);
     return text;
   });
 }
 
-/** Returns all the facts that a template can name. */
+/** Returns the data that a task's templates can refer to. */
 export function factsOf(task: Task, node: TemplateNode): Struct {
   return {
     Service: {

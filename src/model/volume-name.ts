@@ -1,6 +1,6 @@
 /** Checks names of volumes by Docker's rule and in its words. */
 
-/** The most characters that a folder's name can have. */
+/** A volume's name is also the name of its folder, which NAME_MAX of <linux/limits.h> limits. */
 const MAX_LENGTH = 255;
 
 /** Checks the name of a volume. @returns why a volume cannot have such a name; undefined when it can */

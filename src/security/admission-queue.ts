@@ -4,32 +4,33 @@
  */
 export class AdmissionQueue<T> {
   readonly #perTurn: number;
-  readonly #pass: (one: T) => void;
+  readonly #pass: (item: T) => void;
   #waiting: T[] = [];
-  /** The index of the first one that waits. */
+  /** The index of the first queued item. */
   #next = 0;
 
-  /** @param pass must not throw */
-  constructor(perTurn: number, pass: (one: T) => void) {
+  /** Creates a queue that calls `pass` for at most `perTurn` items in each turn of the event loop. @param pass must not throw */
+  constructor(perTurn: number, pass: (item: T) => void) {
     this.#perTurn = perTurn;
     this.#pass = pass;
   }
 
-  /** How many wait. */
+  /** The number of queued items. */
   get size(): number {
     return this.#waiting.length - this.#next;
   }
 
-  enter(one: T): void {
-    this.#waiting.push(one);
-    if (this.#waiting.length === 1) setImmediate(() => this.#turn());
+  /** Queues an item, which is admitted in a later turn of the event loop. */
+  enter(item: T): void {
+    this.#waiting.push(item);
+    if (this.#waiting.length === 1) setImmediate(() => this.#admitBatch());
   }
 
-  #turn(): void {
+  #admitBatch(): void {
     const end = Math.min(this.#next + this.#perTurn, this.#waiting.length);
     while (this.#next < end) this.#pass(this.#waiting[this.#next++]!);
     if (this.#next < this.#waiting.length) {
-      setImmediate(() => this.#turn());
+      setImmediate(() => this.#admitBatch());
       return;
     }
     this.#waiting = [];

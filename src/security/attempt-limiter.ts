@@ -1,5 +1,5 @@
 /**
- * Limits how often a client may be wrong, with a token bucket for each address. A wrong attempt takes a token, and tokens come back with
+ * Rate-limits failed attempts, with a token bucket for each address. A wrong attempt takes a token, and tokens come back with
  * time. An address without tokens is rejected, right or wrong, so that guessing is slow however it is done; other addresses are not
  * affected.
  */
@@ -14,6 +14,7 @@ export interface AttemptLimits {
   readonly addresses?: number;
 }
 
+/** The most addresses that are tracked. It trades memory against the number of addresses with which a client could evict its own bucket. */
 const DEFAULT_ADDRESSES = 10_000;
 
 interface Bucket {
@@ -28,7 +29,7 @@ export class AttemptLimiter {
   /** The buckets by address, in the order of their last attempts. */
   readonly #buckets = new Map<string, Bucket>();
 
-  /** @param now returns the milliseconds of a monotonic clock */
+  /** Creates a limiter in which every address has a full bucket. @param now returns the milliseconds of a monotonic clock */
   constructor(limits: AttemptLimits, now: () => number) {
     this.#limits = limits;
     this.#now = now;

@@ -12,18 +12,18 @@ const RULES: ReadonlyMap<string, AllowedRoles> = new Map(Object.entries(AUTHORIZ
 
 export class Authorizer {
   readonly #identity: CallerIdentity;
-  readonly #isForFormer: (path: string) => boolean;
+  readonly #admitsFormerManagers: (path: string) => boolean;
 
   /**
-   * @param isForFormer whether a call for managers also admits former ones, because its handler checks itself whether the caller still is
-   * one
+   * Creates an authorizer that takes the roles of callers from `identity`.
+   * @param admitsFormerManagers whether a call for managers also admits former ones, because its handler checks itself whether the caller still is one
    */
-  constructor(identity: CallerIdentity, isForFormer: (path: string) => boolean = () => false) {
+  constructor(identity: CallerIdentity, admitsFormerManagers: (path: string) => boolean = () => false) {
     this.#identity = identity;
-    this.#isForFormer = isForFormer;
+    this.#admitsFormerManagers = admitsFormerManagers;
   }
 
-  /** @throws StatusError (PERMISSION_DENIED) */
+  /** Checks that the caller's role permits the call. @throws StatusError (PERMISSION_DENIED) */
   admit(context: CallContext): void {
     switch (allowedRoles(context.path)) {
       case AllowedRoles.ANYONE:
@@ -36,7 +36,7 @@ export class Authorizer {
       case AllowedRoles.MANAGER_ONLY: {
         const { role, forwardedBy } = this.#identity.identify(context);
         if (role === NodeRole.MANAGER) return;
-        if (isManagers(context.certificate) && this.#isForFormer(context.path)) return;
+        if (isManagerCertificate(context.certificate) && this.#admitsFormerManagers(context.path)) return;
         if (forwardedBy === undefined) throw notPartOf("[swarm-manager]");
         throw permissionDenied("Permission denied: unauthorized forwarded role, expecting: [swarm-manager]");
       }
@@ -53,6 +53,6 @@ export function allowedRoles(path: string): AllowedRoles {
   return RULES.get(path) ?? AllowedRoles.ROLES_UNSPECIFIED;
 }
 
-function isManagers(certificate: CertificateSubject | undefined): boolean {
+function isManagerCertificate(certificate: CertificateSubject | undefined): boolean {
   return certificate?.organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER];
 }

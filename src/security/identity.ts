@@ -26,7 +26,7 @@ export interface CallOrigin {
 }
 
 export interface CallerIdentity {
-  /** @throws StatusError (PERMISSION_DENIED) when the call does not prove who makes it, or its caller is not permitted */
+  /** Authenticates the caller. @throws StatusError (PERMISSION_DENIED) when the call does not prove who makes it, or its caller is not permitted */
   identify(context: CallContext): Caller;
   /**
    * Returns the origin of a call that needs no certificate.
@@ -51,7 +51,10 @@ export class CertificateIdentity implements CallerIdentity {
   readonly #clusterId: () => string | undefined;
   readonly #nodes: KnownNodes;
 
-  /** @param clusterId returns the organization that certificates must name; while there is none, every certificate is rejected */
+  /**
+   * Accepts the certificates of one cluster.
+   * @param clusterId returns the organization that certificates must name; while there is none, every certificate is rejected
+   */
   constructor(clusterId: () => string | undefined, nodes: KnownNodes) {
     this.#clusterId = clusterId;
     this.#nodes = nodes;
@@ -110,7 +113,7 @@ export class LocalIdentity implements CallerIdentity {
   readonly #nodeId: () => string;
   readonly #others: CallerIdentity;
 
-  /** @param others identifies the callers of calls that came over the network */
+  /** Wraps the identity that is used for remote calls. @param others identifies the callers of calls that came over the network */
   constructor(nodeId: () => string, others: CallerIdentity) {
     this.#nodeId = nodeId;
     this.#others = others;
@@ -132,7 +135,7 @@ export class LocalIdentity implements CallerIdentity {
 
 const BOTH_ROLES = "[swarm-worker swarm-manager]";
 
-/** @param units the permitted organizational units, as SwarmKit writes a list */
+/** Creates SwarmKit's error for a caller with the wrong role. @param units the permitted organizational units, as SwarmKit writes a list */
 export function notPartOf(units: string) {
   return permissionDenied(
     `Permission denied: unauthorized peer role: Permission denied: remote certificate not part of OUs: ${units}`,

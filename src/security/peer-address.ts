@@ -6,6 +6,7 @@ const BRACKETED = /^\[([^\]]+)\](?::\d+)?$/;
 const IPV6_GROUPS = 4;
 
 /**
+ * Returns the key under which a peer is rate-limited.
  * @param peer "10.0.0.1", "10.0.0.1:53210", "[2001:db8::1]:53210", "2001:db8::1", "2001:db8::1:53210" as grpc-js writes it, or a socket's path
  * @returns the IPv4 address; the first 64 bits of an IPv6 address; anything else as it is
  */

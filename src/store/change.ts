@@ -1,4 +1,4 @@
-/** The changes of a transaction as they are written to the log, and the events that every store derives from them. */
+/** The changes of a transaction as they are written to the log, their limits, and the events that every store derives from them. */
 import type { Kind, ObjectTypes } from "./tables.js";
 
 export type ChangeAction = "create" | "update" | "remove";

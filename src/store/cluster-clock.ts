@@ -1,19 +1,19 @@
-/**
- * The clock for the timestamps of the cluster's objects, and for everything that is measured by these timestamps. It never goes back,
- * whichever manager leads and whatever happens to a manager's clock. Otherwise a leader whose clock is behind its predecessor's would
- * wait for hours for what was due in seconds.
- *
- * While it is ahead of this manager's clock, it runs slightly slower until that has caught up: five seconds take six then.
- */
+/** The cluster's clock, which is derived from the system's. */
 import type { Clock } from "./clock.js";
 
-const PACE_WHEN_AHEAD = 0.8;
+/** The rate of the cluster's clock while it is ahead. A lower one would converge sooner but stretch delays more: five seconds now take about six. */
+const SLEW_RATE = 0.8;
 /**
- * The lead of timestamps over the clock that does not count as elapsed time. Timestamps are at least a microsecond apart, so
- * they run ahead when much is written at once.
+ * The lead of timestamps over the clock that does not count as elapsed time. Timestamps are at least a microsecond apart, so they run ahead when
+ * much is written at once. The value covers a burst of 20,000 transactions.
  */
-const STAMPS_AHEAD_MS = 20;
+const TIMESTAMP_TOLERANCE_MS = 20;
 
+/**
+ * The clock for the timestamps of the cluster's objects, and for everything that is measured by these timestamps. It never goes back, whichever
+ * manager leads and whatever happens to a manager's clock. Otherwise a leader whose clock is behind its predecessor's would wait for hours for what
+ * was due in seconds. While it is ahead of this manager's clock, it runs slightly slower until that has caught up.
+ */
 export class ClusterClock implements Clock {
   readonly #clock: Clock;
   readonly #stampedMs: () => number;
@@ -21,7 +21,11 @@ export class ClusterClock implements Clock {
   #ownMs: number;
   #nowMs = 0;
 
-  /** @param clock this manager's clock @param stampedMs returns the latest timestamp in the store */
+  /**
+   * Derives the cluster's time from the local clock and the store.
+   * @param clock this manager's clock
+   * @param stampedMs returns the latest timestamp in the store
+   */
   constructor(clock: Clock, stampedMs: () => number) {
     this.#clock = clock;
     this.#stampedMs = stampedMs;
@@ -33,7 +37,7 @@ export class ClusterClock implements Clock {
     const ownMs = this.#clock.now();
     const passedMs = Math.max(0, ownMs - this.#ownMs);
     this.#ownMs = ownMs;
-    this.#nowMs = Math.max(ownMs, this.#nowMs + passedMs * PACE_WHEN_AHEAD, this.#stampedMs() - STAMPS_AHEAD_MS);
+    this.#nowMs = Math.max(ownMs, this.#nowMs + passedMs * SLEW_RATE, this.#stampedMs() - TIMESTAMP_TOLERANCE_MS);
     return this.#nowMs;
   }
 

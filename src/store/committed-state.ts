@@ -8,8 +8,11 @@ import { Table } from "./table.js";
 import { type IndexName, KINDS, type Kind, LAZY_INDEXES, type ObjectTypes } from "./tables.js";
 import { WatchHub } from "./watch-hub.js";
 
-/** The number of events of a restored snapshot that are delivered at once. */
-const MAX_TOLD_AT_ONCE = 500;
+/**
+ * The number of events of a restored snapshot that are delivered at once. Watchers run synchronously, so this trades the duration of a restore
+ * against event loop latency.
+ */
+const MAX_EVENTS_PER_BATCH = 500;
 
 /** The tables of objects, one for each kind. */
 export class Tables {
@@ -38,7 +41,7 @@ export class CommittedState implements StoreReader {
   #version = 0;
   #lastTimeMs = 0;
 
-  /** @param log receives the errors that listeners throw */
+  /** Creates an empty state at version 0. @param log receives the errors that listeners throw */
   constructor(log: Log) {
     this.hub = new WatchHub(log);
   }
@@ -92,10 +95,10 @@ export class CommittedState implements StoreReader {
     this.#version = version;
     this.#lastTimeMs = Math.max(this.#lastTimeMs, lastTimeMs);
     this.history.reset(version);
-    for (let start = 0; start < events.length; start += MAX_TOLD_AT_ONCE) {
+    for (let start = 0; start < events.length; start += MAX_EVENTS_PER_BATCH) {
       if (start > 0) await new Promise((resolve) => setImmediate(resolve));
-      const isLast = start + MAX_TOLD_AT_ONCE >= events.length;
-      const part = events.slice(start, start + MAX_TOLD_AT_ONCE);
+      const isLast = start + MAX_EVENTS_PER_BATCH >= events.length;
+      const part = events.slice(start, start + MAX_EVENTS_PER_BATCH);
       // A watcher that has received only some of the events has not reached the new version yet.
       this.hub.publish({ version, events: part }, isLast ? version : before);
     }

@@ -2,11 +2,18 @@
 import type { Commit } from "./change.js";
 import { HistoryError } from "./errors.js";
 
+/**
+ * The most events that are kept. Each retains old versions of objects, so this trades memory against how far a watcher may lag before it must list
+ * again.
+ */
 const MAX_EVENTS = 10_000;
-/** The most bytes that the commits may have, counted as the size of their log entries. */
+/**
+ * The most bytes that the commits may have, counted as the size of their log entries. This bounds memory when objects are large, and still holds
+ * five entries of the largest size.
+ */
 const MAX_BYTES = 8 * 1024 * 1024;
-/** The array is truncated when this number of its commits, and at least half of them, have been discarded. */
-const MIN_CUT = 1024;
+/** The array is truncated when this number of its commits, and at least half of them, have been discarded. This amortizes the cost of copying it. */
+const MIN_TRUNCATION = 1024;
 
 export class History {
   /** The commits by version. Those before #head are discarded. */
@@ -22,14 +29,14 @@ export class History {
     return this.#floor;
   }
 
-  /** @param bytes the size of the commit's log entry */
+  /** Appends a commit, and discards the oldest ones beyond the limits. @param bytes the size of the commit's log entry */
   add(commit: Commit, bytes: number): void {
     this.#commits.push(commit);
     this.#sizes.push(bytes);
     this.#events += commit.events.length;
     this.#bytes += bytes;
     while (this.#events > MAX_EVENTS || this.#bytes > MAX_BYTES) this.#forgetOldest();
-    if (this.#head >= MIN_CUT && this.#head * 2 >= this.#commits.length) {
+    if (this.#head >= MIN_TRUNCATION && this.#head * 2 >= this.#commits.length) {
       this.#commits = this.#commits.slice(this.#head);
       this.#sizes = this.#sizes.slice(this.#head);
       this.#head = 0;
@@ -47,6 +54,7 @@ export class History {
   }
 
   /**
+   * Looks up the commits that a watcher has missed.
    * @param version the version up to which the caller knows the commits
    * @param current the version of the store
    * @returns all later commits, oldest first

@@ -13,11 +13,11 @@ export class InFlight {
   /** The last proposal that has changed each object of the overlay. */
   readonly #owners = new Map<Kind, Map<string, Proposal>>();
   /** The proposals in the order of the log, each with a promise of its outcome: applied (true) or lost (false). */
-  readonly #ends = new Map<Proposal, Promise<boolean>>();
+  readonly #outcomes = new Map<Proposal, Promise<boolean>>();
   #term = 0;
   #isBroken = false;
   /** Callbacks for callers that wait until it is known whether all proposals in flight are applied. */
-  #doubters: (() => void)[] = [];
+  #lossListeners: (() => void)[] = [];
 
   constructor(committed: StoreReader) {
     this.#committed = committed;
@@ -25,7 +25,7 @@ export class InFlight {
   }
 
   get size(): number {
-    return this.#ends.size;
+    return this.#outcomes.size;
   }
 
   /** Whether a proposal was lost while later ones are still pending. The state for the next transaction is unknown then. */
@@ -35,27 +35,27 @@ export class InFlight {
 
   /** The objects as they will be after all proposals in flight. */
   get expected(): StoreReader {
-    return this.#ends.size > 0 ? this.#overlay : this.#committed;
+    return this.#outcomes.size > 0 ? this.#overlay : this.#committed;
   }
 
   /** Starts a new term. Proposals of an earlier term that are still in flight are not in the log any more. */
   enterTerm(term: number): void {
     if (term === this.#term) return;
     this.#term = term;
-    this.#ends.clear();
+    this.#outcomes.clear();
     this.break();
   }
 
   /** Adds a proposal. @param applied a promise that rejects when the proposal is lost or its outcome is unknown */
   add(proposal: Proposal, applied: Promise<void>): void {
-    const end = applied.then(
+    const outcome = applied.then(
       () => true,
       () => {
-        if (this.#ends.delete(proposal)) this.break();
+        if (this.#outcomes.delete(proposal)) this.break();
         return false;
       },
     );
-    this.#ends.set(proposal, end);
+    this.#outcomes.set(proposal, outcome);
     for (const { kind, action, object } of proposal.changes) {
       if (action === "remove") this.#overlay.remove(kind, object.id);
       else this.#overlay.put(kind, object);
@@ -70,8 +70,8 @@ export class InFlight {
 
   /** Records that a proposal is applied, which can happen even after it was considered lost. */
   applied(proposal: Proposal): void {
-    if (!this.#ends.delete(proposal)) return;
-    if (this.#ends.size === 0) this.#isBroken = false;
+    if (!this.#outcomes.delete(proposal)) return;
+    if (this.#outcomes.size === 0) this.#isBroken = false;
     for (const { kind, object } of proposal.changes) {
       const owners = this.#owners.get(kind);
       if (owners?.get(object.id) !== proposal) continue;
@@ -82,32 +82,32 @@ export class InFlight {
 
   /** Discards the expected state, because not all of these proposals will be applied. */
   break(): void {
-    this.#isBroken = this.#ends.size > 0;
+    this.#isBroken = this.#outcomes.size > 0;
     this.#overlay.clear();
     this.#owners.clear();
-    for (const tell of this.#doubters.splice(0)) tell();
+    for (const notify of this.#lossListeners.splice(0)) notify();
   }
 
   /** Resolves to true when everything that is in flight now is applied, or to false when some of it is known to be lost. */
   holds(): Promise<boolean> {
     return new Promise((resolve) => {
-      const tell = () => resolve(false);
-      this.#doubters.push(tell);
-      void Promise.all(this.#ends.values()).then((ends) => {
-        this.#doubters = this.#doubters.filter((one) => one !== tell);
-        resolve(ends.every((isApplied) => isApplied));
+      const notify = () => resolve(false);
+      this.#lossListeners.push(notify);
+      void Promise.all(this.#outcomes.values()).then((outcomes) => {
+        this.#lossListeners = this.#lossListeners.filter((one) => one !== notify);
+        resolve(outcomes.every((isApplied) => isApplied));
       });
     });
   }
 
   /** Resolves when the outcome of everything that is in flight now is known. */
   async settled(): Promise<void> {
-    await Promise.all(this.#ends.values());
+    await Promise.all(this.#outcomes.values());
   }
 
   /** Resolves when the outcome of the oldest proposal in flight is known. */
   async oldestSettled(): Promise<void> {
-    const [oldest] = this.#ends.values();
+    const [oldest] = this.#outcomes.values();
     await oldest;
   }
 }

@@ -4,8 +4,9 @@
  * While they are small they have one part, and the order of their entries is that of a Map.
  */
 
+/** The number of parts, which must be a power of two for the bit mask. With 100,000 entries, a rehash then moves fewer than 2,000 on average. */
 const PARTS = 64;
-/** The number of entries at which a collection is divided into parts. */
+/** The size at which a collection is divided: large enough that most never are, and small enough that moving all entries once is quick. */
 const DIVIDED_AT = 4096;
 
 /** Returns the part that has a key. The last characters are used, because names often begin alike, and ids are random. */

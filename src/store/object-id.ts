@@ -21,6 +21,7 @@ export function newObjectId(random: RandomBytes): string {
   return digits.toString("latin1");
 }
 
+/** The random bytes that are fetched at once, which spreads the cost of one request over about 80 ids. */
 const POOL_BYTES = 4096;
 
 const pool = Buffer.alloc(POOL_BYTES);

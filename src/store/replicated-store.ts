@@ -25,8 +25,9 @@ export interface ReplicatedStoreOptions {
 }
 
 /** The number of objects that are read from a snapshot without a pause, which takes about a millisecond. */
-const OBJECTS_AT_ONCE = 100;
-const IDS_AT_ONCE = 5000;
+const OBJECTS_PER_SLICE = 100;
+/** The number of ids that are checked for removal without a pause. It is larger because a lookup costs far less than decoding an object. */
+const IDS_PER_SLICE = 5000;
 
 const SNAPSHOT_ORDER = [...KINDS].sort((a, b) => WIRE_KINDS[a].snapshotField - WIRE_KINDS[b].snapshotField);
 
@@ -50,8 +51,8 @@ export class ReplicatedStore {
         for (const entry of entries) this.#apply(entry);
       },
       snapshot: () => {
-        const held = SNAPSHOT_ORDER.map((kind) => [kind, this.#state.all(kind)] as const);
-        return writeSnapshot(held, this.#shared);
+        const captured = SNAPSHOT_ORDER.map((kind) => [kind, this.#state.all(kind)] as const);
+        return writeSnapshot(captured, this.#shared);
       },
       restore: (parts, index) => this.#restore(parts, index),
     };
@@ -90,9 +91,9 @@ export class ReplicatedStore {
       for (const found of readSnapshotPart(part, this.#shared)) {
         restored.add(found);
         count++;
-        if (count % OBJECTS_AT_ONCE === 0) await aPause();
+        if (count % OBJECTS_PER_SLICE === 0) await yieldToEventLoop();
       }
-      await aPause();
+      await yieldToEventLoop();
     }
     await restored.finish();
     await this.store.replaceState(index, restored);
@@ -131,7 +132,7 @@ class RestoredState implements RestoredObjects {
           this.events.push({ kind, action: "remove", object: previous, previous } as StoreEvent);
         }
         count++;
-        if (count % IDS_AT_ONCE === 0) await aPause();
+        if (count % IDS_PER_SLICE === 0) await yieldToEventLoop();
       }
     }
   }
@@ -142,4 +143,4 @@ function isSame(a: StoredObject, b: StoredObject): boolean {
   return versionOf(a) === versionOf(b) && timestampMs(a.meta?.updatedAt) === timestampMs(b.meta?.updatedAt);
 }
 
-const aPause = () => new Promise<void>((resolve) => setImmediate(resolve));
+const yieldToEventLoop = () => new Promise<void>((resolve) => setImmediate(resolve));

@@ -19,12 +19,21 @@ import { type Listener, type Selector, selects } from "./watch-hub.js";
 
 export { MAX_CHANGES_PER_COMMIT } from "./limits.js";
 
+/**
+ * The most runs of a transaction's body. Retries are rare, as after a lost proposal or with a busy log, so ten in a row indicate a lasting problem.
+ */
 const MAX_ATTEMPTS = 10;
-/** The smallest difference between two timestamps: a microsecond. */
+/** The smallest difference between two timestamps: a microsecond. A double that counts milliseconds since 1970 cannot resolve much less. */
 const TIME_STEP_MS = 0.001;
-/** The most entries of one batch that are in the log and not applied yet. */
+/**
+ * The most entries of one batch that are in the log and not applied yet. Eight overlap their syncs and round trips, and take at most 12 of the 64
+ * MiB that may be uncommitted.
+ */
 const MAX_BATCH_ENTRIES_IN_FLIGHT = 8;
-/** The most items of a batch that are processed in one transaction, even if they change nothing. */
+/**
+ * The most items of a batch that are processed in one transaction, even if they change nothing. Without this limit, a long run of such items would
+ * never yield to the event loop.
+ */
 const MAX_ITEMS_PER_TRANSACTION = 1000;
 
 /** The outcome of one run of a transaction's body. */
@@ -79,9 +88,9 @@ export class Store {
     return this.#state.history.floor;
   }
 
-  /** Reads from the store. `look` must not keep the reader. */
-  view<T>(look: (read: StoreReader) => T): T {
-    return look(this.#state);
+  /** Reads from the store. `query` must not keep the reader. */
+  view<T>(query: (read: StoreReader) => T): T {
+    return query(this.#state);
   }
 
   /** Watches commits from now on. @returns a function that ends the watch */
@@ -147,7 +156,7 @@ export class Store {
           if (attempt === MAX_ATTEMPTS) throw new StoreError("contention", "cluster", "");
           break;
         default:
-          await this.#untilAgain(outcome, attempt);
+          await this.#waitForRetry(outcome, attempt);
       }
     }
   }
@@ -159,7 +168,7 @@ export class Store {
    * @throws the first failure; no later transaction was started then, or it has failed too
    */
   async batch<Item>(items: readonly Item[], body: (tx: Transaction, item: Item) => void): Promise<void> {
-    const underWay: Promise<void>[] = [];
+    const inFlight: Promise<void>[] = [];
     let failure: { readonly start: number; readonly error: unknown } | undefined;
     const fail = (start: number, error: unknown) => {
       if (!failure || start < failure.start) failure = { start, error };
@@ -176,8 +185,8 @@ export class Store {
       let isDone = true;
       try {
         if (outcome.kind === "proposed") {
-          underWay.push(outcome.applied.catch((error: unknown) => fail(start, error)));
-          if (underWay.length >= MAX_BATCH_ENTRIES_IN_FLIGHT) await underWay.shift();
+          inFlight.push(outcome.applied.catch((error: unknown) => fail(start, error)));
+          if (inFlight.length >= MAX_BATCH_ENTRIES_IN_FLIGHT) await inFlight.shift();
         } else if (outcome.kind === "threw") {
           throw outcome.error;
         } else if (outcome.kind === "expected") {
@@ -186,7 +195,7 @@ export class Store {
           else if (attempt === MAX_ATTEMPTS) throw new StoreError("contention", "cluster", "");
         } else if (outcome.kind !== "returned") {
           isDone = false;
-          await this.#untilAgain(outcome, attempt);
+          await this.#waitForRetry(outcome, attempt);
         }
       } catch (error) {
         fail(start, error);
@@ -195,7 +204,7 @@ export class Store {
       if (!isDone) next = start;
       if (next < items.length) await this.turns.next();
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
     if (failure) throw failure.error;
   }
 
@@ -224,7 +233,7 @@ export class Store {
     try {
       value = body(tx);
     } catch (error) {
-      return this.#refused(body, error);
+      return this.#handleBodyError(body, error);
     }
     if (tx.size === 0) {
       if (this.#inFlight.size === 0) return { kind: "returned", value };
@@ -255,7 +264,7 @@ export class Store {
   }
 
   /** Waits until another attempt makes sense. @throws the reason when another attempt is useless */
-  async #untilAgain(
+  async #waitForRetry(
     outcome: Extract<Attempt<unknown>, { readonly kind: "again" | "refused" }>,
     attempt: number,
   ): Promise<void> {
@@ -269,7 +278,7 @@ export class Store {
    * Handles an error that the body has thrown. If committed state is the cause, the error is final. If a transaction in flight is the
    * cause, the error is thrown once that transaction is committed.
    */
-  #refused<T>(body: (tx: Transaction) => T, expectedError: unknown): Attempt<T> {
+  #handleBodyError<T>(body: (tx: Transaction) => T, expectedError: unknown): Attempt<T> {
     if (this.#inFlight.size === 0) return { kind: "threw", error: expectedError };
     try {
       body(this.#begin(this.#state));

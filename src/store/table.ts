@@ -15,7 +15,7 @@ export class Table<K extends Kind> {
   readonly #indexes: Index<ObjectTypes[K]>[] = [];
   #all: readonly ObjectTypes[K][] | undefined;
 
-  /** @param lazyIndexes the indexes that are built when they are first used; "all" of them by default */
+  /** Creates an empty table. @param lazyIndexes the indexes that are built when they are first used; "all" of them by default */
   constructor(kind: K, lazyIndexes: readonly string[] | "all" = "all") {
     this.#kind = kind;
     if (lazyIndexes === "all") return;

@@ -1,4 +1,4 @@
-/** The tables of the store and their indexes. */
+/** The tables of the store, their indexes, and the interface for reading them. */
 import type {
   Cluster,
   Config,

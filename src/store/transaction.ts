@@ -27,7 +27,7 @@ export class Transaction implements StoreReader {
   #bytes = 0;
   readonly #unmeasured = new Set<Pending<Kind>>();
 
-  /** @param sizeOf returns the approximate size of an object in the log */
+  /** Begins a transaction on top of `base`. @param sizeOf returns the approximate size of an object in the log */
   constructor(base: StoreReader, nowMs: number, sizeOf: <K extends Kind>(kind: K, object: ObjectTypes[K]) => number) {
     this.#base = base;
     this.#own = new Overlay(base);

@@ -6,14 +6,14 @@
 export class Turns {
   /** The waiting computations, in the order of their arrival. */
   readonly #waiting: (() => void)[] = [];
-  #isArranged = false;
+  #isScheduled = false;
 
   /** Resolves in a later turn of the event loop, in which no other waiting computation runs. */
   next(): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
-      if (this.#isArranged) return;
-      this.#isArranged = true;
+      if (this.#isScheduled) return;
+      this.#isScheduled = true;
       setImmediate(() => this.#serve());
     });
   }
@@ -22,7 +22,7 @@ export class Turns {
     this.#waiting.shift()!();
     setImmediate(() => {
       if (this.#waiting.length > 0) setImmediate(() => this.#serve());
-      else this.#isArranged = false;
+      else this.#isScheduled = false;
     });
   }
 }

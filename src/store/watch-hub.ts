@@ -33,7 +33,10 @@ export class WatchHub {
   #queue: Delivery[] = [];
   #delivering = false;
 
-  /** @param log receives the errors that listeners throw: these are defects, and must not keep the commit from other listeners */
+  /**
+   * Creates a hub without watchers.
+   * @param log receives the errors that listeners throw: these are defects, and must not keep the commit from other listeners
+   */
   constructor(log: Log) {
     this.#log = log;
   }
@@ -63,9 +66,9 @@ export class WatchHub {
   #deliver({ version, events, toldVersion }: Delivery): void {
     const concerned = new Map<Watcher, StoreEvent[]>();
     for (const event of events) {
-      for (const [index, groups] of this.#watchers.get(event.kind) ?? NOBODY) {
+      for (const [index, groups] of this.#watchers.get(event.kind) ?? NONE) {
         for (const key of keysOf(event, index)) {
-          for (const watcher of groups.get(key) ?? NOBODY) {
+          for (const watcher of groups.get(key) ?? NONE) {
             const own = concerned.get(watcher);
             if (!own) concerned.set(watcher, [event]);
             // A watcher that several of its selectors lead to gets the event once.
@@ -85,14 +88,14 @@ export class WatchHub {
   }
 
   #group(selector: Selector): Set<Watcher> {
-    const [index, key] = place(selector);
+    const [index, key] = indexAndKey(selector);
     const indexes = getOrAdd(this.#watchers, selector.kind, () => new Map<string, Map<string, Set<Watcher>>>());
     const groups = getOrAdd(indexes, index, () => new Map<string, Set<Watcher>>());
     return getOrAdd(groups, key, () => new Set<Watcher>());
   }
 
   #drop(selector: Selector, watcher: Watcher): void {
-    const [index, key] = place(selector);
+    const [index, key] = indexAndKey(selector);
     const indexes = this.#watchers.get(selector.kind);
     const groups = indexes?.get(index);
     const group = groups?.get(key);
@@ -106,17 +109,17 @@ export class WatchHub {
 /** Whether a selector matches the event. */
 export function selects(selector: Selector, event: StoreEvent): boolean {
   if (selector.kind !== event.kind) return false;
-  const [index, key] = place(selector);
+  const [index, key] = indexAndKey(selector);
   for (const one of keysOf(event, index)) if (one === key) return true;
   return false;
 }
 
-const NOBODY: readonly never[] = [];
+const NONE: readonly never[] = [];
 const ALL = "";
 const ALL_KEYS = [ALL];
 const BY_ID = "id";
 
-function place(selector: Selector): readonly [index: string, key: string] {
+function indexAndKey(selector: Selector): readonly [index: string, key: string] {
   if ("index" in selector) return [selector.index, selector.key];
   return selector.id === undefined ? [ALL, ALL] : [BY_ID, selector.id];
 }

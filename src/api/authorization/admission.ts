@@ -18,8 +18,8 @@ export function admission(
   maxHeaderBytes: number,
   log: DefectLog,
 ): ServerInterceptor {
-  return intercepting((method, call, metadata) => {
-    const context = bounded(method, call, metadata, maxHeaderBytes);
+  return createInterceptor((method, call, metadata) => {
+    const context = checkedContext(method, call, metadata, maxHeaderBytes);
     admit(context);
     return context;
   }, log);
@@ -33,23 +33,23 @@ export function clientAdmission(
   maxHeaderBytes: number,
   log: DefectLog,
 ): ServerInterceptor {
-  return intercepting((method, call, metadata) => {
-    const context = bounded(method, call, metadata, maxHeaderBytes);
+  return createInterceptor((method, call, metadata) => {
+    const context = checkedContext(method, call, metadata, maxHeaderBytes);
     admit(context);
     return { path: context.path, metadata, peer: context.peer, isLocal: true };
   }, log);
 }
 
 /**
- * Creates an interceptor for a server on a unix socket. Its calls are made on this host, by users that may open the socket. @param socket
- * its path
+ * Creates an interceptor for a server on a unix socket. Its calls are made on this host, by users that may open the socket.
+ * @param socket its path
  */
 export function localAdmission(socket: string, log: DefectLog): ServerInterceptor {
-  return intercepting(({ path }, _call, metadata) => ({ path, metadata, peer: socket, isLocal: true }), log);
+  return createInterceptor(({ path }, _call, metadata) => ({ path, metadata, peer: socket, isLocal: true }), log);
 }
 
-/** @throws StatusError RESOURCE_EXHAUSTED */
-function bounded(
+/** Returns the context of a call whose headers are within the size limit. @throws StatusError RESOURCE_EXHAUSTED */
+function checkedContext(
   { path }: { readonly path: string },
   call: ServerInterceptingCallInterface,
   metadata: Metadata,
@@ -78,7 +78,7 @@ function headerBytes(metadata: Metadata): number {
   return bytes;
 }
 
-function intercepting(
+function createInterceptor(
   contextFor: (
     method: { readonly path: string },
     call: ServerInterceptingCallInterface,

@@ -7,6 +7,7 @@ import { type Priority, RepeatedLines } from "./repeated-lines.js";
 
 export type Log = (line: string, priority?: Priority) => void;
 
+/** The numeric priorities of <syslog.h>. */
 const LEVELS: Readonly<Record<Priority, number>> = { err: 3, warning: 4, notice: 5, info: 6 };
 
 type Output = Pick<NodeJS.WritableStream, "write">;
@@ -20,7 +21,7 @@ export interface LogOptions {
 
 export interface LogSink {
   readonly log: Log;
-  /** Writes what was held back. Nothing may be logged after that. */
+  /** Flushes the counts of suppressed lines. Nothing may be logged after that. */
   readonly end: () => void;
 }
 

@@ -14,16 +14,20 @@ interface LoggedLine {
   /** The first time that the line was logged, in milliseconds; `last` is the last time. */
   readonly since: number;
   last: number;
-  /** How many repetitions were held back since the line was last written. */
+  /** How many repetitions were suppressed since the line was last written. */
   count: number;
+  /** When the line or its count was last written. */
   toldAt: number;
 }
 
-/** A problem that was not reported for this long is over, and would be news again. */
+/**
+ * A problem that was not reported for this long counts as resolved. A minute spans retries that are seconds apart, without hiding a later
+ * recurrence.
+ */
 const QUIET_MS = 60_000;
-/** A problem that lasts is logged again after each such period. */
+/** A lasting problem is logged again hourly, so that it shows in any recent part of the log without flooding it. */
 const REMIND_MS = 3_600_000;
-/** The most lines that are remembered at a time. Further ones are not compared, and always logged. */
+/** The most lines that are remembered, which bounds memory and the scan that each new line causes. Further ones are never suppressed. */
 const MAX_LINES = 1000;
 /**
  * These parts do not make a line a different one: how long something took or will take, how often it happened, and the task's id, since
@@ -34,7 +38,7 @@ const INCIDENTAL = /\b\d+(\.\d+)? ?(ms|s|min)\b|\b\d+ so far\b|(?<=\btask )[0-9a
 export class RepeatedLines {
   readonly #write: Write;
   readonly #now: () => number;
-  readonly #said = new Map<string, LoggedLine>();
+  readonly #logged = new Map<string, LoggedLine>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(write: Write, now: () => number) {
@@ -47,55 +51,55 @@ export class RepeatedLines {
     this.#expire(now);
     const subject = line.slice(0, line.indexOf(": ") + 1);
     if (priority === "info" || priority === "notice") {
-      for (const [key, said] of this.#said)
-        if (subject !== "" && said.subject === subject) this.#forget(key, said, now);
+      for (const [key, logged] of this.#logged)
+        if (subject !== "" && logged.subject === subject) this.#forget(key, logged, now);
       this.#write(line, priority);
       return;
     }
     const key = line.replaceAll(INCIDENTAL, "");
-    const said = this.#said.get(key);
-    if (said) {
-      said.line = line;
-      said.last = now;
-      said.count++;
+    const earlier = this.#logged.get(key);
+    if (earlier) {
+      earlier.line = line;
+      earlier.last = now;
+      earlier.count++;
       return;
     }
-    if (this.#said.size < MAX_LINES) {
-      this.#said.set(key, { line, subject, priority, since: now, last: now, count: 0, toldAt: now });
+    if (this.#logged.size < MAX_LINES) {
+      this.#logged.set(key, { line, subject, priority, since: now, last: now, count: 0, toldAt: now });
       this.#timer ??= setInterval(() => this.#expire(this.#now()), QUIET_MS / 2).unref();
     }
     this.#write(line, priority);
   }
 
   end(): void {
-    for (const said of this.#said.values()) this.#tell(said, this.#now());
-    this.#said.clear();
-    this.#rest();
+    for (const logged of this.#logged.values()) this.#flushCount(logged, this.#now());
+    this.#logged.clear();
+    this.#stopTimer();
   }
 
   #expire(now: number): void {
-    for (const [key, said] of this.#said) {
-      if (now - said.last >= QUIET_MS) this.#forget(key, said, now);
-      else if (now - said.toldAt >= REMIND_MS) this.#tell(said, now);
+    for (const [key, logged] of this.#logged) {
+      if (now - logged.last >= QUIET_MS) this.#forget(key, logged, now);
+      else if (now - logged.toldAt >= REMIND_MS) this.#flushCount(logged, now);
     }
-    if (this.#said.size === 0) this.#rest();
+    if (this.#logged.size === 0) this.#stopTimer();
   }
 
-  #forget(key: string, said: LoggedLine, now: number): void {
-    this.#tell(said, now);
-    this.#said.delete(key);
+  #forget(key: string, logged: LoggedLine, now: number): void {
+    this.#flushCount(logged, now);
+    this.#logged.delete(key);
   }
 
-  #tell(said: LoggedLine, now: number): void {
-    if (said.count > 0) {
-      const minutes = Math.max(1, Math.round((said.last - said.since) / 60_000));
-      this.#write(`${said.line} (${said.count} more times, over ${minutes} min)`, said.priority);
+  #flushCount(logged: LoggedLine, now: number): void {
+    if (logged.count > 0) {
+      const minutes = Math.max(1, Math.round((logged.last - logged.since) / 60_000));
+      this.#write(`${logged.line} (${logged.count} more times, over ${minutes} min)`, logged.priority);
     }
-    said.count = 0;
-    said.toldAt = now;
+    logged.count = 0;
+    logged.toldAt = now;
   }
 
-  #rest(): void {
+  #stopTimer(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
   }

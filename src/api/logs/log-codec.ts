@@ -20,7 +20,7 @@ const PUBLISHED = { subscriptionId: 10, messages: 18, close: 24 } as const;
 const SUBSCRIBED = { messages: 10 } as const;
 
 const NO_ATTRS: readonly LogAttr[] = [];
-/** The most contexts that are cached: the lines of this many tasks may be interleaved. */
+/** The most contexts that are cached, one per task whose lines are interleaved. The cache is small because it is searched linearly for each line. */
 const MAX_CONTEXTS = 16;
 
 class Reader {
@@ -46,21 +46,21 @@ class Reader {
   }
 }
 
-interface Known {
+interface CachedContext {
   readonly bytes: Buffer;
   readonly context: LogContext;
 }
 
-const known: Known[] = [];
+const contextCache: CachedContext[] = [];
 
 function readContext(bytes: Buffer, start: number, end: number): LogContext {
-  for (const one of known) {
+  for (const one of contextCache) {
     if (one.bytes.length === end - start && one.bytes.compare(bytes, start, end) === 0) return one.context;
   }
   const own = Buffer.from(bytes.subarray(start, end));
   const context = LogContext.decode(own);
-  known.unshift({ bytes: own, context });
-  if (known.length > MAX_CONTEXTS) known.pop();
+  contextCache.unshift({ bytes: own, context });
+  if (contextCache.length > MAX_CONTEXTS) contextCache.pop();
   return context;
 }
 
@@ -76,7 +76,7 @@ function readTimestamp(reader: Reader, end: number): Timestamp | undefined {
   return reader.at === end && Number.isSafeInteger(seconds) ? { seconds, nanos } : undefined;
 }
 
-/** @returns undefined for a line that the generated codec has to read */
+/** Decodes one log line on the fast path. @returns undefined for a line that the generated codec has to read */
 function readLine(reader: Reader, end: number): LogMessage | undefined {
   const { bytes } = reader;
   let context: LogContext | undefined;
@@ -201,8 +201,8 @@ function lineBytes({ context, timestamp, stream, data }: LogMessage): number {
 }
 
 /**
- * Encodes a message of lines, with the subscription's id before them if there is one. @returns undefined for lines that the generated codec
- * has to write
+ * Encodes a message of lines, with the subscription's id before them if there is one.
+ * @returns undefined for lines that the generated codec has to write
  */
 function encodeLines(tag: number, messages: readonly LogMessage[], before?: Uint8Array): Buffer | undefined {
   const sizes: number[] = [];

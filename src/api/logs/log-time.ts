@@ -8,7 +8,7 @@ export function compareTimes(a: Timestamp | undefined, b: Timestamp | undefined)
   return (a?.seconds ?? 0) - (b?.seconds ?? 0) || (a?.nanos ?? 0) - (b?.nanos ?? 0);
 }
 
-/** @param nanos nanoseconds since 1970 */
+/** Converts nanoseconds to a protobuf timestamp. @param nanos nanoseconds since 1970 */
 export function timestampOfNanos(nanos: bigint): Timestamp {
   return { seconds: Number(nanos / NANOS_PER_SECOND), nanos: Number(nanos % NANOS_PER_SECOND) };
 }

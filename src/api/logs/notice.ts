@@ -1,6 +1,6 @@
 /**
- * Notices tell a client that reads logs which part is missing, and since when. A notice travels as a log message whose stream is neither
- * output nor error; clients that know of notices ask for that stream, others never see one.
+ * Conventions of log subscriptions: how `tail` is encoded, and notices. A notice tells a client which part of the logs is missing, and since when.
+ * It travels as a log message whose stream is neither output nor error; clients that support notices ask for that stream, others never see one.
  */
 import { type LogContext, type LogMessage, LogStream } from "../generated/docker/swarmkit/v1/logbroker.js";
 import { timestampOf } from "../time.js";

@@ -2,14 +2,14 @@
  * Merges several sources, each of which is sorted, into one order. Pure; holds what the sources have offered and no more: a source offers
  * again once its last offer is used up.
  *
- * Nothing is taken while a source is *awaited*, because its next item may come first. A source that has nothing at present *rests* and
+ * Nothing is taken while a source is *awaited*, because its next item may come first. A source that has nothing at present is *idle* and
  * delays no other; what it offers later comes out as soon as it can, even when others have overtaken it.
  */
 import { PriorityQueue } from "../priority-queue.js";
 
 export class OrderedMerge<T> {
   /** The lanes that hold items, ordered by their first item. */
-  readonly #filled: PriorityQueue<HeldLane<T>>;
+  readonly #filled: PriorityQueue<BufferedLane<T>>;
   #lanes = 0;
   #awaited = 0;
 
@@ -41,7 +41,7 @@ export class OrderedMerge<T> {
    */
   open(usedUp: () => void): MergeLane<T> {
     this.#awaited++;
-    return new HeldLane<T>(this.#lanes++, usedUp, {
+    return new BufferedLane<T>(this.#lanes++, usedUp, {
       filled: (lane) => this.#filled.push(lane),
       awaited: (by) => {
         this.#awaited += by;
@@ -83,11 +83,11 @@ export interface MergeLane<T> {
 }
 
 interface LaneOwner<T> {
-  filled(lane: HeldLane<T>): void;
+  filled(lane: BufferedLane<T>): void;
   awaited(by: 1 | -1): void;
 }
 
-class HeldLane<T> implements MergeLane<T> {
+class BufferedLane<T> implements MergeLane<T> {
   readonly number: number;
   readonly #usedUp: () => void;
   readonly #owner: LaneOwner<T>;

@@ -8,7 +8,7 @@ import { compareTimes, nanosOf, timestampOfNanos } from "./log-time.js";
 import { isNotice } from "./notice.js";
 
 /** What was read of one stream of one task. */
-interface Read {
+interface StreamPosition {
   /** The time of the newest line. */
   time: Timestamp | undefined;
   /** How many lines have exactly that time. */
@@ -17,13 +17,19 @@ interface Read {
   again: number | undefined;
 }
 
-/** Lines of several tasks may have overtaken each other by this much. */
+/**
+ * How far before the newest line reading resumes, since lines of several tasks arrive out of order. More tolerates more skew, but sends more lines
+ * twice.
+ */
 const OVERLAP_NANOS = 5_000_000_000n;
-/** The most streams that are remembered. Tasks that were replaced long ago are not needed any more. */
-const MAX_READ = 10_000;
+/**
+ * The most streams that are remembered, which bounds the memory of a client that follows for long. It covers both streams of the latest 5,000
+ * tasks.
+ */
+const MAX_STREAMS = 10_000;
 
 export class ResumePoint {
-  readonly #read = new Map<string, Read>();
+  readonly #positions = new Map<string, StreamPosition>();
   #newest: Timestamp | undefined;
 
   /** The time from which lines have to be requested again; undefined when none was read. */
@@ -35,41 +41,41 @@ export class ResumePoint {
 
   /** Records an interruption. From now on lines may arrive that were read before, those of each stream in their order. */
   broke(): void {
-    for (const read of this.#read.values()) read.again = 0;
+    for (const position of this.#positions.values()) position.again = 0;
   }
 
-  /** @returns whether the line is new; it then counts as read */
+  /** Filters out a line that was already read before an interruption. @returns whether the line is new; it then counts as read */
   take(message: LogMessage): boolean {
     if (isNotice(message)) return true;
     const { timestamp } = message;
-    const read = this.#of(message);
-    const order = compareTimes(timestamp, read.time);
-    if (read.again !== undefined) {
+    const position = this.#positionOf(message);
+    const order = compareTimes(timestamp, position.time);
+    if (position.again !== undefined) {
       if (order < 0) return false;
-      if (order === 0 && read.again < read.count) {
-        read.again++;
+      if (order === 0 && position.again < position.count) {
+        position.again++;
         return false;
       }
-      read.again = undefined;
+      position.again = undefined;
     }
     if (order > 0) {
-      read.time = timestamp;
-      read.count = 1;
+      position.time = timestamp;
+      position.count = 1;
     } else if (order === 0) {
-      read.count++;
+      position.count++;
     }
     if (compareTimes(timestamp, this.#newest) > 0) this.#newest = timestamp;
     return true;
   }
 
-  #of({ context, stream }: LogMessage): Read {
+  #positionOf({ context, stream }: LogMessage): StreamPosition {
     const key = `${context?.taskId} ${stream}`;
-    let read = this.#read.get(key);
-    if (!read) {
-      read = { time: undefined, count: 0, again: undefined };
-      this.#read.set(key, read);
-      if (this.#read.size > MAX_READ) this.#read.delete(this.#read.keys().next().value!);
+    let position = this.#positions.get(key);
+    if (!position) {
+      position = { time: undefined, count: 0, again: undefined };
+      this.#positions.set(key, position);
+      if (this.#positions.size > MAX_STREAMS) this.#positions.delete(this.#positions.keys().next().value!);
     }
-    return read;
+    return position;
   }
 }

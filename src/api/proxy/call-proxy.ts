@@ -47,7 +47,7 @@ export class CallProxy {
     return this.#calls.size;
   }
 
-  /** @returns a handler for a method that is registered by `rawDefinition` */
+  /** Creates the handler that forwards one method. @returns a handler for a method that is registered by `rawDefinition` */
   handler(method: Method): UntypedHandleCall {
     // The four kinds of handlers differ in whether there is a callback; without one the response is a stream.
     return ((call: ServerDuplexStream<Buffer, Buffer>, answer?: (...result: unknown[]) => void) =>
@@ -71,13 +71,13 @@ export class CallProxy {
     let to: ProxyTarget | undefined;
     try {
       const context = contextOf(call);
-      const whose = caller(context);
+      const originalCaller = caller(context);
       to = target();
       if (!to) {
         refuse(status.UNAVAILABLE, noTarget());
         return;
       }
-      metadata = forwardedMetadata(context, whose);
+      metadata = forwardedMetadata(context, originalCaller);
     } catch (error) {
       if (error instanceof StatusError) {
         refuse(error.code, error.message);

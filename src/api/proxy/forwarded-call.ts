@@ -11,7 +11,7 @@ import { wasReset } from "../server-call.js";
 import { passedOn } from "./forwarded-metadata.js";
 import type { Method } from "./raw-service.js";
 
-interface Ending {
+interface FinalStatus {
   readonly code: status;
   readonly details: string;
   readonly metadata?: Metadata;
@@ -21,7 +21,7 @@ interface Ending {
 
 /** Whether a call that was answered with this error never reached the other server. */
 export function wasUnsent(error: object | null): boolean {
-  return error !== null && (error as Partial<Ending>).isUnsent === true;
+  return error !== null && (error as Partial<FinalStatus>).isUnsent === true;
 }
 
 /** The messages of grpc-js itself when a connection broke, as opposed to what a server answers. */
@@ -45,9 +45,10 @@ export class ForwardedCall {
   /** Whether all responses have been read. */
   #ended = false;
   #answered = false;
-  #over = false;
+  #isFinished = false;
 
   /**
+   * Pairs an incoming call with its upstream call.
    * @param answer the callback of a call with a single response
    * @param finished called once, when the call is over
    */
@@ -79,10 +80,10 @@ export class ForwardedCall {
   }
 
   /** Ends the call on both sides; the caller gets this status. */
-  abandon(ending: Ending): void {
+  abandon(finalStatus: FinalStatus): void {
     if (!this.#finish()) return;
     this.#upstream.cancel();
-    this.#say(ending);
+    this.#sendStatus(finalStatus);
   }
 
   #passRequests(): void {
@@ -93,7 +94,7 @@ export class ForwardedCall {
       return;
     }
     call.on("data", (message: Buffer) => {
-      if (this.#over || upstream.write(message)) return;
+      if (this.#isFinished || upstream.write(message)) return;
       call.pause();
       upstream.once("drain", () => call.resume());
     });
@@ -106,7 +107,7 @@ export class ForwardedCall {
 
   async #endRequests(): Promise<void> {
     // The other server must not take a stream that was aborted for a complete one.
-    if (!(await wasReset(this.#call)) && !this.#over) this.#upstream.end();
+    if (!(await wasReset(this.#call)) && !this.#isFinished) this.#upstream.end();
   }
 
   #passResponses(): void {
@@ -114,10 +115,10 @@ export class ForwardedCall {
     const upstream = this.#upstream;
     upstream.on("metadata", (metadata: Metadata) => {
       this.#answered = true;
-      if (!this.#over) call.sendMetadata(passedOn(metadata));
+      if (!this.#isFinished) call.sendMetadata(passedOn(metadata));
     });
     upstream.on("data", (message: Buffer) => {
-      if (this.#over) return;
+      if (this.#isFinished) return;
       if (this.#answer) {
         this.#response = message;
         return;
@@ -143,38 +144,42 @@ export class ForwardedCall {
     if (!this.#status || !this.#ended || !this.#finish()) return;
     const { code, details, metadata } = this.#status;
     const trailers = passedOn(metadata);
-    if (code !== status.OK) this.#say(this.#translated({ code, details, metadata: trailers }));
+    if (code !== status.OK) this.#sendStatus(this.#translated({ code, details, metadata: trailers }));
     else if (!this.#answer) this.#call.end(trailers);
     else if (this.#response) this.#answer(null, this.#response, trailers);
-    else this.#say({ code: status.INTERNAL, details: `${this.#method.path.slice(1)} was answered without a response` });
+    else
+      this.#sendStatus({
+        code: status.INTERNAL,
+        details: `${this.#method.path.slice(1)} was answered without a response`,
+      });
   }
 
   /**
    * Replaces the errors of a broken connection: the caller has to learn which manager was unreachable, not how this one's sockets failed.
    */
-  #translated(ending: Ending): Ending {
+  #translated(finalStatus: FinalStatus): FinalStatus {
     const hasAnswered = this.#answered || this.#status?.metadata.get("content-type").length !== 0;
-    const isUnavailable = ending.code === status.UNAVAILABLE;
+    const isUnavailable = finalStatus.code === status.UNAVAILABLE;
     const broke =
-      (isUnavailable && CONNECTION_LOST.test(ending.details)) ||
-      (ending.code === status.CANCELLED && ending.details === RESET);
+      (isUnavailable && CONNECTION_LOST.test(finalStatus.details)) ||
+      (finalStatus.code === status.CANCELLED && finalStatus.details === RESET);
     if (broke || (isUnavailable && !hasAnswered)) {
       const reason = broke ? "the connection to it broke" : "it cannot be reached";
       const details = `the call was passed on to the manager that leads, but ${reason}`;
-      return { code: status.UNAVAILABLE, details, isUnsent: NOT_CONNECTED.test(ending.details) };
+      return { code: status.UNAVAILABLE, details, isUnsent: NOT_CONNECTED.test(finalStatus.details) };
     }
-    return ending;
+    return finalStatus;
   }
 
-  #say(ending: Ending): void {
-    if (this.#answer) this.#answer(ending);
-    else this.#call.emit("error", ending);
+  #sendStatus(finalStatus: FinalStatus): void {
+    if (this.#answer) this.#answer(finalStatus);
+    else this.#call.emit("error", finalStatus);
   }
 
-  /** @returns false when the call was already over */
+  /** Marks the call as finished. @returns false when the call was already over */
   #finish(): boolean {
-    if (this.#over) return false;
-    this.#over = true;
+    if (this.#isFinished) return false;
+    this.#isFinished = true;
     this.#finished();
     return true;
   }

@@ -27,7 +27,7 @@ export const FORWARDED = {
 const REDIRECT_KEY = "redirect";
 
 /** The keys that belong to one connection, or are set anew here, so that a caller cannot choose them. */
-const NOT_PASSED_ON: readonly string[] = [
+const HOP_BY_HOP_KEYS: readonly string[] = [
   "user-agent",
   "content-type",
   "content-length",
@@ -43,14 +43,15 @@ const NOT_PASSED_ON: readonly string[] = [
   ...Object.values(FORWARDED),
 ];
 
-/** @returns a copy without the keys that concern one connection alone */
+/** Removes hop-by-hop keys and the forwarded identity from metadata. @returns a copy without the keys that concern one connection alone */
 export function passedOn(metadata: Metadata): Metadata {
   const copy = metadata.clone();
-  for (const key of NOT_PASSED_ON) copy.remove(key);
+  for (const key of HOP_BY_HOP_KEYS) copy.remove(key);
   return copy;
 }
 
 /**
+ * Builds the metadata of the upstream call.
  * @param caller whose call it is; undefined when it showed no certificate; "self" when it is to count as a call of this node
  * @throws StatusError (RESOURCE_EXHAUSTED) when the call was forwarded before
  */

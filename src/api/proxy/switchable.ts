@@ -10,9 +10,10 @@ import type { CallProxy } from "./call-proxy.js";
 import { type Method, type RawService, rawDefinition } from "./raw-service.js";
 
 /**
+ * Creates a service that decides for each call whether to serve or to forward it.
  * @param definition the service's own definition
- * @param local called for each call: returns the handlers that serve it here (as for `definition`), or undefined to forward it; a method
- * without a handler is forwarded too
+ * @param local called for each call: returns the handlers that serve it here (as for `definition`), or undefined to forward it; a method without a
+ * handler is forwarded too
  */
 export function switchable(
   definition: ServiceDefinition,
@@ -25,9 +26,9 @@ export function switchable(
       Object.entries(definition as Record<string, Method>).map(([name, method]) => {
         const forward = proxy.handler(method) as Handler;
         const handler: Handler = (call, answer) => {
-          const here = local()?.[name] as Handler | undefined;
-          if (!here) forward(call, answer);
-          else if (decodeRequests(method, call, answer)) here(call, answer);
+          const localHandler = local()?.[name] as Handler | undefined;
+          if (!localHandler) forward(call, answer);
+          else if (decodeRequests(method, call, answer)) localHandler(call, answer);
         };
         return [name, handler as UntypedHandleCall];
       }),
@@ -40,13 +41,13 @@ type Handler = (call: Call, answer: Answer) => void;
 /** To grpc-js every kind of call is an object of this type, or a part of one. */
 type Call = ServerDuplexStream<unknown, unknown> & { request: unknown };
 
-const NOT_UNDERSTOOD = { code: status.INTERNAL, details: "Error deserializing request" };
+const DESERIALIZATION_ERROR = { code: status.INTERNAL, details: "Error deserializing request" };
 
 /** Makes the call deliver messages instead of bytes. @returns false when it was ended because its request cannot be read */
 function decodeRequests(method: Method, call: Call, answer: Answer): boolean {
   const refuse = () => {
-    if (answer) answer(NOT_UNDERSTOOD);
-    else call.emit("error", NOT_UNDERSTOOD);
+    if (answer) answer(DESERIALIZATION_ERROR);
+    else call.emit("error", DESERIALIZATION_ERROR);
   };
   if (!method.requestStream) {
     try {

@@ -5,7 +5,7 @@ import { MAX_DEPTH, MAX_STEPS, MAX_TEXT_LENGTH, TemplateError } from "./template
 import { entriesOf, isList, isMap, isStruct, isTrue, kindOf, textOf, type Value } from "./values.js";
 
 /** The text that Go writes for a missing value. */
-const NOTHING = "<no value>";
+const NO_VALUE = "<no value>";
 
 type Flow = "on" | "break" | "continue";
 
@@ -24,9 +24,9 @@ export class Evaluation {
   #steps = 0;
   #depth = 0;
   /** The depth of nested code that the data do not reach; 0 in code that they do reach. */
-  #aside = 0;
+  #unreachedDepth = 0;
   /** Templates that were already checked in unreached code: recursive calls there would not end, since only data end them. */
-  readonly #seenAside = new Set<string>();
+  readonly #checkedUnreached = new Set<string>();
 
   constructor(syntax: Syntax, functions: Functions, data: Value) {
     this.#syntax = syntax;
@@ -36,7 +36,7 @@ export class Evaluation {
 
   /** Evaluates the template and returns the text. @throws TemplateError */
   run(): string {
-    this.#all(this.#syntax.body, this.#variables[0]!.value);
+    this.#statements(this.#syntax.body, this.#variables[0]!.value);
     return this.#written;
   }
 
@@ -47,19 +47,19 @@ export class Evaluation {
     else this.run();
   }
 
-  #all(statements: readonly Statement[], dot: Value): Flow {
+  #statements(statements: readonly Statement[], dot: Value): Flow {
     for (const statement of statements) {
       try {
-        const flow = this.#one(statement, dot);
-        if (flow !== "on" && this.#aside === 0) return flow;
+        const flow = this.#statement(statement, dot);
+        if (flow !== "on" && this.#unreachedDepth === 0) return flow;
       } catch (error) {
-        if (this.#aside === 0 || (error as TemplateError).isCertain) throw error;
+        if (this.#unreachedDepth === 0 || (error as TemplateError).isCertain) throw error;
       }
     }
     return "on";
   }
 
-  #one(statement: Statement, dot: Value): Flow {
+  #statement(statement: Statement, dot: Value): Flow {
     if (++this.#steps > MAX_STEPS) throw new TemplateError("the template does too much", 0, true);
     switch (statement.kind) {
       case "text":
@@ -70,7 +70,7 @@ export class Evaluation {
         const value = this.#pipeline(pipeline, dot);
         const { at } = pipeline.commands[0]!.operand;
         if (pipeline.variables.length === 0)
-          this.#write(value === null || value === undefined ? NOTHING : textOf(value), at);
+          this.#write(value === null || value === undefined ? NO_VALUE : textOf(value), at);
         return "on";
       }
       case "template":
@@ -90,26 +90,26 @@ export class Evaluation {
     if (kind === "range") return this.#range(statement, value, dot);
     const inside = kind === "with" ? value : dot;
     if (isTrue(value)) {
-      this.#checkUnreached(() => this.#all(otherwise, dot));
-      return this.#all(body, inside);
+      this.#checkUnreached(() => this.#statements(otherwise, dot));
+      return this.#statements(body, inside);
     }
-    this.#checkUnreached(() => this.#all(body, inside));
-    return this.#all(otherwise, dot);
+    this.#checkUnreached(() => this.#statements(body, inside));
+    return this.#statements(otherwise, dot);
   }
 
   #range(statement: Statement & { readonly kind: "if" | "with" | "range" }, value: Value, dot: Value): Flow {
     const { pipeline, body, otherwise } = statement;
     const items = this.#items(value, pipeline);
     if (items.length === 0) {
-      this.#checkUnreached(() => this.#all(body, undefined));
-      return this.#all(otherwise, dot);
+      this.#checkUnreached(() => this.#statements(body, undefined));
+      return this.#statements(otherwise, dot);
     }
-    this.#checkUnreached(() => this.#all(otherwise, dot));
+    this.#checkUnreached(() => this.#statements(otherwise, dot));
     for (const [key, item] of items) {
       const names = pipeline.variables;
       if (names.length > 0) this.#set(names.at(-1)!, item);
       if (names.length > 1) this.#set(names[0]!, key);
-      if (this.#block(() => this.#all(body, item)) === "break") break;
+      if (this.#block(() => this.#statements(body, item)) === "break") break;
     }
     return "on";
   }
@@ -128,14 +128,14 @@ export class Evaluation {
     if (!body) throw new TemplateError(`there is no template ${JSON.stringify(name)}`, at, true);
     if (this.#depth >= MAX_DEPTH) throw new TemplateError("templates name each other without an end", at, true);
     const value = pipeline && this.#pipeline(pipeline, dot);
-    if (this.#aside > 0) {
-      if (this.#seenAside.has(name)) return;
-      this.#seenAside.add(name);
+    if (this.#unreachedDepth > 0) {
+      if (this.#checkedUnreached.has(name)) return;
+      this.#checkedUnreached.add(name);
     }
     const variables = this.#variables;
     this.#variables = [{ name: "$", value }];
     this.#depth++;
-    this.#all(body, value);
+    this.#statements(body, value);
     this.#depth--;
     this.#variables = variables;
   }
@@ -145,13 +145,13 @@ export class Evaluation {
     if (!this.#isCheck) return;
     const [variables, written] = [this.#variables, this.#written];
     this.#variables = variables.map((variable) => ({ ...variable }));
-    this.#aside++;
+    this.#unreachedDepth++;
     try {
       run();
     } catch (error) {
       if ((error as TemplateError).isCertain) throw error;
     }
-    this.#aside--;
+    this.#unreachedDepth--;
     [this.#variables, this.#written] = [variables, written];
   }
 

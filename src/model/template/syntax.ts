@@ -1,4 +1,4 @@
-/** Defines the syntax tree of a template. */
+/** Defines the syntax tree of a template, the limits on its cost, and its errors. */
 
 export type Statement =
   | { readonly kind: "text"; readonly text: string }

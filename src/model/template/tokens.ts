@@ -21,7 +21,7 @@ export interface Token {
   readonly isApart: boolean;
 }
 
-const WHITE = " \t\r\n";
+const WHITESPACE = " \t\r\n";
 const TRIM_LEFT = /[ \t\r\n]*/y;
 const COMMENT = /\/\*.*?\*\//sy;
 const SPACE = /[ \t\r\n]+/y;
@@ -80,7 +80,7 @@ function readAction(template: string, open: number, start: number, tokens: Token
     if (at >= template.length) fail("{{ is never closed", open);
     const found = PATTERNS.map(([kind, pattern]) => [kind, match(pattern, template, at)] as const);
     const [kind, word] = found.find(([, text]) => text !== undefined) ?? fail(unreadable(template, at), at);
-    tokens.push({ kind, text: meaning(kind, word!, at), at, isApart });
+    tokens.push({ kind, text: tokenValue(kind, word!, at), at, isApart });
     at += word!.length;
     isApart = false;
   }
@@ -89,7 +89,7 @@ function readAction(template: string, open: number, start: number, tokens: Token
 /** Trims white space by hand: a regular expression would scan each run of white space again from each of its characters. */
 function trimEnd(text: string): string {
   let end = text.length;
-  while (end > 0 && WHITE.includes(text[end - 1]!)) end--;
+  while (end > 0 && WHITESPACE.includes(text[end - 1]!)) end--;
   return text.slice(0, end);
 }
 
@@ -106,7 +106,7 @@ function unreadable(template: string, at: number): string {
     : `${character} has no place here`;
 }
 
-function meaning(kind: TokenKind, word: string, at: number): string {
+function tokenValue(kind: TokenKind, word: string, at: number): string {
   if (kind === "field") return word.slice(1);
   if (kind !== "string") return word;
   return word.startsWith("`") ? word.slice(1, -1).replaceAll("\r", "") : unquote(word.slice(1, -1), at);

@@ -10,7 +10,7 @@ export interface Ticks {
   readonly heartbeatTicks: number;
 }
 
-/** @throws RangeError */
+/** Checks that the heartbeat interval is positive and shorter than the election timeout. @throws RangeError */
 export function checkTicks({ electionTicks, heartbeatTicks }: Ticks): void {
   if (heartbeatTicks > 0 && electionTicks > heartbeatTicks) return;
   throw new RangeError(

@@ -1,4 +1,7 @@
-/** Elections (section 5.2), the election restriction (5.4.1), PreVote and the leader's lease (thesis, sections 9.6 and 6.2). */
+/**
+ * Elections (section 5.2), the election restriction (5.4.1), also for members that have lost entries, PreVote and the leader's lease (thesis,
+ * sections 9.6 and 6.2).
+ */
 
 import { EntryType, type Message, MessageType } from "../../api/generated/raftpb/raft.js";
 import { hasWhatWasLost } from "./lost-entries.js";
@@ -23,10 +26,10 @@ export function isPromotable(raft: RaftState): boolean {
 /** Starts an election because the election timeout has passed or the caller has asked for one. */
 export function startElection(raft: RaftState, campaign: Campaign): void {
   if (raft.role === "leader" || !isPromotable(raft) || hasUnappliedMembershipChange(raft)) return;
-  runFor(raft, campaign);
+  requestVotes(raft, campaign);
 }
 
-function runFor(raft: RaftState, campaign: Campaign): void {
+function requestVotes(raft: RaftState, campaign: Campaign): void {
   const isPre = campaign === "pre-election";
   if (isPre) becomePreCandidate(raft);
   else becomeCandidate(raft);
@@ -54,7 +57,7 @@ export function countVote(raft: RaftState, from: MemberId, granted: boolean): vo
   const result = jointVote(voters, outgoing, raft.votes);
   if (result === "lost") becomeFollower(raft, raft.term, NOBODY);
   else if (result === "won") {
-    if (raft.role === "pre-candidate") runFor(raft, "election");
+    if (raft.role === "pre-candidate") requestVotes(raft, "election");
     else becomeLeader(raft);
   }
 }
@@ -79,7 +82,7 @@ export function answerVote(raft: RaftState, message: Message): void {
   }
   // The response carries the term of the request. For a pre-vote that is a term that no member has entered yet.
   const answer = draft(answerType, raft.id, message.from, message.term);
-  tellCommit(raft, answer);
+  attachCommit(raft, answer);
   raft.sendAfterPersist(answer);
   if (!isPre) {
     raft.electionElapsed = 0;
@@ -90,7 +93,7 @@ export function answerVote(raft: RaftState, message: Message): void {
 export function refuseVote(raft: RaftState, to: MemberId, answerType: MessageType): void {
   const answer = raft.draft(answerType, to);
   answer.reject = true;
-  tellCommit(raft, answer);
+  attachCommit(raft, answer);
   raft.send(answer);
 }
 
@@ -99,7 +102,7 @@ export function refuseVote(raft: RaftState, to: MemberId, answerType: MessageTyp
  * they are applied, so the member with the longest log may be the only one that does not know that other members vote now. It would keep
  * asking the wrong members, and reject the right ones. Every vote response therefore tells it. etcd's members neither send nor read this.
  */
-function tellCommit(raft: RaftState, answer: Draft): void {
+function attachCommit(raft: RaftState, answer: Draft): void {
   answer.commit = raft.log.committed;
   answer.logTerm = raft.log.term(raft.log.committed) ?? 0;
 }

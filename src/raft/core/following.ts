@@ -9,24 +9,24 @@ import type { RaftState } from "./raft-state.js";
 export function onAppend(raft: RaftState, message: Message): void {
   const { log } = raft;
   const { from, index, logTerm, entries } = message;
-  if (!follow(index, entries)) return;
+  if (!areConsecutive(index, entries)) return;
   if (index < log.committed) {
     // This is an old message: everything up to the commit index is known to match.
     raft.acceptAppend(from, log.committed);
     return;
   }
   if (!log.has(index, logTerm)) {
-    refuseAppend(raft, message);
+    rejectAppend(raft, message);
     return;
   }
   const last = index + entries.length;
-  const news = entries.findIndex((entry) => !log.has(entry.Index, entry.Term));
-  if (news >= 0) {
-    const from = entries[news]!.Index;
+  const firstNew = entries.findIndex((entry) => !log.has(entry.Index, entry.Term));
+  if (firstNew >= 0) {
+    const from = entries[firstNew]!.Index;
     // A leader that contradicts committed entries has lost its log, so nothing it sends can be accepted.
     if (from <= log.committed) return;
     log.truncate(from);
-    log.append(news === 0 ? entries : entries.slice(news));
+    log.append(firstNew === 0 ? entries : entries.slice(firstNew));
   }
   commitTo(raft, Math.min(message.commit, last));
   noteAgreement(raft, last);
@@ -34,7 +34,7 @@ export function onAppend(raft: RaftState, message: Message): void {
 }
 
 /** Rejects an append with a hint where the logs may match: every index after the hint has a greater term here than in the leader's log. */
-function refuseAppend(raft: RaftState, message: Message): void {
+function rejectAppend(raft: RaftState, message: Message): void {
   const hint = raft.log.agreementBefore(Math.min(message.index, raft.log.last), message.logTerm);
   const answer = raft.draft(MessageType.MsgAppResp, message.from);
   answer.index = message.index;
@@ -66,7 +66,7 @@ function restore(raft: RaftState, metadata: SnapshotMetadata): boolean {
   const membership = membershipOf(metadata);
   if (membership === undefined) return false;
   if (log.has(metadata.index, metadata.term)) {
-    // The log contains the snapshot's last entry already, and only the commit index is news.
+    // The log contains the snapshot's last entry already, and only the commit index advances.
     commitTo(raft, metadata.index);
     return false;
   }
@@ -96,7 +96,7 @@ function commitTo(raft: RaftState, index: number): void {
 }
 
 /** Whether the entries follow an index without gaps, as a correct peer sends them. */
-function follow(index: number, entries: readonly Entry[]): boolean {
+function areConsecutive(index: number, entries: readonly Entry[]): boolean {
   for (let i = 0; i < entries.length; i++) if (entries[i]!.Index !== index + 1 + i) return false;
   return true;
 }

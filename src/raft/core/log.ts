@@ -34,7 +34,11 @@ export class RaftLog {
   /** The page that was read last. It is cached because several followers mostly need the same one. */
   #page: { first: number; last: number; bytes: number; entries: readonly Entry[]; size: number } | undefined;
 
-  /** @param entries consecutive entries; old ones may precede the snapshot's index @throws RangeError when there is a gap */
+  /**
+   * Creates the log from stored state.
+   * @param entries consecutive entries; old ones may precede the snapshot's index
+   * @throws RangeError when there is a gap
+   */
   constructor(snapshot: SnapshotMetadata, entries: readonly Entry[], committed: number, applied: number) {
     for (let i = 1; i < entries.length; i++) {
       if (entries[i]!.Index !== entries[0]!.Index + i) {
@@ -123,7 +127,7 @@ export class RaftLog {
 
   /** The entries from an index on, limited to a number of bytes but at least one when there is any. The caller must not modify the array. */
   page(from: number, maxBytes: number): readonly Entry[] {
-    return this.#cut(from, maxBytes).entries;
+    return this.#readPage(from, maxBytes).entries;
   }
 
   /** The number of bytes in the page that was read last. */
@@ -198,7 +202,7 @@ export class RaftLog {
   /** Takes the entries that are to be written now. They count as written from here on, though not as persisted. */
   takeUnwritten(): readonly Entry[] {
     if (this.#written >= this.last) return NONE;
-    const entries = this.#cut(this.#written + 1, Number.POSITIVE_INFINITY).entries;
+    const entries = this.#readPage(this.#written + 1, Number.POSITIVE_INFINITY).entries;
     this.#written = this.last;
     return entries;
   }
@@ -253,7 +257,7 @@ export class RaftLog {
     if (this.applied >= this.pendingSnapshot.index) this.pendingSnapshot = undefined;
   }
 
-  #cut(from: number, maxBytes: number): { readonly entries: readonly Entry[] } {
+  #readPage(from: number, maxBytes: number): { readonly entries: readonly Entry[] } {
     const { last } = this;
     const known = this.#page;
     if (known?.first === from && known.last === last) {

@@ -1,13 +1,13 @@
-/**
- * Handling of a disk that lost entries which it had acknowledged: a machine was reset to a snapshot, a folder was restored from a copy,
- * or a device reported a write as done that was not. Raft relies on acknowledgements, so such a member must not help to elect a leader
- * that lacks those entries. It continues to accept entries, and is a full member again once it has recovered them. etcd's members panic
- * in this case ("tocommit is out of range"). The loss is not persisted: after a restart the next heartbeat reveals it again.
- */
+/** Handles a disk that has lost acknowledged entries. */
 import type { Message } from "../../api/generated/raftpb/raft.js";
 import type { RaftState } from "./raft-state.js";
 
-/** Detects a loss: a leader's heartbeat refers to entries that this member has acknowledged and does not have. */
+/**
+ * Detects that the disk has lost acknowledged entries: the leader's heartbeat refers to entries that this member does not have. This happens when a
+ * machine was reset to a snapshot, a folder was restored from a copy, or a device lost a write. Raft relies on acknowledgements, so such a member
+ * must not help to elect a leader that lacks those entries. It continues to accept entries, and is a full member again once it has recovered them.
+ * etcd's members panic in this case ("tocommit is out of range"). The loss is not persisted: after a restart the next heartbeat reveals it again.
+ */
 export function noteHeartbeat(raft: RaftState, { commit }: Message): void {
   if (commit > raft.log.last && commit > (raft.lost?.index ?? 0)) raft.lost = { index: commit, term: raft.term };
 }

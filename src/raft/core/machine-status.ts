@@ -2,6 +2,7 @@ import type { FollowerStatus, MachineStatus } from "./machine.js";
 import { confStateOf } from "./membership.js";
 import type { RaftState } from "./raft-state.js";
 
+/** Returns the status of a member and, on a leader, the progress of its followers. */
 export function statusOf(raft: RaftState): MachineStatus {
   const { log } = raft;
   return {

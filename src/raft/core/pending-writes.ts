@@ -15,7 +15,7 @@ export interface PendingWrite {
 export class PendingWrites {
   #queue: PendingWrite[] = [];
 
-  /** @param write a write with a greater sequence than all earlier ones */
+  /** Records a write that was handed out. @param write a write with a greater sequence than all earlier ones */
   add(write: PendingWrite): void {
     this.#queue.push(write);
   }

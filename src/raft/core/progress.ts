@@ -77,7 +77,7 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** Records that the follower has acknowledged all entries up to an index. @returns whether that is news */
+  /** Records that the follower has acknowledged all entries up to an index. @returns whether the match index has advanced */
   matched(index: number): boolean {
     this.#hasDenied = false;
     if (index <= this.match) return false;

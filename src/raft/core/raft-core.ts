@@ -21,7 +21,10 @@ export class RaftCore implements RaftMachine {
   readonly #raft: RaftState;
   readonly #assembly: ReadyAssembly;
 
-  /** @throws RangeError, InvalidMembershipError when the configuration, or the state from the storage, contradicts itself */
+  /**
+   * Creates a follower from stored state.
+   * @throws RangeError, InvalidMembershipError when the configuration, or the state from the storage, contradicts itself
+   */
   constructor(config: RaftConfig, initial: InitialState) {
     this.#raft = new RaftState(config, initial);
     becomeFollower(this.#raft, this.#raft.term, NOBODY);

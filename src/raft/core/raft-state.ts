@@ -61,7 +61,10 @@ export class RaftState {
   messagesAfterPersist: Message[] = [];
   readStates: ReadState[] = [];
 
-  /** @throws RangeError, InvalidMembershipError when the configuration or the state from the storage contradicts itself */
+  /**
+   * Validates the configuration and restores the stored state.
+   * @throws RangeError, InvalidMembershipError when the configuration or the state from the storage contradicts itself
+   */
   constructor(
     public config: RaftConfig,
     initial: InitialState,

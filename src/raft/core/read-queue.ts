@@ -1,7 +1,7 @@
 import type { Message } from "../../api/generated/raftpb/raft.js";
 import { NO_BYTES } from "./outgoing.js";
 
-/** The most reads that may wait. Further ones are dropped, and their callers ask again. */
+/** The most reads that may wait, which only bounds memory: members batch their reads, so few wait as a rule. Further ones are dropped and retried. */
 const MAX_WAITING = 65_536;
 
 /** A read that may be answered once a quorum has confirmed that the leader of its round still leads. */

@@ -19,24 +19,24 @@ export function appendOwn(raft: RaftState, type: EntryType, data: Buffer): numbe
 export function replicate(raft: RaftState): void {
   raft.isReplicationDue = false;
   if (raft.role !== "leader") return;
-  const isTelling = raft.pendingCommit === "now" || !raft.config.lazyCommit;
-  let isNewsLeft = false;
+  const shouldSendCommit = raft.pendingCommit === "now" || !raft.config.lazyCommit;
+  let isCommitPending = false;
   for (const progress of raft.tracker.all) {
     if (progress.id === raft.id) continue;
-    const isNews = progress.canLearnCommit(raft.log.committed);
-    if (sendAppend(raft, progress, isNews && isTelling)) while (sendAppend(raft, progress, false));
-    else if (isNews && !progress.paused) isNewsLeft = true;
+    const hasAdvanced = progress.canLearnCommit(raft.log.committed);
+    if (sendAppend(raft, progress, hasAdvanced && shouldSendCommit)) while (sendAppend(raft, progress, false));
+    else if (hasAdvanced && !progress.paused) isCommitPending = true;
   }
-  raft.pendingCommit = isNewsLeft ? "later" : "none";
+  raft.pendingCommit = isCommitPending ? "later" : "none";
 }
 
 /**
  * Sends one follower a page of the log, or a snapshot when the entries it needs are compacted.
  *
- * @param evenEmpty whether to send a message without entries, to tell the commit index or to probe the follower's log
+ * @param sendIfEmpty whether to send a message without entries, to tell the commit index or to probe the follower's log
  * @returns whether a message was sent
  */
-export function sendAppend(raft: RaftState, progress: Progress, evenEmpty: boolean): boolean {
+export function sendAppend(raft: RaftState, progress: Progress, sendIfEmpty: boolean): boolean {
   if (progress.paused) return false;
   const { log } = raft;
   const previous = progress.next - 1;
@@ -44,7 +44,7 @@ export function sendAppend(raft: RaftState, progress: Progress, evenEmpty: boole
   if (previousTerm === undefined) return sendSnapshot(raft, progress);
   const isFull = progress.state === "replicate" && progress.inflights.full;
   const hasEntries = !isFull && progress.next <= log.last;
-  if (!hasEntries && !evenEmpty) return false;
+  if (!hasEntries && !sendIfEmpty) return false;
   const message = raft.draft(MessageType.MsgApp, progress.id);
   message.index = previous;
   message.logTerm = previousTerm;
@@ -77,7 +77,7 @@ function sendSnapshot(raft: RaftState, progress: Progress): boolean {
 export function onAppendAnswer(raft: RaftState, progress: Progress, message: Message): boolean {
   progress.recentlyActive = true;
   if (!message.reject) return onAcceptance(raft, progress, message.index);
-  onRefusal(raft, progress, message);
+  onRejection(raft, progress, message);
   return false;
 }
 
@@ -85,7 +85,7 @@ export function onAppendAnswer(raft: RaftState, progress: Progress, message: Mes
  * Handles a rejected append: the logs diverge at an earlier index, and both sides skip a whole term
  * at a time to find it (end of section 5.3).
  */
-function onRefusal(raft: RaftState, progress: Progress, message: Message): void {
+function onRejection(raft: RaftState, progress: Progress, message: Message): void {
   let { rejectHint } = message;
   if (message.logTerm > 0) rejectHint = raft.log.agreementBefore(rejectHint, message.logTerm).index;
   if (!progress.refused(message.index, rejectHint)) return;
@@ -97,8 +97,8 @@ function onAcceptance(raft: RaftState, progress: Progress, index: number): boole
   const { log } = raft;
   // A follower cannot hold entries that its leader does not have.
   if (index > log.last) return false;
-  const isNews = progress.matched(index);
-  if (!isNews && !(progress.match === index && progress.state === "probe")) return false;
+  const hasAdvanced = progress.matched(index);
+  if (!hasAdvanced && !(progress.match === index && progress.state === "probe")) return false;
   if (progress.state === "probe") progress.becomeReplicate();
   else if (progress.state === "replicate") progress.inflights.freeUpTo(index);
   else if (progress.match + 1 >= log.first) {

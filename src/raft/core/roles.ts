@@ -7,7 +7,7 @@ import type { RaftState } from "./raft-state.js";
 import { appendOwn } from "./replication.js";
 
 export function becomeFollower(raft: RaftState, term: number, leader: MemberId): void {
-  begin(raft, term);
+  reset(raft, term);
   raft.role = "follower";
   raft.leader = leader;
 }
@@ -20,14 +20,14 @@ export function becomePreCandidate(raft: RaftState): void {
 }
 
 export function becomeCandidate(raft: RaftState): void {
-  begin(raft, raft.term + 1);
+  reset(raft, raft.term + 1);
   raft.role = "candidate";
   raft.vote = raft.id;
   raft.isOwnVoteDue = true;
 }
 
 export function becomeLeader(raft: RaftState): void {
-  begin(raft, raft.term);
+  reset(raft, raft.term);
   raft.role = "leader";
   raft.leader = raft.id;
   const { log, tracker } = raft;
@@ -47,7 +47,7 @@ export function drawElectionTimeout(raft: RaftState): void {
   raft.electionTimeout = electionTicks + Math.floor(random() * electionTicks);
 }
 
-function begin(raft: RaftState, term: number): void {
+function reset(raft: RaftState, term: number): void {
   if (raft.term !== term) {
     raft.term = term;
     raft.vote = NOBODY;

@@ -15,7 +15,7 @@ import { beginTransfer, continueTransfer } from "./transfer.js";
 export function step(raft: RaftState, message: Message): void {
   const { type, from, to, term } = message;
   if (to !== raft.id || from === raft.id || from === NOBODY) return;
-  if (isAnswer(type) && !includes(raft.membership, from)) return;
+  if (isResponse(type) && !includes(raft.membership, from)) return;
   // Only a ReadIndex request has no term.
   if (term === 0 && type !== MessageType.MsgReadIndex) return;
   if (term > raft.term) {
@@ -117,15 +117,15 @@ function stepCandidate(raft: RaftState, message: Message): void {
 function stepFollower(raft: RaftState, message: Message): void {
   switch (message.type) {
     case MessageType.MsgApp:
-      hearOfLeader(raft, message);
+      recordLeaderContact(raft, message);
       onAppend(raft, message);
       return;
     case MessageType.MsgHeartbeat:
-      hearOfLeader(raft, message);
+      recordLeaderContact(raft, message);
       onHeartbeat(raft, message);
       return;
     case MessageType.MsgSnap:
-      hearOfLeader(raft, message);
+      recordLeaderContact(raft, message);
       onSnapshot(raft, message);
       return;
     case MessageType.MsgTimeoutNow:
@@ -138,12 +138,12 @@ function stepFollower(raft: RaftState, message: Message): void {
   }
 }
 
-function hearOfLeader(raft: RaftState, message: Message): void {
+function recordLeaderContact(raft: RaftState, message: Message): void {
   raft.electionElapsed = 0;
   raft.leader = message.from;
 }
 
-function isAnswer(type: MessageType): boolean {
+function isResponse(type: MessageType): boolean {
   switch (type) {
     case MessageType.MsgAppResp:
     case MessageType.MsgVoteResp:

@@ -6,6 +6,7 @@ import { broadcastHeartbeat } from "./replication.js";
 import { becomeFollower } from "./roles.js";
 import { abandonTransfer } from "./transfer.js";
 
+/** Advances the election and heartbeat timers by one tick. */
 export function tick(raft: RaftState): void {
   raft.electionElapsed++;
   if (raft.role === "leader") tickLeader(raft);

@@ -8,8 +8,9 @@ import { outcomeUnknown } from "./errors.js";
 import type { Proposal, Proposals } from "./proposals.js";
 import type { CommittedEntry, StateMachine } from "./raft.js";
 
-/** The most entries that the state machine gets in one call. The elapsed time is checked between two calls. */
+/** The most entries that the state machine gets in one call. Batches are small because the time slice can only end between two of them. */
 const BATCH_ENTRIES = 64;
+/** The size at which a batch ends early, so that a run of large entries does not overrun the time slice. */
 const BATCH_BYTES = 16 << 10;
 
 const NO_DATA = new Uint8Array(0);
@@ -91,7 +92,7 @@ export class Applier<Local> {
         const work = this.#queue[0]!;
         if (work.kind === "snapshot") {
           this.#queue.shift();
-          this.#takeIn(work.metadata, work.installed);
+          this.#restoreSnapshot(work.metadata, work.installed);
           return;
         }
         this.#batch(work.entries);
@@ -152,7 +153,7 @@ export class Applier<Local> {
     }
   }
 
-  #takeIn(metadata: SnapshotMetadata, installed: Promise<void>): void {
+  #restoreSnapshot(metadata: SnapshotMetadata, installed: Promise<void>): void {
     this.#restoring = installed
       .then(() => (this.#ended ? undefined : this.#output.restore(metadata)))
       .then(() => {

@@ -53,7 +53,7 @@ export async function boot<Local>(options: RaftNodeOptions<Local>, settings: Raf
   const { storage, start, stateMachine, clock, log } = options;
   const stored = await storage.load();
   for (const note of stored.notes) log(`raft: ${note}`);
-  if (!stored.identity) return begin(options, stored);
+  if (!stored.identity) return startNewMember(options, stored);
   const identity = decodeIdentity(stored.identity);
   checkNode(identity, options.nodeId);
   const { snapshot } = stored;
@@ -67,14 +67,14 @@ export async function boot<Local>(options: RaftNodeOptions<Local>, settings: Raf
     membership: members,
     confState: snapshot.confState ?? NO_CONF_STATE,
   };
-  const found = await joined(storage, stored);
+  const found = await reconcileWithSnapshot(storage, stored);
   const { hardState, entries } =
-    start.kind === "force-new-cluster" ? await force(options, identity, foundation, found) : found;
+    start.kind === "force-new-cluster" ? await forceNewCluster(options, identity, foundation, found) : found;
   return { identity, foundation, initial: { hardState, entries, snapshot, applied: snapshot.index } };
 }
 
 /** Starts a new member: it writes the first entry of a new cluster, or asks an existing cluster to add it. */
-async function begin<Local>(options: RaftNodeOptions<Local>, { entries }: StoredState): Promise<Booted> {
+async function startNewMember<Local>(options: RaftNodeOptions<Local>, { entries }: StoredState): Promise<Booted> {
   const { storage, start } = options;
   const snapshot: SnapshotMetadata = { index: 0, term: 0, confState: NO_CONF_STATE };
   const foundation = { index: 0, membership: NO_MEMBERS, confState: NO_CONF_STATE };
@@ -116,7 +116,7 @@ async function bootstrap<Local>(
 }
 
 /** Reconciles the log with the snapshot. After a crash, a leader's snapshot may be on the disk while the log does not include it yet. */
-async function joined(storage: LogStorage, { snapshot, entries, hardState }: StoredState): Promise<Log> {
+async function reconcileWithSnapshot(storage: LogStorage, { snapshot, entries, hardState }: StoredState): Promise<Log> {
   if (snapshot.index === 0) return { hardState, entries };
   const state: HardState = {
     term: Math.max(hardState.term, snapshot.term),
@@ -130,7 +130,7 @@ async function joined(storage: LogStorage, { snapshot, entries, hardState }: Sto
   return { hardState: state, entries: [] };
 }
 
-async function force<Local>(
+async function forceNewCluster<Local>(
   { storage, nodeId, address, log }: RaftNodeOptions<Local>,
   { id }: Identity,
   foundation: SnapshotMembership,
@@ -157,7 +157,7 @@ function decodeIdentity(bytes: Uint8Array): Identity {
   return { id: raftId, members, removed: removedMembers };
 }
 
-/** @throws RaftStartError */
+/** Checks that the log belongs to this node. @throws RaftStartError */
 function checkNode({ id, members }: Identity, nodeId: string): void {
   const own = members.find(({ raftId }) => raftId === id);
   if (own && own.nodeId !== nodeId) {

@@ -4,12 +4,13 @@ import type { RaftMachine } from "../core/machine.js";
 import { refusal, timedOut } from "./errors.js";
 import type { Proposals } from "./proposals.js";
 
+/** Each attempt waits until the whole log is applied, so the second one usually succeeds. The limit only keeps the loop finite. */
 const MAX_ATTEMPTS = 10;
 
 export interface ChangeProposalOptions<Local> {
   readonly core: RaftMachine;
   readonly proposals: Proposals<Local>;
-  /** @throws RaftError */
+  /** Checks that this member is the leader. @throws RaftError */
   assertLeading(): void;
   wake(): void;
   /** Resolves when everything that was written so far is durable. */

@@ -21,7 +21,7 @@ export interface DriverOutput {
   failed(error: unknown): void;
 }
 
-/** The most Readys that one pass handles, so that other work gets its turn. */
+/** The number of Readys after which a pass ends. A pass usually has a few, so this is only a guard against one that never ends. */
 const MAX_READYS_PER_PASS = 1000;
 
 export class Driver {
@@ -31,9 +31,9 @@ export class Driver {
   readonly #output: DriverOutput;
   #isDirty = false;
   #isInPass = false;
-  #arranged: "no" | "soon" | "now" = "no";
+  #scheduled: "no" | "soon" | "now" = "no";
   /** Whether followers will be told the commit index at the end of this turn, unless new entries carry it earlier. */
-  #isTellingArranged = false;
+  #isCommitBroadcastScheduled = false;
   #ended = false;
 
   constructor(core: RaftMachine, writer: Writer, clock: Clock, output: DriverOutput) {
@@ -46,14 +46,14 @@ export class Driver {
   /** Schedules a pass after a change that may be followed by similar ones in this turn. */
   wake(): void {
     this.#isDirty = true;
-    if (this.#isInPass || this.#arranged !== "no") return;
+    if (this.#isInPass || this.#scheduled !== "no") return;
     if (!this.#writer.isBusy) {
       this.wakeNow();
       return;
     }
-    this.#arranged = "soon";
+    this.#scheduled = "soon";
     this.#clock.soon(() => {
-      if (this.#arranged === "soon") this.#arranged = "no";
+      if (this.#scheduled === "soon") this.#scheduled = "no";
       this.#pass();
     });
   }
@@ -61,10 +61,10 @@ export class Driver {
   /** Schedules a pass after a change that must not wait. */
   wakeNow(): void {
     this.#isDirty = true;
-    if (this.#isInPass || this.#arranged === "now") return;
-    this.#arranged = "now";
+    if (this.#isInPass || this.#scheduled === "now") return;
+    this.#scheduled = "now";
     queueMicrotask(() => {
-      this.#arranged = "no";
+      this.#scheduled = "no";
       this.#pass();
     });
   }
@@ -94,14 +94,14 @@ export class Driver {
     }
     if (this.#ended) return;
     if (this.#isDirty || this.#core.hasReady()) this.wake();
-    if (this.#core.hasPendingCommit) this.#tellSoon();
+    if (this.#core.hasPendingCommit) this.#scheduleCommitBroadcast();
   }
 
-  #tellSoon(): void {
-    if (this.#isTellingArranged) return;
-    this.#isTellingArranged = true;
+  #scheduleCommitBroadcast(): void {
+    if (this.#isCommitBroadcastScheduled) return;
+    this.#isCommitBroadcastScheduled = true;
     this.#clock.soon(() => {
-      this.#isTellingArranged = false;
+      this.#isCommitBroadcastScheduled = false;
       if (this.#ended) return;
       this.#core.tellCommit();
       this.#isDirty = true;

@@ -47,10 +47,10 @@ export function forcedAppend(
   hardState: HardState,
 ): AppendBatch & { readonly hardState: HardState } {
   const changes = entries.filter(({ Type }) => Type !== EntryType.EntryNormal);
-  const fatal = changes.find((_, i) => replayed(foundation, changes.slice(0, i + 1)).isRemoved(self.id));
-  if (fatal && fatal.Index <= hardState.commit) throw wasRemoved();
+  const ownRemoval = changes.find((_, i) => replayed(foundation, changes.slice(0, i + 1)).isRemoved(self.id));
+  if (ownRemoval && ownRemoval.Index <= hardState.commit) throw wasRemoved();
   // The removal of this member is not known to be committed, so it is overwritten together with all entries after it.
-  const kept = fatal ? entries.filter(({ Index }) => Index < fatal.Index) : entries;
+  const kept = ownRemoval ? entries.filter(({ Index }) => Index < ownRemoval.Index) : entries;
   // Everything before the kept entries is in the snapshot.
   const last = kept.at(-1)?.Index ?? foundation.index;
   // The entries get a new term, so that no other member has a different entry at the same index in the same term.

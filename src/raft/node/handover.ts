@@ -1,4 +1,4 @@
-/** A leader transfer, as the leader that gives up leadership sees it. */
+/** A leadership transfer, as the outgoing leader sees it. */
 import type { RaftMachine } from "../core/machine.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { timedOut } from "./errors.js";
@@ -25,7 +25,7 @@ export class Handover {
    * @param isReachable selects the candidates when no target is given: the reachable member with the longest log becomes leader
    */
   begin(to: MemberId | undefined, isReachable: (id: MemberId) => boolean, timeoutTicks: number): Promise<MemberId> {
-    const target = to ?? this.#furthest(isReachable);
+    const target = to ?? this.#mostUpToDate(isReachable);
     if (target === undefined) {
       return Promise.reject(new RaftError("busy", "no other manager that votes can be reached: none can take over"));
     }
@@ -45,16 +45,16 @@ export class Handover {
   tick(): void {
     if (this.#waiters.length === 0) return;
     const isAbandoned = this.#core.role === "leader" && this.#core.status().transferee === NOBODY;
-    const late = this.#waiters.filter((waiter) => isAbandoned || --waiter.ticksLeft <= 0);
-    this.#waiters = this.#waiters.filter((waiter) => !late.includes(waiter));
-    for (const waiter of late) waiter.reject(timedOut("handing leadership over"));
+    const expired = this.#waiters.filter((waiter) => isAbandoned || --waiter.ticksLeft <= 0);
+    this.#waiters = this.#waiters.filter((waiter) => !expired.includes(waiter));
+    for (const waiter of expired) waiter.reject(timedOut("handing leadership over"));
   }
 
   end(reason: () => RaftError): void {
     for (const waiter of this.#waiters.splice(0)) waiter.reject(reason());
   }
 
-  #furthest(isReachable: (id: MemberId) => boolean): MemberId | undefined {
+  #mostUpToDate(isReachable: (id: MemberId) => boolean): MemberId | undefined {
     const candidates = this.#core
       .status()
       .followers.filter(({ id, isLearner }) => id !== this.#self && !isLearner && isReachable(id));

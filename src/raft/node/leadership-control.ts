@@ -1,7 +1,4 @@
-/**
- * Whether this member leads: what that means for the requests of its users, and how it gives leadership up, because it is asked to or because
- * nothing gets through from it.
- */
+/** Tracks whether this member leads and what that means for pending requests. It transfers leadership on request, or when the leader has stalled. */
 import type { Log } from "../../api/log/log.js";
 import type { RaftMachine } from "../core/machine.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
@@ -31,14 +28,14 @@ export interface LeadershipDependencies {
 export class LeadershipControl {
   readonly #deps: LeadershipDependencies;
   readonly #watch: LeadershipWatch;
-  readonly #handover: Handover;
-  readonly #wedge = new Wedge();
+  readonly #transfer: Handover;
+  readonly #stallDetector = new Wedge();
   #hasLed = false;
 
   constructor(dependencies: LeadershipDependencies) {
     this.#deps = dependencies;
     this.#watch = new LeadershipWatch(dependencies.core, dependencies.log);
-    this.#handover = new Handover(dependencies.core, dependencies.self);
+    this.#transfer = new Handover(dependencies.core, dependencies.self);
   }
 
   get current(): Leadership {
@@ -59,7 +56,7 @@ export class LeadershipControl {
     return this.#watch.listen(listener);
   }
 
-  /** @throws RaftError */
+  /** Checks that this member is running and is the leader. @throws RaftError */
   assertLeading(): void {
     const { core, lifecycle } = this.#deps;
     lifecycle.assertRunning();
@@ -70,21 +67,22 @@ export class LeadershipControl {
   async transfer(to?: MemberId): Promise<MemberId> {
     this.assertLeading();
     const { peers, settings, wake } = this.#deps;
-    const done = this.#handover.begin(to, (id) => peers.isReachable(id), 3 * settings.electionTicks);
+    const done = this.#transfer.begin(to, (id) => peers.isReachable(id), 3 * settings.electionTicks);
     wake();
     return done;
   }
 
   tick(): void {
     this.#watch.tick();
-    this.#handover.tick();
+    this.#transfer.tick();
   }
 
-  /** Advances the time for a leader that commits nothing, and transfers leadership when that has taken too long. */
+  /** Advances the stall detector, and transfers leadership when the leader has applied nothing for too long although entries are pending. */
   tickWedge(applied: number, tickMs: number): void {
     const { core, settings, log } = this.#deps;
-    const patienceTicks = Math.ceil((settings.wedgeTicks * settings.tickMs) / tickMs);
-    if (this.#wedge.tick(patienceTicks, this.isLeading, applied, core.lastIndex)) giveWay(() => this.transfer(), log);
+    const timeoutTicks = Math.ceil((settings.wedgeTicks * settings.tickMs) / tickMs);
+    if (this.#stallDetector.tick(timeoutTicks, this.isLeading, applied, core.lastIndex))
+      giveWay(() => this.transfer(), log);
   }
 
   /** Announces changes of the leader, the role or the term. */
@@ -96,7 +94,7 @@ export class LeadershipControl {
       if (leadsInCore) proposals.leading();
       else proposals.ledNoMore();
     }
-    this.#handover.look();
+    this.#transfer.look();
     const change = this.#watch.update(applied);
     if (!change) return;
     if (change.now.role === "leader") proposals.termOpened(change.now.term);
@@ -108,7 +106,7 @@ export class LeadershipControl {
   }
 
   end(reason: () => RaftError): void {
-    this.#handover.end(reason);
+    this.#transfer.end(reason);
     this.#watch.end();
   }
 }

@@ -33,7 +33,7 @@ export class Lifecycle {
     return this.#reason !== undefined;
   }
 
-  /** @throws RaftError stopped, removed */
+  /** Checks that this member has not stopped. @throws RaftError stopped, removed */
   assertRunning(): void {
     if (this.#reason) throw this.#reason();
   }

@@ -17,6 +17,7 @@ export class Listeners<T extends readonly unknown[]> {
     return () => this.#listeners.delete(own);
   }
 
+  /** Notifies all listeners. */
   tell(...args: T): void {
     for (const listener of [...this.#listeners]) {
       try {

@@ -20,7 +20,7 @@ export interface ChangeDependencies {
   readonly random: Random;
   readonly probe: (address: string) => Promise<void>;
   readonly log: Log;
-  /** @throws RaftError */
+  /** Checks that this member is the leader. @throws RaftError */
   assertLeading(): void;
   /** Proposes a change and resolves when it is applied. It waits for a change that is pending already. @throws RaftError */
   propose(change: ConfChange): Promise<void>;
@@ -32,6 +32,7 @@ export interface ChangeDependencies {
   learnedAddress(id: MemberId): string | undefined;
 }
 
+/** The most queued membership changes. It is far more than a group of three to seven managers needs, and bounds what retrying callers can pile up. */
 const MAX_WAITING = 64;
 
 export class MembershipChanges {
@@ -39,14 +40,14 @@ export class MembershipChanges {
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
   /** The ticks until a failed change is retried. */
-  #restTicks = 0;
+  #backoffTicks = 0;
 
   constructor(dependencies: ChangeDependencies) {
     this.#deps = dependencies;
   }
 
   async join(nodeId: string, address: string, options: JoinOptions): Promise<JoinResult> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const { roster, random, settings } = this.#deps;
       const known = roster.byNode(nodeId);
       if (known && !options.hasEmptyLog) {
@@ -73,7 +74,7 @@ export class MembershipChanges {
   }
 
   async remove(id: MemberId, force: boolean): Promise<void> {
-    return this.#inTurn(() => this.#remove(id, force));
+    return this.#enqueue(() => this.#remove(id, force));
   }
 
   canRemove(id: MemberId): boolean {
@@ -84,7 +85,7 @@ export class MembershipChanges {
   }
 
   async untilRemovable(id: MemberId): Promise<boolean> {
-    return this.#withinElection(() => this.canRemove(id));
+    return this.#withinElectionTimeout(() => this.canRemove(id));
   }
 
   /**
@@ -92,14 +93,14 @@ export class MembershipChanges {
    * have caught up, and records new addresses.
    */
   tick(): void {
-    if (this.#waiting > 0 || --this.#restTicks > 0) return;
+    if (this.#waiting > 0 || --this.#backoffTicks > 0) return;
     const due = this.#promotion() ?? this.#addressChange();
     if (!due) return;
     const { member, type, what } = due;
-    this.#inTurn(() => this.#propose(type, member)).then(
+    this.#enqueue(() => this.#propose(type, member)).then(
       () => this.#deps.log(`raft: ${what}`),
       (error: unknown) => {
-        this.#restTicks = this.#deps.settings.electionTicks;
+        this.#backoffTicks = this.#deps.settings.electionTicks;
         this.#deps.log(`raft: ${what}: not done: ${(error as Error).message}`, "warning");
       },
     );
@@ -159,13 +160,13 @@ export class MembershipChanges {
   async #probe(address: string): Promise<void> {
     const { clock, settings, probe } = this.#deps;
     let cancel: (() => void) | undefined;
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       cancel = clock.after(settings.probeTimeoutMs, () =>
         reject(new Error(`no answer within ${settings.probeTimeoutMs} ms`)),
       );
     });
     try {
-      await Promise.race([probe(address), late]);
+      await Promise.race([probe(address), timeout]);
     } catch (error) {
       throw new RaftError(
         "membership-refused",
@@ -188,7 +189,7 @@ export class MembershipChanges {
     const voters = () => roster.confState.voters;
     const reachable = () => voters().filter((voter) => voter === self || isReachable(voter)).length;
     const fits = () => reachable() === voters().length || reachable() > Math.floor((voters().length + 1) / 2);
-    if (await this.#withinElection(fits)) return;
+    if (await this.#withinElectionTimeout(fits)) return;
     throw new RaftError(
       "membership-refused",
       `of ${voters().length} managers only ${reachable()} can be reached: with one more that does not answer, the cluster would have no quorum; bring the others back or remove them first`,
@@ -196,11 +197,11 @@ export class MembershipChanges {
   }
 
   /** Whether a condition holds now, or at one of the ticks of an election timeout. @throws RaftError not-leader */
-  async #withinElection(isSo: () => boolean): Promise<boolean> {
+  async #withinElectionTimeout(condition: () => boolean): Promise<boolean> {
     const { settings, clock } = this.#deps;
     for (let ticks = 0; ; ticks++) {
       this.#deps.assertLeading();
-      if (isSo()) return true;
+      if (condition()) return true;
       if (ticks === settings.electionTicks) return false;
       await new Promise<void>((resolve) => clock.after(settings.tickMs, resolve));
     }
@@ -217,7 +218,7 @@ export class MembershipChanges {
   }
 
   /** Runs a change after those that were requested earlier. @throws RaftError */
-  #inTurn<T>(body: () => Promise<T>): Promise<T> {
+  #enqueue<T>(body: () => Promise<T>): Promise<T> {
     this.#deps.assertLeading();
     if (this.#waiting >= MAX_WAITING) {
       throw new RaftError("busy", "too many membership changes are asked for at once: try again");

@@ -1,4 +1,4 @@
-/** The other members, as this one reaches them. Nobody is reached before {@link Peers.open}. */
+/** This member's connections to the others. Nothing is sent or received before {@link Peers.open}. */
 import type { RaftMember } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import type { Message, SnapshotMetadata } from "../../api/generated/raftpb/raft.js";
 import type { RaftMachine } from "../core/machine.js";
@@ -31,7 +31,7 @@ export class Peers {
   readonly #contacts = new Contacts();
   #inbox: Inbox | undefined;
   #transport: Transport | undefined;
-  #book: PeerBook | undefined;
+  #addresses: PeerBook | undefined;
 
   constructor(dependencies: PeersDependencies) {
     this.#deps = dependencies;
@@ -45,13 +45,13 @@ export class Peers {
       ...this.#deps,
       contacts: this.#contacts,
       removedBefore: new Set(identity.removed),
-      heardFrom: (from, announced) => this.#book?.heard(from, announced),
+      heardFrom: (from, announced) => this.#addresses?.heard(from, announced),
     });
     this.#transport = makeTransport(self, this.#inbox);
-    this.#book = new PeerBook(self, this.#transport);
+    this.#addresses = new PeerBook(self, this.#transport);
     // A member that has just joined knows the others only from the response to its request.
     const members = roster.raftMembers();
-    for (const member of members.length > 0 ? members : identity.members) this.#book.told(member);
+    for (const member of members.length > 0 ? members : identity.members) this.#addresses.told(member);
   }
 
   send(messages: readonly Message[]): void {
@@ -83,30 +83,30 @@ export class Peers {
 
   /** The address that a member has announced for itself; undefined when it has not announced any. */
   learnedAddress(id: MemberId): string | undefined {
-    return this.#book?.learnedAddress(id);
+    return this.#addresses?.learnedAddress(id);
   }
 
   /** Sets a new address for this member itself. */
   setAddress(address: string): void {
-    this.#book?.moved(address);
+    this.#addresses?.moved(address);
   }
 
   /** Adds a member that the log names, or changes its address. */
   set(member: RaftMember): void {
-    this.#book?.told(member);
+    this.#addresses?.told(member);
   }
 
   remove(id: MemberId): void {
     this.#contacts.forget(id);
-    if (id !== this.#deps.self) this.#book?.removed(id);
+    if (id !== this.#deps.self) this.#addresses?.removed(id);
   }
 
   /** Replaces the list of members: all others are removed. */
   replace(members: readonly RaftMember[]): void {
-    this.#book?.only(members);
+    this.#addresses?.only(members);
   }
 
-  /** Accepts nothing any more. What was sent last may still be on its way until {@link stop} resolves. */
+  /** Stops receiving messages. Outgoing ones may still be in flight until {@link stop} resolves. */
   end(): void {
     this.#inbox?.end();
   }

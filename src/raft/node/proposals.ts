@@ -64,17 +64,19 @@ export class Proposals<Local> {
     }
   }
 
+  /** Records that this member has become the leader. */
   leading(): void {
     this.#orphanedForTicks = undefined;
   }
 
+  /** Records that this member has lost leadership, which starts the timeout of its pending proposals. */
   ledNoMore(): void {
     this.#orphanedForTicks = 0;
   }
 
-  /** Advances the time. For `patienceTicks` after leadership was lost, the next leader may still commit the pending proposals. */
-  tick(patienceTicks: number): void {
-    if (this.#orphanedForTicks === undefined || ++this.#orphanedForTicks !== patienceTicks) return;
+  /** Advances the time. For `timeoutTicks` after leadership was lost, the next leader may still commit the pending proposals. */
+  tick(timeoutTicks: number): void {
+    if (this.#orphanedForTicks === undefined || ++this.#orphanedForTicks !== timeoutTicks) return;
     // The proposals are kept: if an entry is committed after all, the state machine gets the local data that were proposed with it.
     for (const newest of this.#byIndex.values()) rejectAll(newest, outcomeUnknown);
   }

@@ -49,7 +49,7 @@ export class RaftNode<Local> implements Raft<Local> {
   readonly #waiters = new AppliedWaiters();
   readonly #leadership: LeadershipControl;
   readonly #changes: MembershipChanges;
-  readonly #loss: LossNotice;
+  readonly #lostEntries: LossNotice;
   readonly #snapshots: StateSnapshots;
   readonly #replication: Replication<Local>;
   readonly #ticker: Ticker;
@@ -92,12 +92,12 @@ export class RaftNode<Local> implements Raft<Local> {
       retryTicks: Math.ceil(settings.electionTicks / 2),
       timeoutTicks: settings.readTimeoutTicks,
     });
-    this.#loss = new LossNotice(this.#core, log);
+    this.#lostEntries = new LossNotice(this.#core, log);
     const failed = (error: unknown) => this.#lifecycle.failed(error);
     this.#ticker = new Ticker(clock, settings.tickMs, () => this.#tick(), failed);
-    const around = { self: this.id, storage, stateMachine, clock, core: this.#core, roster: this.#roster, settings };
+    const common = { self: this.id, storage, stateMachine, clock, core: this.#core, roster: this.#roster, settings };
     this.#peers = new Peers({
-      ...around,
+      ...common,
       newestSnapshot: () => this.#snapshots.newest,
       wake: () => this.#replication.wakeNow(),
       removed: () => this.#lifecycle.removed("the other managers say so"),
@@ -105,10 +105,10 @@ export class RaftNode<Local> implements Raft<Local> {
     });
     const inUse = () => this.#peers.openSnapshots;
     const missed = (error: unknown) => log(`raft: no snapshot was made: ${(error as Error).message}`, "warning");
-    this.#snapshots = new StateSnapshots({ ...around, inUse, missed }, initial.snapshot, initial.entries);
+    this.#snapshots = new StateSnapshots({ ...common, inUse, missed }, initial.snapshot, initial.entries);
     this.#replication = new Replication<Local>(
       {
-        ...around,
+        ...common,
         sliceMs: settings.sliceMs,
         proposals: this.#proposals,
         reads: this.#reads,
@@ -118,7 +118,7 @@ export class RaftNode<Local> implements Raft<Local> {
         applied: (index) => this.#waiters.applied(index),
         restored: () => this.#membershipRestored(),
         passed: () => {
-          this.#loss.update();
+          this.#lostEntries.update();
           this.#leadership.announce(this.appliedIndex);
         },
         failed,
@@ -126,7 +126,7 @@ export class RaftNode<Local> implements Raft<Local> {
       initial.applied,
     );
     this.#leadership = new LeadershipControl({
-      ...around,
+      ...common,
       log,
       lifecycle: this.#lifecycle,
       peers: this.#peers,
@@ -135,7 +135,7 @@ export class RaftNode<Local> implements Raft<Local> {
       wake: () => this.#replication.wakeNow(),
     });
     this.#changes = new MembershipChanges({
-      ...around,
+      ...common,
       random,
       probe: options.probe ?? (async () => undefined),
       log,

@@ -19,7 +19,9 @@ interface Round {
   ticksSinceAsked: number;
 }
 
+/** The most reads that may wait. One round serves any number of them, so the limit is high and only bounds memory while no leader responds. */
 const MAX_READERS = 100_000;
+/** The random bytes that begin a read's context. With 64 bits, a collision between members or restarts is negligible. */
 const PREFIX_BYTES = 8;
 
 export class ReadBarriers {
@@ -89,13 +91,13 @@ export class ReadBarriers {
   tick(): void {
     if (this.#count === 0) return;
     if (this.#round?.asked && ++this.#round.ticksSinceAsked >= this.#retryTicks) this.#round.asked = false;
-    this.#waiting = this.#withoutLate(this.#waiting);
+    this.#waiting = this.#expireReaders(this.#waiting);
     if (this.#round) {
-      const readers = this.#withoutLate(this.#round.readers);
+      const readers = this.#expireReaders(this.#round.readers);
       this.#round = readers.length === 0 ? undefined : { ...this.#round, readers };
     }
     this.#confirmed = this.#confirmed.flatMap(({ index, readers }) => {
-      const left = this.#withoutLate(readers);
+      const left = this.#expireReaders(readers);
       return left.length === 0 ? [] : [{ index, readers: left }];
     });
   }
@@ -118,7 +120,7 @@ export class ReadBarriers {
     round.ticksSinceAsked = 0;
   }
 
-  #withoutLate(readers: readonly Reader[]): Reader[] {
+  #expireReaders(readers: readonly Reader[]): Reader[] {
     return readers.filter((reader) => {
       if (++reader.ageTicks < this.#timeoutTicks) return true;
       this.#count--;

@@ -41,7 +41,7 @@ export class Replication<Local> {
   #appliedIndex: number;
   #hasEnded = false;
 
-  /** @param appliedIndex the index up to which the state machine has applied the log already */
+  /** Connects the core to the log writer and the applier. @param appliedIndex the index up to which the state machine has applied the log already */
   constructor(dependencies: ReplicationDependencies<Local>, appliedIndex: number) {
     const { core, storage, stateMachine, clock, sliceMs, proposals, reads, snapshots, send, failed } = dependencies;
     this.#appliedIndex = appliedIndex;
@@ -119,7 +119,7 @@ export class Replication<Local> {
     return this.#writer.sync();
   }
 
-  /** Asks the core for nothing any more. */
+  /** Stops processing the core's Readys. */
   end(): void {
     this.#hasEnded = true;
     this.#driver.end();

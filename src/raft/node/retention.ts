@@ -36,7 +36,10 @@ export class EntrySizes {
     this.#last = index;
   }
 
-  /** @returns the lowest index from which on the log takes at most this number of bytes */
+  /**
+   * Finds how many of the newest entries fit into a size limit.
+   * @returns the lowest index from which on the log takes at most this number of bytes
+   */
   lowestWithin(maxBytes: number): number {
     let bytes = 0;
     for (let at = this.#sizes.length - 1; at >= 0; at--) {

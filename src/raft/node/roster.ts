@@ -86,13 +86,13 @@ export class Roster {
     if (!change) return { change: undefined, effects: [] };
     const parts = change.kind === "v1" ? [change.change] : change.change.changes;
     const context = decodeContext(change.change.context);
-    if (!parts.every((part) => this.#makesSense(part.type, part.nodeId))) return { change: undefined, effects: [] };
+    if (!parts.every((part) => this.#isValid(part.type, part.nodeId))) return { change: undefined, effects: [] };
     this.#list = undefined;
-    const effects = parts.flatMap((part) => this.#take(part.type, part.nodeId, context));
+    const effects = parts.flatMap((part) => this.#applyChange(part.type, part.nodeId, context));
     return { change, effects };
   }
 
-  #makesSense(type: ConfChangeType, id: MemberId): boolean {
+  #isValid(type: ConfChangeType, id: MemberId): boolean {
     if (id === NOBODY || this.#removed.has(id)) return false;
     const member = this.#members.get(id);
     // A learner is promoted to a voter by adding it again.
@@ -101,15 +101,15 @@ export class Roster {
     return member !== undefined;
   }
 
-  #take(type: ConfChangeType, id: MemberId, context: RaftMember | undefined): readonly RosterChange[] {
+  #applyChange(type: ConfChangeType, id: MemberId, context: RaftMember | undefined): readonly RosterChange[] {
     const known = this.#members.get(id);
     if (type === ConfChangeType.ConfChangeRemoveNode) {
       this.#members.delete(id);
       this.#removed.add(id);
       return known ? [{ kind: "removed", member: known }] : [];
     }
-    const told = context?.raftId === id ? context : undefined;
-    const member = told ?? known ?? { raftId: id, nodeId: "", addr: "", status: undefined };
+    const fromContext = context?.raftId === id ? context : undefined;
+    const member = fromContext ?? known ?? { raftId: id, nodeId: "", addr: "", status: undefined };
     this.#members.set(id, withoutStatus(member));
     return [{ kind: "set", member }];
   }

@@ -36,29 +36,41 @@ export interface RaftSettings extends Omit<RaftConfig, "id" | "random"> {
 const MIB = 1 << 20;
 
 export const DEFAULT_SETTINGS: RaftSettings = {
+  // With etcd's timing (heartbeats every 100 ms, elections after 1 s), a failed leader is replaced within about two seconds.
   tickMs: 100,
   electionTicks: 10,
   heartbeatTicks: 1,
+  // Larger messages have less overhead, but a heartbeat may have to wait behind one.
   maxMessageBytes: MIB / 2,
+  // The count is SwarmKit's. The bytes are half of the transport's queue for a peer, so that a full window fits into it.
   maxInflightMessages: 256,
   maxInflightBytes: 32 * MIB,
+  // This bounds the memory of a leader that cannot commit, and still leaves room for two full windows.
   maxUncommittedBytes: 64 * MIB,
+  // This is SwarmKit's limit for a transaction.
   maxEntryBytes: 1.5 * MIB,
+  // A long backlog is handed out in pages, each of which has room for two entries of the largest size.
   maxCommittedBytesPerReady: 4 * MIB,
   preVote: true,
   checkQuorum: true,
   readOnly: "safe",
   lazyCommit: true,
+  // The count is SwarmKit's. The bytes bound the log in memory, and its replay after a restart, when entries are large.
   snapshotEntries: 10_000,
   snapshotBytes: 64 * MIB,
+  // SwarmKit keeps 500 entries and no old snapshots. Up to ten times as many entries trade memory for sparing a lagging follower a snapshot.
   keepEntries: 500,
   keepEntriesForFollowers: 5000,
   keepBytes: 32 * MIB,
   keepSnapshots: 0,
   learnersFirst: true,
+  // Five election timeouts let a read outlast a change of leader.
   readTimeoutTicks: 50,
+  // SwarmKit also gives a stalled leader 30 s, and a joining member 5 s for its health check.
   wedgeTicks: 300,
   probeTimeoutMs: 5000,
+  // This bounds the memory for tiny proposals, which hardly count towards maxUncommittedBytes.
   maxPendingProposals: 65_536,
+  // A slice is a small fraction of a tick, so that applying entries does not delay heartbeats.
   sliceMs: 2,
 };

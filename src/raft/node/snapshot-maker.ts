@@ -41,9 +41,9 @@ export class SnapshotMaker {
    * @param compact discards what is not needed any more, once the snapshot is durable
    * @returns a promise that resolves when both are done; it is that of the current snapshot if one is being made already
    */
-  make(hold: () => HeldState, compact: (metadata: SnapshotMetadata) => Promise<void>): Promise<SnapshotResult> {
+  make(capture: () => HeldState, compact: (metadata: SnapshotMetadata) => Promise<void>): Promise<SnapshotResult> {
     if (this.#ended) return Promise.reject(stopped());
-    this.#current ??= this.#make(hold(), compact).finally(() => {
+    this.#current ??= this.#make(capture(), compact).finally(() => {
       this.#current = undefined;
     });
     return this.#current;
@@ -73,7 +73,7 @@ export class SnapshotMaker {
   }
 
   async #write(sink: SnapshotSink, parts: Iterable<Uint8Array>): Promise<number> {
-    const pace = new Pace(this.#clock, this.#sliceMs);
+    const timeSlice = new Pace(this.#clock, this.#sliceMs);
     let bytes = 0;
     try {
       for (const part of parts) {
@@ -81,7 +81,7 @@ export class SnapshotMaker {
         await sink.write(part);
         if (this.#ended) throw stopped();
         if (this.#superseded) throw new Error("a newer state came from the leader meanwhile");
-        await pace.rest();
+        await timeSlice.rest();
       }
       return bytes;
     } catch (error) {

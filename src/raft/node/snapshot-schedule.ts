@@ -5,8 +5,8 @@ import type { MemberId } from "../core/member-id.js";
 import { EntrySizes, keepFrom } from "./retention.js";
 import type { RaftSettings } from "./settings.js";
 
-/** The ticks until a failed snapshot is retried. */
-const REST_TICKS = 100;
+/** The ticks until a failed snapshot is retried, 10 s by default. Causes such as a full disk last, and each attempt may write the whole state. */
+const RETRY_TICKS = 100;
 /**
  * The most bytes that are written to a snapshot for each byte that was written to the log since the last one, so that a large state that
  * changes fast is not written over and over.
@@ -19,9 +19,10 @@ export class SnapshotSchedule {
   #newest: SnapshotMetadata;
   #newestBytes: number;
   #bytesSince = 0;
-  #restTicks = 0;
+  #backoffTicks = 0;
 
   /**
+   * Starts the schedule from the stored snapshot and log.
    * @param newestBytes the size of the newest snapshot
    * @param entries all entries of the log; those up to the snapshot are kept for slow followers
    */
@@ -65,19 +66,19 @@ export class SnapshotSchedule {
   }
 
   failed(): void {
-    this.#restTicks = REST_TICKS;
+    this.#backoffTicks = RETRY_TICKS;
   }
 
   tick(): void {
-    this.#restTicks--;
+    this.#backoffTicks--;
   }
 
   isDue(applied: number): boolean {
-    if (this.#restTicks > 0) return false;
+    if (this.#backoffTicks > 0) return false;
     const { snapshotEntries, snapshotBytes } = this.#settings;
     if (this.#bytesSince >= snapshotBytes) return true;
-    const isLongAgo = applied - this.#newest.index >= snapshotEntries;
-    return isLongAgo && this.#bytesSince * SNAPSHOT_BYTES_PER_LOG_BYTE >= this.#newestBytes;
+    const hasEnoughEntries = applied - this.#newest.index >= snapshotEntries;
+    return hasEnoughEntries && this.#bytesSince * SNAPSHOT_BYTES_PER_LOG_BYTE >= this.#newestBytes;
   }
 
   keepFrom(snapshotIndex: number, self: MemberId, followers: readonly FollowerStatus[]): number {

@@ -20,17 +20,20 @@ export class SnapshotFormatError extends Error {
   override readonly name = "SnapshotFormatError";
 }
 
+/** The wire types of the protobuf encoding. */
 enum Wire {
   Varint = 0,
   Fixed64 = 1,
   Bytes = 2,
   Fixed32 = 5,
 }
+/** The field numbers of docker.swarmkit.v1.Snapshot. */
 const VERSION = 1;
 const MEMBERSHIP = 2;
 const STORE = 3;
 
 const MAX_VARINT_BYTES = 10;
+/** The target size of a piece, which equals that of a snapshot file's frame, so that little of a large snapshot is in memory at a time. */
 const DEFAULT_PIECE_BYTES = 256 << 10;
 /** The largest valid field: no object is that large, so a greater length means corrupt data. */
 const MAX_FIELD_BYTES = 64 << 20;
@@ -76,7 +79,7 @@ export class SnapshotSplitter {
     if (this.#length > 0 || this.#storeLeft > 0) throw new SnapshotFormatError("the snapshot ends in the middle");
   }
 
-  /** @returns the number of bytes that were consumed; it also sets how many are needed to continue */
+  /** Yields the complete pieces in a buffer. @returns the number of bytes that were consumed; it also sets how many are needed to continue */
   *#parse(buffer: Uint8Array): Generator<SnapshotPiece, number> {
     let at = 0;
     /** The start of the objects that are not yielded yet. */

@@ -70,7 +70,7 @@ export class StateSnapshots {
     }
     const bytesBefore = this.#schedule.bytesSince;
     return this.#maker.make(
-      () => this.#hold(),
+      () => this.#capture(),
       (metadata) => this.#compact(metadata, bytesBefore),
     );
   }
@@ -100,10 +100,10 @@ export class StateSnapshots {
     return this.#maker.end();
   }
 
-  #hold(): HeldState {
+  #capture(): HeldState {
     const { roster, stateMachine } = this.#deps;
     const metadata = { index: this.#applied, term: this.#appliedTerm, confState: roster.confState };
-    return { metadata, parts: following(encodeMembership(roster.snapshot()), stateMachine.snapshot()) };
+    return { metadata, parts: prepend(encodeMembership(roster.snapshot()), stateMachine.snapshot()) };
   }
 
   async #compact(metadata: SnapshotMetadata, bytesBefore: number): Promise<void> {
@@ -119,7 +119,7 @@ export class StateSnapshots {
   }
 }
 
-function* following(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint8Array> {
+function* prepend(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint8Array> {
   yield first;
   yield* rest;
 }

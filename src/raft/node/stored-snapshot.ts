@@ -19,7 +19,7 @@ export async function readBack(
 ): Promise<ClusterSnapshot> {
   const members: ClusterSnapshot["members"][number][] = [];
   const removed: string[] = [];
-  const pace = new Pace(clock, sliceMs);
+  const timeSlice = new Pace(clock, sliceMs);
   async function* parts(): AsyncGenerator<Uint8Array> {
     for await (const piece of splitSnapshot(chunks)) {
       if (piece.kind === "membership") {
@@ -28,7 +28,7 @@ export async function readBack(
       } else {
         yield piece.bytes;
       }
-      await pace.rest();
+      await timeSlice.rest();
     }
   }
   const pieces = parts();

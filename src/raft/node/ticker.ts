@@ -4,7 +4,10 @@
  */
 import type { Clock } from "./clock.js";
 
-/** The most ticks that are made up for at once after a delay, so that small delays do not add up. */
+/**
+ * The most ticks that run at once after a delay. Two keep small delays from adding up, and are too few to exhaust an election timeout after a
+ * pause.
+ */
 const MAX_CATCH_UP = 2;
 
 export class Ticker {
@@ -16,7 +19,7 @@ export class Ticker {
   #cancel: (() => void) | undefined;
   #missed = 0;
 
-  /** @param failed called with the error that a tick has thrown */
+  /** Creates a ticker that is not started yet. @param failed called with the error that a tick has thrown */
   constructor(clock: Clock, tickMs: number, tick: () => void, failed: (error: unknown) => void) {
     this.#clock = clock;
     this.#tickMs = tickMs;

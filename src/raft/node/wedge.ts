@@ -5,26 +5,26 @@ import type { RaftNodeOptions } from "./options.js";
  * leadership. An applied entry is both committed and on this member's disk, so this also detects a disk that hangs.
  */
 export class Wedge {
-  #stuckTicks = 0;
-  #ticksSinceHandover = Number.POSITIVE_INFINITY;
+  #stalledTicks = 0;
+  #ticksSinceTransfer = Number.POSITIVE_INFINITY;
   #applied = 0;
 
   /**
    * Advances the time.
-   * @param patienceTicks the ticks without progress after which leadership is transferred, which happens at most once in twice that time
+   * @param timeoutTicks the ticks without progress after which leadership is transferred, which happens at most once in twice that time
    * @returns whether to transfer leadership now
    */
-  tick(patienceTicks: number, isLeading: boolean, applied: number, lastIndex: number): boolean {
-    this.#ticksSinceHandover++;
+  tick(timeoutTicks: number, isLeading: boolean, applied: number, lastIndex: number): boolean {
+    this.#ticksSinceTransfer++;
     if (!isLeading || applied !== this.#applied || applied === lastIndex) {
       this.#applied = applied;
-      this.#stuckTicks = 0;
+      this.#stalledTicks = 0;
       return false;
     }
-    this.#stuckTicks++;
-    if (this.#stuckTicks < patienceTicks || this.#ticksSinceHandover < 2 * patienceTicks) return false;
-    this.#stuckTicks = 0;
-    this.#ticksSinceHandover = 0;
+    this.#stalledTicks++;
+    if (this.#stalledTicks < timeoutTicks || this.#ticksSinceTransfer < 2 * timeoutTicks) return false;
+    this.#stalledTicks = 0;
+    this.#ticksSinceTransfer = 0;
     return true;
   }
 }

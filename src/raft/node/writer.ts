@@ -63,7 +63,7 @@ export class Writer {
           this.#output.failed(error);
         });
     } else {
-      this.#letOut();
+      this.#releaseDurable();
     }
     return installed;
   }
@@ -90,10 +90,10 @@ export class Writer {
 
   #durable(step: Step): void {
     step.isDurable = true;
-    this.#letOut();
+    this.#releaseDurable();
   }
 
-  #letOut(): void {
+  #releaseDurable(): void {
     let count = 0;
     while (count < this.#steps.length && this.#steps[count]!.isDurable) count++;
     if (count === 0) return;

@@ -25,8 +25,12 @@ import { counterNonce, deriveKey, SALT_BYTES, seal, TAG_BYTES, unseal } from "..
 import { padded } from "../wal/segment-name.js";
 
 export const FRAME_HEADER_BYTES = 8;
-/** The approximate size of a frame, into which chunks are gathered. A longer chunk gets a frame of its own. */
+/**
+ * The approximate size of a frame, into which chunks are gathered. A longer chunk gets a frame of its own. The size trades the cost per write
+ * against how long encrypting one frame blocks the event loop.
+ */
 export const FRAME_BYTES = 256 << 10;
+/** The largest chunk. It is far above any stored object, and bounds what a corrupt length can make a reader allocate. */
 export const MAX_CHUNK_BYTES = 64 << 20;
 /** The largest valid header. Real ones are always smaller, because a membership has tens of members, not thousands. */
 export const MAX_HEADER_BYTES = 64 << 10;

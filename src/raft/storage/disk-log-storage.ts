@@ -38,7 +38,9 @@ export interface SealedLogStorage extends LogStorage {
   rotateKey(): Promise<void>;
 }
 
+/** Segments are preallocated, read and removed as a whole, so their size trades unused space and memory at startup against frequent rollovers. */
 const SEGMENT_BYTES = 16 << 20;
+/** The size limit of a group commit, which trades fewer syncs against how long encrypting one record blocks the event loop. */
 const GROUP_BYTES = 1 << 20;
 /** The largest identity. It is limited because the header of each segment contains it. */
 const MAX_IDENTITY_BYTES = 64 << 10;
@@ -55,7 +57,7 @@ class DiskLogStorage implements SealedLogStorage {
   #writer: LogWriter | undefined;
   #snapshots: SnapshotFolder | undefined;
   /** The last of the tasks that remove files, which run one after the other. */
-  #chores: Promise<unknown> = Promise.resolve();
+  #cleanups: Promise<unknown> = Promise.resolve();
 
   constructor(options: LogStorageOptions) {
     this.#options = options;
@@ -105,8 +107,8 @@ class DiskLogStorage implements SealedLogStorage {
   }
 
   compact(snapshot: SnapshotMetadata, keepFrom: number, keepSnapshots: number): Promise<void> {
-    return this.#chore(async () => {
-      this.#needSnapshot(snapshot);
+    return this.#enqueueCleanup(async () => {
+      this.#requireSnapshot(snapshot);
       const { index, term } = snapshot;
       await this.#drop(Math.min(keepFrom, index + 1), { index, term });
       await this.#folder.removeOld(index, keepSnapshots);
@@ -116,10 +118,10 @@ class DiskLogStorage implements SealedLogStorage {
   }
 
   async installSnapshot(snapshot: SnapshotMetadata, hardState: AppendBatch["hardState"]): Promise<void> {
-    this.#needSnapshot(snapshot);
+    this.#requireSnapshot(snapshot);
     const { index, term } = snapshot;
     await this.#log.write({ entries: [], restart: snapshot, hardState }, true);
-    await this.#chore(async () => {
+    await this.#enqueueCleanup(async () => {
       await this.#drop(0, { index, term });
       await this.#options.disk.syncFolder();
       await this.#retireKeys();
@@ -128,7 +130,7 @@ class DiskLogStorage implements SealedLogStorage {
 
   async rotateKey(): Promise<void> {
     await this.#log.beginSegment();
-    await this.#chore(() => this.#retireKeys());
+    await this.#enqueueCleanup(() => this.#retireKeys());
   }
 
   stats(): LogStorageStats {
@@ -147,7 +149,7 @@ class DiskLogStorage implements SealedLogStorage {
   }
 
   async close(): Promise<void> {
-    await this.#chores.catch(() => undefined);
+    await this.#cleanups.catch(() => undefined);
     await this.#writer?.close();
   }
 
@@ -179,12 +181,12 @@ class DiskLogStorage implements SealedLogStorage {
     const lastRestart = segments.findLastIndex(({ hasRestart }) => hasRestart);
     const firstKept = segments.findIndex(({ maxIndex }, at) => at >= lastRestart && maxIndex >= keepFrom);
     const complete = this.#log.completeSegments();
-    const doomed = complete.slice(0, firstKept < 0 ? complete.length : firstKept);
-    const last = doomed.at(-1);
+    const obsolete = complete.slice(0, firstKept < 0 ? complete.length : firstKept);
+    const last = obsolete.at(-1);
     const firstSequence = last ? last.sequence + 1 : this.#log.kept.firstSequence;
     await this.#log.write({ entries: [], kept: { snapshot, firstSequence } }, true);
-    for (const { name } of doomed) await this.#options.disk.remove(name);
-    this.#log.forget(new Set(doomed.map(({ name }) => name)));
+    for (const { name } of obsolete) await this.#options.disk.remove(name);
+    this.#log.forget(new Set(obsolete.map(({ name }) => name)));
   }
 
   #retireKeys(): Promise<void> {
@@ -195,14 +197,14 @@ class DiskLogStorage implements SealedLogStorage {
     return new Set([...this.#log.keyIds(), ...this.#folder.keyIds()]);
   }
 
-  #needSnapshot(snapshot: SnapshotMetadata): void {
+  #requireSnapshot(snapshot: SnapshotMetadata): void {
     if (this.#folder.has(snapshot)) return;
     throw new SnapshotMissingError(`there is no snapshot ${snapshot.index} of term ${snapshot.term}`);
   }
 
-  #chore(action: () => Promise<void>): Promise<void> {
-    const done = this.#chores.then(action, action);
-    this.#chores = done.catch(() => undefined);
+  #enqueueCleanup(action: () => Promise<void>): Promise<void> {
+    const done = this.#cleanups.then(action, action);
+    this.#cleanups = done.catch(() => undefined);
     return done;
   }
 

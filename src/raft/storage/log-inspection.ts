@@ -39,9 +39,9 @@ export async function* readLogFolder({ disk, keyRing }: LogFolder): AsyncGenerat
   for (const file of names) {
     const named = parseSegmentName(file);
     if (!named) continue;
-    const place: SegmentPlace | undefined = yield* inspectSegment(file, await readWhole(disk, file), keyRing);
-    if (before && place) yield* checkOrder(file, before, place);
-    before = place ?? { sequence: named.sequence, previous: undefined, end: undefined };
+    const bounds: SegmentPlace | undefined = yield* inspectSegment(file, await readWhole(disk, file), keyRing);
+    if (before && bounds) yield* checkOrder(file, before, bounds);
+    before = bounds ?? { sequence: named.sequence, previous: undefined, end: undefined };
   }
   for (const file of names) if (!parseSnapshotName(file) && !parseSegmentName(file)) yield { kind: "other", file };
 }
@@ -64,7 +64,7 @@ async function* inspectSnapshot(disk: Disk, file: string, keyRing: LogFolder["ke
   let reader: SnapshotReader | undefined;
   let chunks = 0;
   let contentBytes = 0;
-  let trouble: LogItem | undefined;
+  let problem: LogItem | undefined;
   try {
     reader = await SnapshotReader.open(disk, file, keyRing);
     for await (const chunk of reader.chunks()) {
@@ -72,7 +72,7 @@ async function* inspectSnapshot(disk: Disk, file: string, keyRing: LogFolder["ke
       contentBytes += chunk.length;
     }
   } catch (error) {
-    trouble = itemOf(error, file);
+    problem = itemOf(error, file);
   } finally {
     await reader?.close();
   }
@@ -80,7 +80,7 @@ async function* inspectSnapshot(disk: Disk, file: string, keyRing: LogFolder["ke
     const { sizeBytes, keyId, metadata } = reader;
     yield { kind: "snapshot", file, sizeBytes, keyId, metadata, chunks, contentBytes };
   }
-  if (trouble) yield trouble;
+  if (problem) yield problem;
 }
 
 function itemOf(error: unknown, file: string): LogItem {

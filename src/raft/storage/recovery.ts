@@ -33,16 +33,16 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
     throw new LogDamagedError(found[0].name, 0, "it is a snapshot without a log: the segments are missing");
   }
   // A snapshot is valid when the log refers to it, or contains its last entry. Any other one came from a leader and was not installed.
-  const counting = found
+  const valid = found
     .filter((id) => id.index <= replay.kept.snapshot.index || replay.termAt(id.index) === id.term)
     .sort((a, b) => a.index - b.index);
-  const unnamed = found.filter((id) => !counting.includes(id)).map(({ name }) => name);
-  const newest = counting.at(-1);
+  const orphaned = found.filter((id) => !valid.includes(id)).map(({ name }) => name);
+  const newest = valid.at(-1);
   checkNewest(newest, replay.kept.snapshot);
   const notes: string[] = [];
   const snapshots: StoredSnapshot[] = [];
   let snapshot = NO_SNAPSHOT;
-  for (const id of counting) {
+  for (const id of valid) {
     const read = await readSnapshot(disk, id, keyRing, id === newest, notes);
     snapshots.push(read.stored);
     if (read.metadata) snapshot = read.metadata;
@@ -52,13 +52,13 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
     const { name, position } = log.last!;
     notes.push(`torn tail of ${log.tornBytes} bytes dropped: ${name} at ${position.endOffset}`);
   }
-  for (const name of unnamed) notes.push(`snapshot that was never installed removed: ${name}`);
+  for (const name of orphaned) notes.push(`snapshot that was never installed removed: ${name}`);
   for (const name of log.leftovers) notes.push(`segment that was compacted away removed: ${name}`);
   const { identity, hardState, entries } = replay;
   return {
     log,
     snapshots,
-    leftovers: [...names.filter((name) => name.endsWith(UNFINISHED)), ...unnamed, ...log.leftovers],
+    leftovers: [...names.filter((name) => name.endsWith(UNFINISHED)), ...orphaned, ...log.leftovers],
     state: {
       identity,
       hardState: { ...hardState, commit: Math.max(hardState.commit, snapshot.index) },

@@ -44,7 +44,7 @@ function textField(tag: number, value: string): Buffer {
   return Buffer.concat([Buffer.from([tag]), length, text]);
 }
 
-/** @returns the encoded length of the message itself, without its frame */
+/** Measures a message. @returns the encoded length of the message itself, without its frame */
 export function messageBytes(message: Message): number {
   if (isRare(message)) return Message.encode(message).finish().length;
   let bytes =

@@ -12,7 +12,10 @@ import { Peer, type PeerSettings } from "./peer.js";
 import { SnapshotSender } from "./snapshot-sender.js";
 import type { PeerStatus, Transport, TransportFactory, TransportHandler } from "./transport.js";
 
-/** The length of the random id that distinguishes the runs of a member. Each batch carries it. */
+/**
+ * The length of the random id that distinguishes the runs of a member. It is short, as every batch has it; 48 bits make a collision between two
+ * runs negligible.
+ */
 const INSTANCE_BYTES = 6;
 
 export interface GrpcTransportOptions {
@@ -39,9 +42,9 @@ export class GrpcTransport implements Transport {
   readonly #snapshotSender: SnapshotSender;
   readonly #peers = new Map<MemberId, Peer>();
   /** The removed peers that still get their queued messages. */
-  readonly #retiring = new Set<Peer>();
+  readonly #draining = new Set<Peer>();
   readonly #instance = randomBytes(INSTANCE_BYTES).toString("base64url");
-  #whenAllGone: (() => void) | undefined;
+  #onAllClosed: (() => void) | undefined;
   #isStopped = false;
 
   constructor(
@@ -98,7 +101,7 @@ export class GrpcTransport implements Transport {
     const peer = new Peer(id, address, this.#settings, {
       unreachable: () => this.#later(() => this.#handler.unreachable(id)),
       removedByPeer: () => this.#later(() => this.#handler.removedByPeers(id)),
-      gone: () => this.#gone(peer),
+      gone: () => this.#peerClosed(peer),
     });
     this.#peers.set(id, peer);
     peer.connect();
@@ -109,7 +112,7 @@ export class GrpcTransport implements Transport {
     if (!peer) return;
     this.#snapshotSender.cancel(id);
     this.#peers.delete(id);
-    this.#retiring.add(peer);
+    this.#draining.add(peer);
     peer.retire();
   }
 
@@ -132,9 +135,9 @@ export class GrpcTransport implements Transport {
     this.#isStopped = true;
     this.#snapshotSender.stop();
     for (const id of [...this.#peers.keys()]) this.removePeer(id);
-    if (this.#retiring.size === 0) return;
+    if (this.#draining.size === 0) return;
     await new Promise<void>((resolve) => {
-      this.#whenAllGone = resolve;
+      this.#onAllClosed = resolve;
     });
   }
 
@@ -145,8 +148,8 @@ export class GrpcTransport implements Transport {
     });
   }
 
-  #gone(peer: Peer): void {
-    this.#retiring.delete(peer);
-    if (this.#retiring.size === 0) this.#whenAllGone?.();
+  #peerClosed(peer: Peer): void {
+    this.#draining.delete(peer);
+    if (this.#draining.size === 0) this.#onAllClosed?.();
   }
 }

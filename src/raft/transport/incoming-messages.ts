@@ -29,7 +29,10 @@ export class IncomingMessages implements RequestListener<Buffer> {
   #isReceiptDue = false;
   #stopTimer: () => void = () => {};
 
-  /** @param admit called with the sender before any of its messages is accepted; throws a StatusError when the sender may not use the stream */
+  /**
+   * Accepts a stream and sends the greeting.
+   * @param admit called with the sender before any of its messages is accepted; throws a StatusError when the sender may not use the stream
+   */
   constructor(
     stream: ResponseStream<RaftBatchReceipt>,
     handler: TransportHandler,

@@ -25,8 +25,8 @@ export interface Batch {
 
 export class Outbox {
   readonly #limits: TransportLimits;
-  readonly #urgent = new Lane();
-  readonly #bulk = new Lane();
+  readonly #urgent = new MessageQueue();
+  readonly #bulk = new MessageQueue();
   #dropped = 0;
 
   constructor(limits: TransportLimits) {
@@ -51,13 +51,13 @@ export class Outbox {
     const size = messageBytes(message);
     const isUrgent = URGENT.has(message.type);
     if (isUrgent && this.#urgent.replaceHeartbeat(message, size)) return true;
-    const lane = isUrgent ? this.#urgent : this.#bulk;
+    const queue = isUrgent ? this.#urgent : this.#bulk;
     const { urgentMessages, queueMessages, queueBytes } = this.#limits;
-    if (lane.length >= (isUrgent ? urgentMessages : queueMessages) || (!isUrgent && lane.bytes + size > queueBytes)) {
+    if (queue.length >= (isUrgent ? urgentMessages : queueMessages) || (!isUrgent && queue.bytes + size > queueBytes)) {
       this.#dropped++;
       return false;
     }
-    lane.push(message, size);
+    queue.push(message, size);
     return true;
   }
 
@@ -82,7 +82,7 @@ export class Outbox {
 }
 
 /** A FIFO queue with operations of constant cost. */
-class Lane {
+class MessageQueue {
   #messages: Message[] = [];
   #sizes: number[] = [];
   #head = 0;

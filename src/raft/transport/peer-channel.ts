@@ -1,7 +1,4 @@
-/**
- * A gRPC channel that can be closed completely. grpc-js releases a connection only after it was established or has ended properly. With a
- * host that accepts connections and never responds, each attempt would leak a socket.
- */
+/** The gRPC channel to a peer, and the serializer and errors that the calls between peers share. */
 import type { Socket } from "node:net";
 import { type ChannelCredentials, type ChannelOptions, Client } from "@grpc/grpc-js";
 import { MANAGER_WINDOW_BYTES } from "../../api/flow-control.js";
@@ -20,12 +17,16 @@ const OPTIONS: ChannelOptions = {
   "grpc-node.flow_control_window": MANAGER_WINDOW_BYTES,
 };
 
+/**
+ * A gRPC channel that can be closed completely. grpc-js releases a connection only after it was established or has ended properly. With a host that
+ * accepts connections and never responds, each attempt would leak a socket.
+ */
 export class PeerChannel {
   readonly client: Client;
   readonly #sockets = new Set<Socket>();
   #isClosed = false;
 
-  /** @param address the peer's address as HOST:PORT */
+  /** Opens a channel with a connection of its own. @param address the peer's address as HOST:PORT */
   constructor(address: string, credentials: ChannelCredentials) {
     const watched = new WatchedCredentials(credentials, (socket) => this.#remember(socket));
     this.client = new Client(grpcTarget(address), watched, OPTIONS);

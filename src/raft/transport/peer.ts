@@ -46,10 +46,10 @@ export class Peer {
   #openedAt = 0;
   #attempt = 0;
   #refusal: string | undefined;
-  #stopPause: () => void = () => {};
-  #stopRetiring: () => void = () => {};
-  #isRetiring = false;
-  #isGone = false;
+  #cancelBackoff: () => void = () => {};
+  #cancelDrainTimer: () => void = () => {};
+  #isDraining = false;
+  #isClosed = false;
 
   constructor(id: MemberId, address: string, settings: PeerSettings, events: PeerEvents) {
     this.id = id;
@@ -99,7 +99,7 @@ export class Peer {
 
   /** Queues a message, which is sent with the next {@link flush}. */
   push(message: Message): void {
-    if (!this.#isRetiring && !this.#outbox.push(message)) this.#unreachable.report();
+    if (!this.#isDraining && !this.#outbox.push(message)) this.#unreachable.report();
   }
 
   flush(): void {
@@ -115,7 +115,7 @@ export class Peer {
 
   /** Closes the connection and opens another one. */
   redial(): void {
-    if (this.#isRetiring) return;
+    if (this.#isDraining) return;
     this.#disconnect();
     this.#attempt = 0;
     this.connect();
@@ -123,24 +123,24 @@ export class Peer {
 
   /** Reconnects at once, unless there is a connection already. */
   nudge(): void {
-    if (this.#channel || this.#isGone) return;
-    this.#stopPause();
+    if (this.#channel || this.#isClosed) return;
+    this.#cancelBackoff();
     this.connect();
   }
 
   /** Sends the queued messages for a short time, then closes the connection. */
   retire(): void {
-    if (this.#isRetiring) return;
-    this.#isRetiring = true;
-    this.#stopRetiring = this.#settings.clock.after(this.#settings.limits.drainMs, () => this.close());
+    if (this.#isDraining) return;
+    this.#isDraining = true;
+    this.#cancelDrainTimer = this.#settings.clock.after(this.#settings.limits.drainMs, () => this.close());
     if (this.#outbox.messages === 0) this.#drained();
   }
 
   close(): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
-    this.#isRetiring = true;
-    this.#stopRetiring();
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#isDraining = true;
+    this.#cancelDrainTimer();
     this.#unreachable.stop();
     this.#disconnect();
     this.#outbox.clear();
@@ -150,11 +150,11 @@ export class Peer {
   #opened(): void {
     this.#isConnected = true;
     this.#openedAt = this.#settings.clock.now();
-    if (this.#isRetiring && this.#outbox.messages === 0) this.#drained();
+    if (this.#isDraining && this.#outbox.messages === 0) this.#drained();
   }
 
   #drained(): void {
-    if (!this.#isRetiring) return;
+    if (!this.#isDraining) return;
     if (this.#stream?.isOpen) this.#stream.finish();
     else if (!this.#calls?.isBusy) this.close();
   }
@@ -188,31 +188,31 @@ export class Peer {
 
   #failed(end: StreamEnd): void {
     const { clock, limits, random, log } = this.#settings;
-    const stood = this.#isConnected;
+    const wasConnected = this.#isConnected;
     const isRepeated = this.#refusal !== undefined && this.#refusal === end.details;
     this.#refusal = end.code === status.FAILED_PRECONDITION ? end.details : undefined;
-    if (this.#isRetiring) {
+    if (this.#isDraining) {
       this.close();
       return;
     }
     // A broken connection and an unreachable peer are logged once, not at every attempt.
-    const isNews = !isRepeated && (stood || this.#attempt === 0);
-    const what = stood ? `the connection to ${this.#name} broke` : `${this.#name} cannot be reached`;
-    if (isNews) log(`raft: ${what}: ${end.details}`, "warning");
-    if (stood && clock.now() - this.#openedAt > limits.lastPauseMs) this.#attempt = 0;
+    const shouldLog = !isRepeated && (wasConnected || this.#attempt === 0);
+    const what = wasConnected ? `the connection to ${this.#name} broke` : `${this.#name} cannot be reached`;
+    if (shouldLog) log(`raft: ${what}: ${end.details}`, "warning");
+    if (wasConnected && clock.now() - this.#openedAt > limits.lastPauseMs) this.#attempt = 0;
     this.#disconnect();
     this.#outbox.clear();
     if (saysRemoved(end)) this.#events.removedByPeer();
     this.#unreachable.report();
     // The event handlers may have closed this peer.
-    if (this.#isGone) return;
+    if (this.#isClosed) return;
     const range = { firstMs: limits.firstPauseMs, maxMs: limits.lastPauseMs };
     const pauseMs = exponentialBackoffMs(range, this.#attempt++, random());
-    this.#stopPause = clock.after(pauseMs, () => this.connect());
+    this.#cancelBackoff = clock.after(pauseMs, () => this.connect());
   }
 
   #disconnect(): void {
-    this.#stopPause();
+    this.#cancelBackoff();
     this.#stream?.close();
     this.#calls?.close();
     this.#channel?.close();

@@ -8,10 +8,10 @@ import type { Sender } from "./incoming-messages.js";
 import type { TransportClock } from "./limits.js";
 
 /**
- * The time after the start of this member in which the others reconnect. Meanwhile, a member at the address in the log takes
- * precedence, unless that address does not answer.
+ * The time after the start of this member in which the others reconnect. Meanwhile, a member at the address in the log takes precedence, unless
+ * that address does not answer. It spans a connect timeout and several of the longest reconnect backoffs.
  */
-const SETTLING_MS = 5000;
+const STARTUP_GRACE_MS = 5000;
 
 export interface KnownMembers {
   /** Returns the address of a member according to the log; undefined when it is not known. */
@@ -24,7 +24,7 @@ export class Senders {
   readonly #clock: TransportClock;
   readonly #members: KnownMembers;
   readonly #present = new Map<MemberId, Sender>();
-  #begunMs = 0;
+  #startedMs = 0;
 
   constructor(clock: TransportClock, members: KnownMembers) {
     this.#clock = clock;
@@ -34,7 +34,7 @@ export class Senders {
   /** Forgets all senders, because this member starts or stops. */
   begin(): void {
     this.#present.clear();
-    this.#begunMs = this.#clock.now();
+    this.#startedMs = this.#clock.now();
   }
 
   /**
@@ -52,7 +52,7 @@ export class Senders {
     }
     const { resolveAddress, isAway = () => false } = this.#members;
     const known = resolveAddress(id);
-    const isEarly = this.#clock.now() - this.#begunMs < SETTLING_MS && !isAway(id);
+    const isEarly = this.#clock.now() - this.#startedMs < STARTUP_GRACE_MS && !isAway(id);
     if (!first && isEarly && address !== "" && known !== undefined && known !== address) {
       throw unavailable(`member ${id} was at ${known}, and may come from there: try again in some seconds`);
     }

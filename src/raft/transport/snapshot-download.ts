@@ -6,7 +6,7 @@ import { RaftSnapshotChunk } from "../../api/generated/tswarm/v1/raft.js";
 import { aborted, invalidArgument, StatusError } from "../../api/status-error.js";
 import { MAX_CHUNK_BYTES } from "./limits.js";
 
-/** The space for the message fields around a full chunk. */
+/** The allowance for the message fields around a full chunk. It is generous, since they hold little more than the ids of the members. */
 const FRAME_BYTES = 64 << 10;
 
 export interface Download {

@@ -1,6 +1,9 @@
 /** Joins and splits a snapshot's parts into pieces of equal size, so that there are few messages and none is too large. */
 
-/** @returns the pieces as lists of views, which together are the chunks; all but the last have `pieceBytes` */
+/**
+ * Joins and splits a snapshot's chunks into pieces of equal size, so that there are few messages and none is too large.
+ * @returns the pieces as lists of views, which together are the chunks; all but the last have `pieceBytes`
+ */
 export async function* snapshotPieces(
   chunks: AsyncIterable<Uint8Array>,
   pieceBytes: number,

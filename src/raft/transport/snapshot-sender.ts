@@ -26,7 +26,7 @@ export class SnapshotSender {
   readonly #destinationOf: (id: MemberId) => Destination;
   /** The deliveries in the order in which they start. */
   readonly #deliveries = new Map<MemberId, Delivery>();
-  #underWay = 0;
+  #inFlight = 0;
   #isStopped = false;
 
   constructor(settings: PeerSettings, handler: SnapshotSenderEvents, destinationOf: (id: MemberId) => Destination) {
@@ -68,7 +68,7 @@ export class SnapshotSender {
 
   #next(): void {
     for (const delivery of this.#deliveries.values()) {
-      if (this.#underWay >= this.#settings.limits.snapshots) return;
+      if (this.#inFlight >= this.#settings.limits.snapshots) return;
       if (!delivery.isUnderWay) void this.#run(delivery);
     }
   }
@@ -76,7 +76,7 @@ export class SnapshotSender {
   async #run(delivery: Delivery): Promise<void> {
     const { id } = delivery;
     delivery.isUnderWay = true;
-    this.#underWay++;
+    this.#inFlight++;
     let error: unknown;
     try {
       // The caller of send must not get a callback before its call has returned.
@@ -85,7 +85,7 @@ export class SnapshotSender {
     } catch (reason) {
       error = reason;
     }
-    this.#underWay--;
+    this.#inFlight--;
     // The result of a replaced delivery is not reported.
     if (this.#deliveries.get(id) === delivery) {
       this.#deliveries.delete(id);

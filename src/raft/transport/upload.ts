@@ -13,7 +13,7 @@ export class Upload {
   #waiting: { resolve(): void; reject(error: Error): void; readonly isForAnswer: boolean } | undefined;
   #stopTimer: () => void = () => {};
 
-  /** @param stallMs the time that each message, and the response, may take */
+  /** Opens the stream. @param stallMs the time that each message, and the response, may take */
   constructor(client: Client, path: string, clock: TransportClock, stallMs: number) {
     this.#clock = clock;
     this.#stallMs = stallMs;

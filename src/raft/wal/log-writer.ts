@@ -24,23 +24,28 @@ export interface LogWriterOptions {
   readonly syncTimes: SyncTimes;
 }
 
-const KEPT = 1024;
+/** The number of sync durations that are kept: enough for a 99th percentile, and cheap to sort for each status request. */
+const MAX_SAMPLES = 1024;
 
 /** Records how long the last durable writes took. */
 export class SyncTimes {
-  readonly #ms = new Float64Array(KEPT);
+  readonly #ms = new Float64Array(MAX_SAMPLES);
   #count = 0;
 
   add(ms: number): void {
-    this.#ms[this.#count++ % KEPT] = ms;
+    this.#ms[this.#count++ % MAX_SAMPLES] = ms;
   }
 
-  /** @param share the percentile in [0, 1]: 0.5 is the median @returns the duration, or 0 when nothing was recorded */
+  /**
+   * Computes a percentile of the recent sync durations.
+   * @param share the percentile in [0, 1]: 0.5 is the median
+   * @returns the duration, or 0 when nothing was recorded
+   */
   percentile(share: number): number {
-    const held = Math.min(this.#count, KEPT);
-    if (held === 0) return 0;
-    const sorted = this.#ms.slice(0, held).sort();
-    return sorted[Math.min(held - 1, Math.floor(share * held))]!;
+    const samples = Math.min(this.#count, MAX_SAMPLES);
+    if (samples === 0) return 0;
+    const sorted = this.#ms.slice(0, samples).sort();
+    return sorted[Math.min(samples - 1, Math.floor(share * samples))]!;
   }
 }
 

@@ -19,6 +19,7 @@ export interface SnapshotPosition {
   readonly term: number;
 }
 
+/** The point up to which the log was compacted. */
 export interface Kept {
   /** The snapshot that the log depends on; its index is 0 when there is none. */
   readonly snapshot: SnapshotPosition;

@@ -39,7 +39,7 @@ export interface SegmentEnd {
   readonly position: PreviousSegment;
 }
 
-interface Named {
+interface SegmentFile {
   readonly name: string;
   readonly sequence: number;
 }
@@ -54,15 +54,15 @@ export async function recoverLog(
   // Individual removed segments may reappear after a crash, so only the newest sequence without a gap is used.
   let start = Math.max(0, all.length - 1);
   while (start > 0 && all[start - 1]!.sequence === all[start]!.sequence - 1) start--;
-  const row = all.slice(start);
+  const consecutive = all.slice(start);
   const segments: SegmentSummary[] = [];
   let replay: Replay | undefined;
   let last: OpenedSegment | undefined;
   let tornBytes = 0;
-  let next = row[0] && (await openSegment(disk, row[0].name, keyRing));
+  let next = consecutive[0] && (await openSegment(disk, consecutive[0].name, keyRing));
   while (next) {
     const segment: OpenedSegment = next;
-    const successor = row[segments.length + 1];
+    const successor = consecutive[segments.length + 1];
     next = successor && (await openSegment(disk, successor.name, keyRing));
     replay ??= new Replay(segment.state);
     const reading = { segment, replay, maxIndex: 0, hasRestart: false };
@@ -80,8 +80,8 @@ export async function recoverLog(
     last = segment;
   }
   replay ??= new Replay(EMPTY);
-  if (row[0] && replay.kept.firstSequence < row[0].sequence) {
-    throw new LogDamagedError(row[0].name, 0, `segment ${row[0].sequence - 1} before it is missing`);
+  if (consecutive[0] && replay.kept.firstSequence < consecutive[0].sequence) {
+    throw new LogDamagedError(consecutive[0].name, 0, `segment ${consecutive[0].sequence - 1} before it is missing`);
   }
   return {
     replay,
@@ -97,7 +97,7 @@ export async function recoverLog(
 }
 
 /** Returns the segments among the files, in sequence. @throws LogDamagedError when two have the same sequence number */
-function segmentsAmong(names: readonly string[]): Named[] {
+function segmentsAmong(names: readonly string[]): SegmentFile[] {
   const all = names
     .flatMap((name) => {
       const parsed = parseSegmentName(name);
@@ -110,7 +110,7 @@ function segmentsAmong(names: readonly string[]): Named[] {
   return all;
 }
 
-interface Reading {
+interface SegmentReplay {
   readonly segment: OpenedSegment;
   readonly replay: Replay;
   maxIndex: number;
@@ -122,7 +122,7 @@ interface Reading {
  * is a mark, zeros or an interrupted write.
  * @throws LogDamagedError
  */
-function readComplete(reading: Reading, next: OpenedSegment): void {
+function readComplete(reading: SegmentReplay, next: OpenedSegment): void {
   const { segment } = reading;
   const { previous } = next.state;
   while (segment.number < previous.records) {
@@ -143,7 +143,7 @@ function readComplete(reading: Reading, next: OpenedSegment): void {
 }
 
 /** Reads the last segment. @returns the size of a torn write at its end @throws LogDamagedError */
-function readLast(reading: Reading): number {
+function readLast(reading: SegmentReplay): number {
   const { segment } = reading;
   for (;;) {
     const found = segment.look();
@@ -156,7 +156,7 @@ function readLast(reading: Reading): number {
   }
 }
 
-function takeRecord(reading: Reading, header: RecordHeader): void {
+function takeRecord(reading: SegmentReplay, header: RecordHeader): void {
   const { segment, replay } = reading;
   const { offset } = segment;
   const content = segment.take(header);

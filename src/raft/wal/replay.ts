@@ -13,7 +13,7 @@ export class Replay {
   /** The entries, consecutive and up to {@link lastIndex}. */
   entries: Entry[] = [];
 
-  /** @param start the state in the header of the first segment */
+  /** Starts a replay at the oldest segment. @param start the state in the header of the first segment */
   constructor(start: Omit<SegmentState, "previous">) {
     ({ hardState: this.hardState, identity: this.identity, kept: this.kept, lastIndex: this.lastIndex } = start);
   }

@@ -1,6 +1,6 @@
 /**
- * The header of a segment. It names the key with which the segment is sealed, and has everything that is needed to start reading the log
- * here, so that the segments before it can be removed.
+ * The file name and the header of a segment. The header names the key with which the segment is sealed, and has everything that is needed to start
+ * reading the log here, so that the segments before it can be removed.
  *
  *      0  magic "tswarmWL"
  *      8  version, u32                     all numbers little-endian

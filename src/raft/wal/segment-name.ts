@@ -1,7 +1,8 @@
 /** The file names of a log. Their numbers are decimal with 16 digits, so that the names sort in sequence. */
 
-const DIGITS = 16;
-const SEGMENT = /^(\d{16})-(\d{16})\.wal$/;
+/** Numbers in file names are padded to the 16 digits of the largest safe integer, so that the names sort in sequence. */
+const NAME_DIGITS = 16;
+const SEGMENT_NAME = /^(\d{16})-(\d{16})\.wal$/;
 /** The suffix of files that are not complete yet. A crash may leave such a file behind, and it is not needed. */
 export const UNFINISHED = ".new";
 
@@ -14,10 +15,11 @@ export function segmentName(sequence: number, firstIndex: number): string {
 }
 
 export function parseSegmentName(name: string): { readonly sequence: number; readonly firstIndex: number } | undefined {
-  const match = SEGMENT.exec(name);
+  const match = SEGMENT_NAME.exec(name);
   return match ? { sequence: Number(match[1]), firstIndex: Number(match[2]) } : undefined;
 }
 
+/** Formats a number for the name of a segment or snapshot. */
 export function padded(value: number): string {
-  return String(value).padStart(DIGITS, "0");
+  return String(value).padStart(NAME_DIGITS, "0");
 }

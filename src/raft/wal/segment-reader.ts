@@ -36,6 +36,7 @@ export class OpenedSegment {
     return this.#hash.copy().digest();
   }
 
+  /** Scans the current offset without advancing. */
   look(): Found {
     return lookAt(this.bytes, this.offset, this.number);
   }

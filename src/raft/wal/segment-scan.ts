@@ -27,6 +27,7 @@ import {
 } from "./record.js";
 import { SECTOR_BYTES } from "./segment-header.js";
 
+/** What a scan has found at an offset of a segment. */
 export type Found =
   | { readonly kind: "record"; readonly header: RecordHeader }
   /** The end of the records: there are only zeros from here on. */
@@ -38,7 +39,7 @@ export type Found =
 /** Determines what is at an offset. @param segment the whole file @param number the number of the record that is expected at the offset */
 export function lookAt(segment: Buffer, offset: number, number: number): Found {
   const header = parseRecordHeader(segment, offset);
-  if (header) return lookAtRecord(segment, offset, number, header);
+  if (header) return scanRecord(segment, offset, number, header);
   const headerEnd = Math.min(offset + RECORD_HEADER_BYTES, segment.length);
   if (!hasBlankSector(segment, offset, headerEnd)) {
     return { kind: "damage", reason: "the header of a record fails its checksum" };
@@ -50,7 +51,7 @@ export function lookAt(segment: Buffer, offset: number, number: number): Found {
   return { kind: "torn", bytes: end - offset };
 }
 
-function lookAtRecord(segment: Buffer, offset: number, number: number, header: RecordHeader): Found {
+function scanRecord(segment: Buffer, offset: number, number: number, header: RecordHeader): Found {
   if (header.number !== number && !isContinuation(header)) {
     return { kind: "damage", reason: `record ${header.number} stands where record ${number} belongs` };
   }
@@ -98,4 +99,5 @@ function isZero(segment: Buffer, start: number, end: number): boolean {
   return segment.compare(BLOCK, 0, end - start, start, end) === 0;
 }
 
+/** Zeros to compare with, so that the unused megabytes of a segment are skipped in few native calls. */
 const BLOCK = Buffer.alloc(1 << 16);

@@ -4,10 +4,10 @@ import { laterKept, type RecordContent } from "./record-content.js";
 
 /** The most bytes that may wait. It is far more than a member accepts, so exceeding it means that the disk has stalled. */
 const MAX_WAITING_BYTES = 1 << 30;
-/** The overhead of an entry in addition to its data. */
+/** An upper estimate of what an entry's term, index, type and framing add to its data. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
-interface Waiting {
+interface QueuedWrite {
   readonly content: RecordContent;
   readonly bytes: number;
   readonly mustSync: boolean;
@@ -25,14 +25,14 @@ export interface WriteGroup {
 
 export class WriteQueue {
   readonly #maxGroupBytes: number;
-  #waiting: Waiting[] = [];
+  #waiting: QueuedWrite[] = [];
   #waitingBytes = 0;
   /** The items that were taken and are not settled yet. */
-  #taken: Waiting[] = [];
+  #taken: QueuedWrite[] = [];
   /** The hard state after the items that were taken. */
   #hardState: HardState;
   /** Whether {@link #hardState} was deferred, because it did not justify a write of its own. It is written with the next record. */
-  #isPutOff = false;
+  #isDeferred = false;
 
   constructor(maxGroupBytes: number, hardState: HardState) {
     this.#maxGroupBytes = maxGroupBytes;
@@ -77,11 +77,11 @@ export class WriteQueue {
     this.#waitingBytes -= bytes;
     const merged = this.#merge(this.#taken);
     if (mustSync) {
-      const content = this.#isPutOff ? { hardState: this.#hardState, ...merged } : merged;
-      this.#isPutOff = false;
+      const content = this.#isDeferred ? { hardState: this.#hardState, ...merged } : merged;
+      this.#isDeferred = false;
       return { content, rolls };
     }
-    if (merged.hardState) this.#isPutOff = true;
+    if (merged.hardState) this.#isDeferred = true;
     return { content: undefined, rolls };
   }
 
@@ -104,7 +104,7 @@ export class WriteQueue {
    * Splits a large batch. The first part has the term and the vote, so that the log never has an entry of a term that the member does not
    * know. The last part has the commit index.
    */
-  #addInParts({ entries, hardState, ...rest }: RecordContent, rolls: boolean, outcome: Waiting["outcome"]): void {
+  #addInParts({ entries, hardState, ...rest }: RecordContent, rolls: boolean, outcome: QueuedWrite["outcome"]): void {
     const parts = split(entries, this.#maxGroupBytes);
     const early = hardState && { ...hardState, commit: EARLIER_COMMIT };
     for (const [at, part] of parts.entries()) {
@@ -119,7 +119,7 @@ export class WriteQueue {
     }
   }
 
-  #merge(taken: readonly Waiting[]): RecordContent {
+  #merge(taken: readonly QueuedWrite[]): RecordContent {
     let merged: RecordContent | undefined;
     for (const { content } of taken) {
       const { hardState } = content;

@@ -112,7 +112,7 @@ export class KeyFile implements KeyRing {
     });
   }
 
-  /** @param next returns the new key ring; undefined when nothing changes */
+  /** Stores a change after all earlier ones, then applies it in memory. @param next returns the new key ring; undefined when nothing changes */
   #change(
     next: (ring: MemoryKeyRing) => MemoryKeyRing | undefined,
     lock?: { readonly kek: Uint8Array | undefined; readonly version: number },

@@ -25,7 +25,7 @@ export function makeDataKey(random: (bytes: number) => Uint8Array = randomBytes)
   return dataKey(Buffer.from(random(DATA_KEY_BYTES)));
 }
 
-/** @throws RangeError when the key has another length */
+/** Pairs the bytes of a key with the id that is derived from them. @throws RangeError when the key has another length */
 export function dataKey(bytes: Uint8Array): DataKey {
   if (bytes.length !== DATA_KEY_BYTES)
     throw new RangeError(`a data key has ${DATA_KEY_BYTES} bytes, not ${bytes.length}`);

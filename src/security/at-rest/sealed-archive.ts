@@ -17,7 +17,7 @@ import { counterNonce, deriveKey, SALT_BYTES, seal, TAG_BYTES, unseal } from "./
 const MAGIC = Buffer.from("tswarm backup 1\n");
 const PURPOSE = "tswarm backup";
 const HEAD_BYTES = 5;
-/** The most bytes of a file in one frame. */
+/** The most bytes of a file in one frame. A frame is compressed and authenticated as a whole, so this bounds the memory of a backup or restore. */
 const PART_BYTES = 1 << 20;
 /** The most bytes of a frame: deflating makes data longer by no more than a few bytes for each 16 KiB. */
 const MAX_FRAME_BYTES = PART_BYTES + (64 << 10) + TAG_BYTES;

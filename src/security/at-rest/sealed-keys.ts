@@ -14,6 +14,7 @@ import { LogLockedError } from "./locked-error.js";
 import { counterNonce, deriveKey, SALT_BYTES, seal, unseal } from "./sealing.js";
 
 const VERSION = 1;
+/** The length of the key check value. With 128 bits, the chance that a wrong KEK passes is negligible. */
 const CHECK_BYTES = 16;
 /** The nonce can be constant, since each key is used once: the salt is new in each text. */
 const NONCE = counterNonce(0);
@@ -54,7 +55,10 @@ export function isSealed(contents: string, path: string): boolean {
   return parse(contents, path).sealed !== undefined;
 }
 
-/** @throws LogLockedError without the KEK, or with a wrong one; KeyFileError when the file is damaged */
+/**
+ * Decodes a key file, and decrypts it if it is sealed.
+ * @throws LogLockedError without the KEK, or with a wrong one; KeyFileError when the file is damaged
+ */
 export function decodeKeys(contents: string, kek: Uint8Array | undefined, path: string): StoredKeys {
   const { sealed, keys, ...open } = parse(contents, path);
   const plain = sealed ? openSealed(open, sealed, kek, path) : keys;
@@ -65,7 +69,7 @@ export function decodeKeys(contents: string, kek: Uint8Array | undefined, path: 
   return { keys: stored, currentId: open.current, kekVersion: open.kekVersion };
 }
 
-interface OpenFields {
+interface PlaintextFields {
   readonly version: number;
   readonly kekVersion: number;
   readonly current: string;
@@ -79,7 +83,7 @@ interface SealedFields {
 }
 
 function openSealed(
-  open: OpenFields,
+  open: PlaintextFields,
   { salt, check, keys }: SealedFields,
   kek: Uint8Array | undefined,
   path: string,
@@ -99,22 +103,22 @@ function openSealed(
 function parse(
   contents: string,
   path: string,
-): OpenFields & { readonly sealed: SealedFields | undefined; readonly keys: Buffer[] } {
+): PlaintextFields & { readonly sealed: SealedFields | undefined; readonly keys: Buffer[] } {
   const fields = parseJson(contents, path);
   const { version, kekVersion, current, ids, keys, sealed } = fields as Record<string, unknown>;
   if (version !== VERSION)
     throw new KeyFileError(path, `is of version ${String(version).slice(0, 20)}, not ${VERSION}`);
   const damaged = () => new KeyFileError(path, "is damaged: a field is missing, or is not what it should be");
-  if (!Number.isSafeInteger(kekVersion) || typeof current !== "string" || !isTexts(ids)) throw damaged();
+  if (!Number.isSafeInteger(kekVersion) || typeof current !== "string" || !isStringArray(ids)) throw damaged();
   const open = { version, kekVersion: kekVersion as number, current, ids };
   if (sealed === undefined) {
-    if (!isTexts(keys) || keys.length !== ids.length) throw damaged();
+    if (!isStringArray(keys) || keys.length !== ids.length) throw damaged();
     const bytes = keys.map((key) => Buffer.from(key, "base64"));
     if (bytes.some(({ length }) => length !== DATA_KEY_BYTES)) throw damaged();
     return { ...open, sealed: undefined, keys: bytes };
   }
   const { salt, check, keys: box } = (sealed ?? {}) as Record<string, unknown>;
-  if (!isTexts([salt, check, box])) throw damaged();
+  if (!isStringArray([salt, check, box])) throw damaged();
   const [saltBytes, checkBytes, boxBytes] = [salt, check, box].map((part) => Buffer.from(part as string, "base64"));
   return { ...open, sealed: { salt: saltBytes!, check: checkBytes!, keys: boxBytes! }, keys: [] };
 }
@@ -131,7 +135,7 @@ function parseJson(contents: string, path: string): object {
   return fields;
 }
 
-function isTexts(value: unknown): value is string[] {
+function isStringArray(value: unknown): value is string[] {
   return Array.isArray(value) && value.every((one) => typeof one === "string");
 }
 

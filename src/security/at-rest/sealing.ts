@@ -1,8 +1,10 @@
 /** Seals data by AES-256-GCM with keys that are derived for one use each (NIST SP 800-38D; HKDF: RFC 5869). */
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 
+/** The full 128-bit tag and, below, the 96-bit nonce that NIST SP 800-38D recommends for GCM. */
 export const TAG_BYTES = 16;
 const NONCE_BYTES = 12;
+/** With 128 random bits of salt, the chance that two files get the same derived key is negligible. */
 export const SALT_BYTES = 16;
 
 const ALGORITHM = "aes-256-gcm";
@@ -35,7 +37,10 @@ export function seal(key: Uint8Array, nonce: Uint8Array, associated: Uint8Array,
   return sealed;
 }
 
-/** @returns the plain text; undefined when it was sealed with another key, nonce or associated data, or has changed since */
+/**
+ * Authenticates and decrypts sealed data.
+ * @returns the plain text; undefined when it was sealed with another key, nonce or associated data, or has changed since
+ */
 export function unseal(
   key: Uint8Array,
   nonce: Uint8Array,

@@ -1,10 +1,10 @@
 /**
- * Formats and parses a key encryption key as people keep it: `SWMKEY-1-` and base64 (RFC 4648 section 4, without padding), as in SwarmKit's
- * `manager/encryption`.
+ * Formats and parses a key encryption key as users keep it: `SWMKEY-1-` and base64 (RFC 4648 section 4, without padding), as in SwarmKit's
+ * `manager/encryption`. Also defines the error for data that stay locked.
  */
 import { randomBytes } from "node:crypto";
 
-/** The length of a key encryption key in bytes. */
+/** The length of a key encryption key in bytes, which is that of an AES-256 key. */
 export const KEK_BYTES = 32;
 
 const PREFIX = "SWMKEY-1-";

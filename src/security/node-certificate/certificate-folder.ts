@@ -24,7 +24,7 @@ export function certificateFolderAt(path: string): CertificateFolder {
     path,
     read: (name) => textFileAt(join(path, name)).read(),
     async replace(name, contents) {
-      await closeToOthers(path);
+      await restrictToOwner(path);
       await textFileAt(join(path, name)).replace(contents);
     },
     async remove(name) {
@@ -40,7 +40,7 @@ export function certificateFolderAt(path: string): CertificateFolder {
 }
 
 /** Restricts an existing folder to its owner. A new one is created so. */
-async function closeToOthers(path: string): Promise<void> {
+async function restrictToOwner(path: string): Promise<void> {
   try {
     const { mode } = await stat(path);
     if ((mode & PERMISSIONS) !== FOLDER_MODE) await chmod(path, FOLDER_MODE);

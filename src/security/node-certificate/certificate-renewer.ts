@@ -24,7 +24,10 @@ export interface CertificateRenewerOptions {
 
 /** The time limit of an attempt. It is longer than a manager takes to sign, with an external authority and a change of leaders. */
 const MAX_ATTEMPT_MS = 120_000;
-/** After a failure managers are not asked more often than this, even when a renewal is requested over and over. */
+/**
+ * After a failure managers are not asked more often than this, even when a renewal is requested over and over. It equals the shortest regular
+ * backoff.
+ */
 const MIN_RETRY_MS = 2_500;
 /**
  * The shortest time between two renewals. A new certificate may be close to its end already, as when its root is, and must not be renewed
@@ -66,10 +69,7 @@ export class CertificateRenewer {
     return this.#dueMs;
   }
 
-  /**
-   * Calls the listener with each new certificate, and with one whose roots have changed, once it is stored. @returns a function that
-   * removes it
-   */
+  /** Calls the listener with each new certificate, and with one whose roots have changed, once it is stored. @returns a function that removes it */
   onChange(listener: (certificate: NodeCertificate) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

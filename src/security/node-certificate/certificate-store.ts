@@ -35,7 +35,7 @@ export class CertificateStore {
     this.#folder = folder;
   }
 
-  /** @param folder the path of the folder, which is created when something is stored */
+  /** Creates a store in a folder of the file system. @param folder the path of the folder, which is created when something is stored */
   static at(folder: string): CertificateStore {
     return new CertificateStore(certificateFolderAt(folder));
   }
@@ -57,7 +57,7 @@ export class CertificateStore {
    * @throws LogLockedError when the KEK is needed, or wrong; CertificateFilesError when something is missing, damaged, or does not fit
    */
   load(kek?: Uint8Array): Promise<NodeCertificate | undefined> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#finish();
       const stored = await this.#read();
       if (!stored) return undefined;
@@ -76,7 +76,7 @@ export class CertificateStore {
    * @throws CertificateFilesError for a certificate whose parts do not fit
    */
   save(certificate: NodeCertificate, beforeWriting: () => void = () => {}): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       this.#check(certificate);
       await this.#finish();
       beforeWriting();
@@ -88,7 +88,7 @@ export class CertificateStore {
 
   /** Stores other trusted roots for the same certificate. @throws CertificateFilesError when it does not chain to them */
   saveRoots(rootPem: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#finish();
       const stored = await this.#read();
       if (!stored) throw this.#missing("certificate-missing", CERTIFICATE_FILE);
@@ -102,7 +102,7 @@ export class CertificateStore {
    * stored certificate must have been loaded. Durable once resolved.
    */
   reseal(kek: Uint8Array | undefined): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#finish();
       const stored = await this.#folder.read(KEY_FILE);
       if (stored !== undefined) {
@@ -115,7 +115,7 @@ export class CertificateStore {
 
   /** Removes the certificate, for a node that has left its cluster. */
   remove(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       if ((await this.#next()) === undefined && (await this.#read()) === undefined) return;
       await this.#folder.replace(NEXT_FILE, encodeNextSet("none"));
       await this.#finish();
@@ -191,7 +191,7 @@ export class CertificateStore {
     return join(this.#folder.path, name);
   }
 
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #enqueue<T>(change: () => Promise<T>): Promise<T> {
     const done = this.#changes.then(change, change);
     this.#changes = done.catch(() => undefined);
     return done;

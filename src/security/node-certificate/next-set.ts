@@ -1,7 +1,4 @@
-/**
- * Encodes a set of files in one text: `{ "version": 1, "rootPem": …, "certificatePem": …, "keyPem": … }`, or `{ "version": 1, "none": true
- * }`.
- */
+/** Encodes a pending change of the certificate files as one JSON text, with either their new contents or `"none": true` for their removal. */
 import { CertificateFilesError } from "./certificate-files-error.js";
 
 const VERSION = 1;
@@ -13,14 +10,14 @@ export interface StoredCertificate {
   readonly rootPem: string;
 }
 
-/** @param set the contents of the files; "none" when they are to be removed */
+/** Encodes a pending change of the certificate files. @param set the contents of the files; "none" when they are to be removed */
 export function encodeNextSet(set: StoredCertificate | "none"): string {
   if (set === "none") return JSON.stringify({ version: VERSION, none: true });
   const { rootPem, certificatePem, keyPem } = set;
   return JSON.stringify({ version: VERSION, rootPem, certificatePem, keyPem });
 }
 
-/** @throws CertificateFilesError */
+/** Decodes a pending change of the certificate files. @throws CertificateFilesError */
 export function decodeNextSet(text: string, path: string): StoredCertificate | "none" {
   let fields: Record<string, unknown>;
   try {

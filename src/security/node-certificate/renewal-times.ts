@@ -5,6 +5,7 @@ import { type BackoffRange, exponentialBackoffMs } from "../../api/exponential-b
 const EARLIEST = 0.5;
 const LATEST = 0.8;
 
+/** The backoff after failed renewals, whose range is SwarmKit's. */
 const RETRIES: BackoffRange = { firstMs: 5_000, maxMs: 3_600_000 };
 
 export interface Renewal {
@@ -16,7 +17,7 @@ export interface Renewal {
   readonly random: number;
 }
 
-/** @returns milliseconds from now; 0 when that point has passed */
+/** Chooses when a certificate is renewed. @returns milliseconds from now; 0 when that point has passed */
 export function nextRenewal({ notBeforeMs, notAfterMs, nowMs, random }: Renewal): number {
   const part = EARLIEST + (LATEST - EARLIEST) * random;
   const atMs = notBeforeMs + Math.max(0, notAfterMs - notBeforeMs) * part;

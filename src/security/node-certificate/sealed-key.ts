@@ -14,13 +14,18 @@ export function isSealedKey(keyPem: string): boolean {
   return keyPem.includes(LABEL);
 }
 
-/** @param keyPem the key, not encrypted @param kek the unlock key of {@link KEK_BYTES} bytes */
+/**
+ * Encrypts a private key with the unlock key.
+ * @param keyPem the key, not encrypted
+ * @param kek the unlock key of {@link KEK_BYTES} bytes
+ */
 export function sealKey(keyPem: string, kek: Uint8Array): string {
   const passphrase = passphraseOf(kek);
   return readPrivateKey(keyPem).export({ type: "pkcs8", format: "pem", cipher: CIPHER, passphrase }).toString();
 }
 
 /**
+ * Decrypts a private key with the unlock key.
  * @param name the file's name in messages
  * @throws LogLockedError without a KEK, or when the key does not open with this one
  */

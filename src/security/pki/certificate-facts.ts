@@ -29,12 +29,14 @@ export interface CertificateFacts extends Extensions {
   readonly algorithm: SignatureAlgorithm | undefined;
 }
 
+/** The context-specific tags of TBSCertificate (RFC 5280 section 4.1). */
 const VERSION = 0xa0;
 const EXTENSIONS = 0xa3;
 const VERSION_3 = 2;
 
 /**
- * The most certificates in one text, which is a bundle of roots, or a node's certificate with the intermediates between it and its root.
+ * The most certificates in one text, which is a bundle of roots, or a node's certificate with the intermediates between it and its root. Either has
+ * only a few, so the limit just bounds the work for untrusted input.
  */
 const MAX_CERTIFICATES = 32;
 
@@ -60,7 +62,7 @@ export function readCertificates(pem: string): CertificateFacts[] {
   return found.map(({ der }) => readCertificate(der));
 }
 
-/** @throws CertificateError */
+/** Parses a certificate in DER without verifying it. @throws CertificateError */
 export function readCertificate(der: Buffer): CertificateFacts {
   try {
     return parse(der);

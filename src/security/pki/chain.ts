@@ -26,7 +26,10 @@ export interface ChainOptions {
   readonly expected?: ExpectedSubject;
 }
 
-/** The most certificates in a chain, from the leaf to the root. */
+/**
+ * The most certificates in a chain, from the leaf to the root. A root rotation needs three; the rest leaves room for further intermediates while
+ * bounding the search.
+ */
 const MAX_PATH = 6;
 /**
  * The most signatures that are verified for one certificate. They are enough for a root rotation during another one, and signatures cost
@@ -43,10 +46,10 @@ const MAX_SIGNATURES = 64;
 export function checkChain({ certificatePem, rootPem, nowMs, expected }: ChainOptions): CertificateFacts[] {
   const [leaf, ...intermediates] = readCertificates(certificatePem) as [CertificateFacts, ...CertificateFacts[]];
   checkTime(leaf, nowMs);
-  const way = new PathBuilder(intermediates, readRoots(rootPem), nowMs).from(leaf);
+  const path = new PathBuilder(intermediates, readRoots(rootPem), nowMs).from(leaf);
   checkPurpose(leaf);
   checkSubject(leaf, expected ?? {});
-  return way;
+  return path;
 }
 
 /** Reads a bundle of at least one root, each of which has to be a CA. @throws CertificateError */
@@ -95,14 +98,16 @@ class PathBuilder {
 
   from(leaf: CertificateFacts): CertificateFacts[] {
     // The shortest chain comes first: a root before an intermediate with the same key.
-    let ways = [[leaf]];
+    let paths = [[leaf]];
     for (let length = 1; length < MAX_PATH; length++) {
-      for (const way of ways) {
-        const root = this.#roots.find((one) => this.#leadsTo(one, way));
-        if (root) return [...way, root];
+      for (const path of paths) {
+        const root = this.#roots.find((one) => this.#canExtend(one, path));
+        if (root) return [...path, root];
       }
-      ways = ways.flatMap((way) =>
-        this.#intermediates.filter((one) => !way.includes(one) && this.#leadsTo(one, way)).map((one) => [...way, one]),
+      paths = paths.flatMap((path) =>
+        this.#intermediates
+          .filter((one) => !path.includes(one) && this.#canExtend(one, path))
+          .map((one) => [...path, one]),
       );
     }
     const roots = this.#roots.map(nameOf).join("; ");
@@ -112,11 +117,11 @@ class PathBuilder {
     );
   }
 
-  #leadsTo(issuer: CertificateFacts, way: readonly CertificateFacts[]): boolean {
-    const last = way.at(-1)!;
+  #canExtend(issuer: CertificateFacts, path: readonly CertificateFacts[]): boolean {
+    const last = path.at(-1)!;
     if (!issuer.subjectDer.equals(last.issuerDer) || !maySignCertificates(issuer)) return false;
     if (issuer.subjectKeyId && last.authorityKeyId && !issuer.subjectKeyId.equals(last.authorityKeyId)) return false;
-    if (issuer.pathLength !== undefined && issuer.pathLength < way.length - 1) return false;
+    if (issuer.pathLength !== undefined && issuer.pathLength < path.length - 1) return false;
     const fault = faultOf(issuer, this.#nowMs);
     if (fault) {
       this.#reason = `${nameOf(issuer)} ${fault}`;

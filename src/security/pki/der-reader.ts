@@ -20,10 +20,13 @@ export interface DerValue {
 export const MAX_DER_BYTES = 64 * 1024;
 /** The most nested levels that are read; a certificate needs 8. */
 const MAX_DEPTH = 16;
+/** The longest object identifier that is read. Those that a cluster uses have at most nine bytes; the rest is room for unknown extensions. */
 const MAX_OID_BYTES = 64;
 
+/** The markers of the long forms of tags and lengths (ITU-T X.690 sections 8.1.2 and 8.1.3). */
 const HIGH_TAG_NUMBER = 0x1f;
 const LONG_LENGTH = 0x80;
+/** Four length octets cover far more than {@link MAX_DER_BYTES}, and keep the length an exact number. */
 const MAX_LENGTH_OCTETS = 4;
 const UTC_TIME = /^\d{12}Z$/;
 const GENERALIZED_TIME = /^\d{14}Z$/;
@@ -33,7 +36,7 @@ export class DerReader {
   readonly #depth: number;
   #at = 0;
 
-  /** @throws DerError for more than {@link MAX_DER_BYTES} */
+  /** Creates a reader at the start of the bytes. @throws DerError for more than {@link MAX_DER_BYTES} */
   constructor(bytes: Buffer, depth = 0) {
     if (bytes.length > MAX_DER_BYTES) throw new DerError(`more than ${MAX_DER_BYTES} bytes`);
     if (depth > MAX_DEPTH) throw new DerError(`more than ${MAX_DEPTH} levels`);
@@ -45,7 +48,7 @@ export class DerReader {
     return this.#at === this.#bytes.length;
   }
 
-  /** @throws DerError when bytes are left */
+  /** Checks that all input was consumed. @throws DerError when bytes are left */
   end(): void {
     if (!this.isAtEnd) throw new DerError(`${this.#bytes.length - this.#at} bytes too many`);
   }

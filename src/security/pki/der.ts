@@ -1,4 +1,4 @@
-/** Encodes the parts of DER that keys, certificates and requests need (ITU-T X.690). */
+/** Encodes the parts of DER that keys, certificates and requests need (ITU-T X.690), and lists their object identifiers. */
 
 export const TAG = {
   boolean: 0x01,
@@ -44,12 +44,12 @@ export function integer(octets: Uint8Array): Buffer {
   return element(TAG.integer, Buffer.from(padding), trimmed);
 }
 
-/** @param unusedBits how many bits of the last octet are unused */
+/** Encodes a BIT STRING. @param unusedBits how many bits of the last octet are unused */
 export function bitString(octets: Uint8Array, unusedBits = 0): Buffer {
   return element(TAG.bitString, Buffer.from([unusedBits]), octets);
 }
 
-/** @param dotted the object identifier, such as "1.2.840.10045.4.3.2" */
+/** Encodes an OBJECT IDENTIFIER. @param dotted the object identifier, such as "1.2.840.10045.4.3.2" */
 export function oid(dotted: string): Buffer {
   const [first = 0, second = 0, ...rest] = dotted.split(".").map(Number);
   return element(TAG.oid, Buffer.from([first * 40 + second, ...rest].flatMap(base128)));

@@ -1,4 +1,4 @@
-/** Encodes and reads the names of a certificate's subject and issuer (RFC 5280 section 4.1.2.4). */
+/** Encodes and reads the names of a certificate's subject and issuer (RFC 5280 section 4.1.2.4), and maps organizational units to roles. */
 import { oid, printableString, sequence, set, TAG, utf8String } from "./der.js";
 import type { DerReader, DerValue } from "./der-reader.js";
 import { OID } from "./object-identifiers.js";
@@ -42,7 +42,7 @@ function directoryString(value: string): Buffer {
   return PRINTABLE.test(value) ? printableString(value) : utf8String(value);
 }
 
-/** @throws DerError when the next element is not a name */
+/** Reads a distinguished name. @throws DerError when the next element is not a name */
 export function readName(reader: DerReader): { readonly der: Buffer; readonly parts: NameParts } {
   const value = reader.next(TAG.sequence);
   const names = reader.inside(value);

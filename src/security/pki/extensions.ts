@@ -4,6 +4,7 @@ import { bitString, implicit, octetString, oid, sequence, TAG, trueValue } from 
 import { DerReader } from "./der-reader.js";
 import { OID } from "./object-identifiers.js";
 
+/** The tag numbers in GeneralName and AuthorityKeyIdentifier (RFC 5280 sections 4.2.1.6 and 4.2.1.1). */
 const DNS_NAME = 2;
 const IP_ADDRESS = 7;
 const KEY_IDENTIFIER = 0;
@@ -15,7 +16,7 @@ export function basicConstraints({ isCa }: { readonly isCa: boolean }): Buffer {
   return extension(OID.basicConstraints, true, sequence(...(isCa ? [trueValue()] : [])));
 }
 
-/** @param bits the first octet: the sum of some of {@link KEY_USAGE} */
+/** Encodes the keyUsage extension. @param bits the first octet: the sum of some of {@link KEY_USAGE} */
 export function keyUsage(bits: number): Buffer {
   const unusedBits = 31 - Math.clz32(bits & -bits);
   return extension(OID.keyUsage, true, bitString(Buffer.from([bits]), unusedBits));
@@ -30,7 +31,7 @@ export function clientOnly(): Buffer {
   return extension(OID.extendedKeyUsage, false, sequence(oid(OID.clientAuth)));
 }
 
-/** @param addresses IP addresses, as their bytes */
+/** Encodes the subjectAltName extension. @param addresses IP addresses, as their bytes */
 export function subjectAltNames(dnsNames: readonly string[], addresses: readonly Uint8Array[] = []): Buffer {
   const names = dnsNames.map((name) => implicit(DNS_NAME, Buffer.from(name, "latin1")));
   const numbers = addresses.map((address) => implicit(IP_ADDRESS, Buffer.from(address)));

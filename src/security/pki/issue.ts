@@ -53,8 +53,8 @@ export function issueCertificate({ ca, csr, nodeId, role, clusterId, notBeforeMs
 }
 
 /**
- * Signs the certificate of a client. It has the common name of its holder, and no name of a server of the cluster. @throws as {@link
- * issueCertificate}
+ * Signs the certificate of a client. It has the common name of its holder, and no name of a server of the cluster.
+ * @throws as {@link issueCertificate}
  */
 export function issueClientCertificate({
   clientId,

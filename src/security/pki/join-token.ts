@@ -37,7 +37,7 @@ const SECRET_DIGITS = 25;
 const SECRET_BYTES = 16;
 const DIGEST_BITS = 256n;
 const BASE_36 = /^[0-9A-Za-z]*$/;
-/** A text longer than this is not parsed. */
+/** A longer text is rejected without being parsed. Tokens have at most 87 characters, so a mistyped one still gets a specific error. */
 const MAX_TOKEN_LENGTH = 200;
 
 export interface JoinTokenOptions {
@@ -59,7 +59,7 @@ export function joinToken(rootPem: string, { fips = false, random = randomBytes 
   return [PREFIX, ...(fips ? ["2", "1"] : ["1"]), digest, base36(random(SECRET_BYTES), SECRET_DIGITS)].join("-");
 }
 
-/** @throws JoinTokenError */
+/** Parses a join token of version 1 or 2. @throws JoinTokenError */
 export function parseJoinToken(text: string): JoinToken {
   const parts = text.length > MAX_TOKEN_LENGTH ? [] : text.split("-");
   const [prefix, version] = parts;

@@ -1,10 +1,8 @@
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from "node:crypto";
 
 /**
- * Makes a private key on P-256.
- *
- * The key is read from its encoding, since Node can wait for ever with the key that it has generated: reading its details takes a lock, and so does
- * the collection of the job that made it, which may come in the middle of that.
+ * Generates a private key on P-256. The key is imported from its encoding, because Node can deadlock on a key object that it has generated: reading
+ * the key's details takes a lock, and so does the garbage collection of the generating job, which may run in the middle of that.
  */
 export function newPrivateKey(): KeyObject {
   const { privateKey } = generateKeyPairSync("ec", {

@@ -10,7 +10,10 @@ import { keyFits, readPrivateKey } from "./private-key.js";
 import { maySignCertificates } from "./read-extensions.js";
 import { AlgorithmError, readPublicKey } from "./signature-algorithm.js";
 
-/** The shortest time that a new root must be valid for. */
+/**
+ * The shortest time that a new root must be valid for. A year covers several lifetimes of node certificates (90 days by default), which cannot
+ * outlive their root.
+ */
 const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
 
 export interface NewRoot {
@@ -20,6 +23,7 @@ export interface NewRoot {
 }
 
 /**
+ * Validates a certificate and key that are to become the cluster's root.
  * @param keyPem the private key; undefined where an external authority holds it
  * @returns the certificate and the key in the form in which a cluster keeps them
  * @throws CertificateError

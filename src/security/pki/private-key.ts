@@ -1,11 +1,15 @@
-/** Reads private keys that people and other programs provide. Errors never quote them, nor what OpenSSL says of them. */
+/** Private keys and their certificates. Errors in reading a key never quote it, nor what OpenSSL says of it. */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { CertificateError } from "./certificate-error.js";
 import { AlgorithmError, algorithmOf } from "./signature-algorithm.js";
 
 const ENCRYPTED = /ENCRYPTED/;
 
-/** @param keyPem the key in PKCS #8, SEC 1 or PKCS #1, not encrypted @throws CertificateError */
+/**
+ * Parses a private key and checks that its algorithm is supported.
+ * @param keyPem the key in PKCS #8, SEC 1 or PKCS #1, not encrypted
+ * @throws CertificateError
+ */
 export function readPrivateKey(keyPem: string): KeyObject {
   if (ENCRYPTED.test(keyPem)) {
     throw new CertificateError("malformed", "the private key is encrypted: an open one is needed");

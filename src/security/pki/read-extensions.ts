@@ -21,11 +21,17 @@ export interface Extensions {
   readonly extensions: ReadonlyMap<string, Buffer>;
 }
 
+/** The most extensions that are read, which bounds the work for untrusted input. A node's certificate has six. */
 const MAX_EXTENSIONS = 32;
+/** The context-specific tags in GeneralName and AuthorityKeyIdentifier (RFC 5280 sections 4.2.1.6 and 4.2.1.1). */
 const DNS_NAME = 0x82;
 const KEY_IDENTIFIER = 0x80;
 
-/** @param reader reads the element `[3]`; undefined for a certificate without extensions @throws DerError */
+/**
+ * Reads the extensions of a certificate.
+ * @param reader reads the element `[3]`; undefined for a certificate without extensions
+ * @throws DerError
+ */
 export function readExtensions(reader: DerReader | undefined): Extensions {
   const found: { -readonly [Key in keyof Extensions]: Extensions[Key] } & { unknownCritical: string[] } = {
     isCa: false,

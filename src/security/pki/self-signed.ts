@@ -12,6 +12,7 @@ export interface CertificateSubject extends NameParts {
   readonly addresses?: readonly Uint8Array[];
 }
 
+/** Ten years are meant to outlast any process. The certificate proves nothing, so an earlier expiry would protect nothing. */
 const VALIDITY_MS = 10 * 365 * 86_400_000;
 
 /** Makes a self-signed certificate with a new key on P-256. @param nowMs the current time in milliseconds since 1970 */

@@ -17,12 +17,17 @@ export interface CertificateContents {
 }
 
 const VERSION_3 = Buffer.from([2]);
+/** 128 random bits make serial numbers unique without a counter, within the 20 octets of RFC 5280 section 4.1.2.2. */
 const SERIAL_BYTES = 16;
 
 /** New certificates are valid from an hour ago, since clocks of nodes differ. */
 export const BACKDATE_MS = 3_600_000;
 
-/** @returns the certificate in PEM @throws AlgorithmError for a key that a cluster does not accept */
+/**
+ * Signs a certificate with a random serial number.
+ * @returns the certificate in PEM
+ * @throws AlgorithmError for a key that a cluster does not accept
+ */
 export function signCertificate(contents: CertificateContents, issuerKey: KeyObject): string {
   const algorithm = algorithmOf(issuerKey).identifier;
   const body = sequence(

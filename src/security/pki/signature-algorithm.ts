@@ -42,6 +42,7 @@ const OF_CURVE: Readonly<Record<string, SignatureAlgorithm>> = {
   secp521r1: ALGORITHMS.ecdsaSha512,
 };
 
+/** Shorter RSA keys give less than 112 bits of security, and are no longer considered safe. */
 const MIN_RSA_BITS = 2048;
 /** Larger keys cost a manager more time than they are worth. */
 const MAX_RSA_BITS = 8192;
@@ -64,7 +65,11 @@ export function algorithmOf(key: KeyObject): SignatureAlgorithm {
   throw new AlgorithmError(`unsupported key (${kind}): ECDSA on P-256, P-384 or P-521, or RSA, is needed`);
 }
 
-/** @param spki the DER of SubjectPublicKeyInfo @throws AlgorithmError */
+/**
+ * Parses a public key and checks that its algorithm is supported.
+ * @param spki the DER of SubjectPublicKeyInfo
+ * @throws AlgorithmError
+ */
 export function readPublicKey(spki: Buffer): KeyObject {
   if (spki.length > MAX_KEY_BYTES) throw new AlgorithmError(`a public key of ${spki.length} bytes is too large`);
   let key: KeyObject;

@@ -8,7 +8,10 @@ import { CallCredentials, ChannelCredentials } from "@grpc/grpc-js";
 type Connector = ReturnType<ChannelCredentials["_createSecureConnector"]>;
 type ConnectorArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
 
-/** @throws Error when this version of grpc-js establishes its connections in another way */
+/**
+ * Checks that grpc-js still has the internal methods that are overridden here.
+ * @throws Error when this version of grpc-js establishes its connections in another way
+ */
 function checkConnector(credentials: ChannelCredentials): void {
   if (typeof credentials._createSecureConnector === "function" && typeof credentials._isSecure === "function") return;
   throw new Error(
@@ -19,7 +22,7 @@ checkConnector(ChannelCredentials.createInsecure());
 
 /** Credentials that secure each connection by themselves. */
 export abstract class ConnectingCredentials extends ChannelCredentials {
-  /** @param target the address that the socket is connected to, as it was given to the channel */
+  /** Performs the TLS handshake on a connected socket. @param target the address that the socket is connected to, as it was given to the channel */
   protected abstract secure(socket: Socket, target: string): Promise<Socket>;
 
   override _isSecure(): boolean {
@@ -43,13 +46,13 @@ export abstract class ConnectingCredentials extends ChannelCredentials {
 /** Wraps other credentials, and shows each socket to a callback before it is secured. */
 export class WatchedCredentials extends ChannelCredentials {
   readonly #inner: ChannelCredentials;
-  readonly #see: (socket: Socket) => void;
+  readonly #onSocket: (socket: Socket) => void;
 
-  /** @param see called with each socket; throws when the socket must not be used */
-  constructor(inner: ChannelCredentials, see: (socket: Socket) => void) {
+  /** Wraps the credentials that secure the connections. @param onSocket called with each socket; throws when the socket must not be used */
+  constructor(inner: ChannelCredentials, onSocket: (socket: Socket) => void) {
     super();
     this.#inner = inner;
-    this.#see = see;
+    this.#onSocket = onSocket;
   }
 
   override _isSecure(): boolean {
@@ -64,7 +67,7 @@ export class WatchedCredentials extends ChannelCredentials {
     const connector = this.#inner._createSecureConnector(...parameters);
     return {
       connect: (socket) => {
-        this.#see(socket);
+        this.#onSocket(socket);
         return connector.connect(socket);
       },
       waitForReady: () => connector.waitForReady(),

@@ -6,9 +6,10 @@ import type { TicketCache } from "./ticket-cache.js";
 
 /** The name that every manager's certificate carries, however the manager is reached. */
 export const MANAGER_NAME = "swarm-manager";
+/** The time limit of a handshake. It equals the listener's, after which the manager closes the connection anyway. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** What a connection is established with. */
+/** The TLS settings with which a client establishes a connection. */
 export interface ClientSide {
   readonly context: SecureContext;
   readonly tickets: TicketCache;
@@ -17,22 +18,28 @@ export interface ClientSide {
 }
 
 export class VerifyingCredentials extends ConnectingCredentials {
-  readonly #side: () => ClientSide | undefined;
+  readonly #settings: () => ClientSide | undefined;
 
-  /** @param side called for each connection; returns undefined while there is nothing to verify managers with */
-  constructor(side: () => ClientSide | undefined) {
+  /**
+   * Creates credentials that look up their TLS settings anew for each connection.
+   * @param settings called for each connection; returns undefined while there is nothing to verify managers with
+   */
+  constructor(settings: () => ClientSide | undefined) {
     super();
-    this.#side = side;
+    this.#settings = settings;
   }
 
   protected override async secure(socket: Socket, target: string): Promise<TLSSocket> {
-    const side = this.#side();
-    if (!side) throw new Error("this node has no certificate yet");
-    return secure(socket, side, target);
+    const settings = this.#settings();
+    if (!settings) throw new Error("this node has no certificate yet");
+    return secure(socket, settings, target);
   }
 }
 
-/** @param target the server that the socket is connected to; a ticket is used only for the server that issued it */
+/**
+ * Performs the client's TLS handshake and verifies the manager.
+ * @param target the server that the socket is connected to; a ticket is used only for the server that issued it
+ */
 function secure(socket: Socket, { context, tickets, organization }: ClientSide, target: string): Promise<TLSSocket> {
   const session = tickets.take(target);
   const secured = connect({
@@ -41,7 +48,7 @@ function secure(socket: Socket, { context, tickets, organization }: ClientSide, 
     servername: MANAGER_NAME,
     ALPNProtocols: ["h2"],
     checkServerIdentity: (name, certificate) =>
-      checkServerIdentity(name, certificate) ?? foreignManager(certificate, organization),
+      checkServerIdentity(name, certificate) ?? checkCluster(certificate, organization),
     ...(session ? { session } : {}),
   });
   secured.on("session", (ticket) => tickets.keep(target, ticket));
@@ -64,7 +71,7 @@ function secure(socket: Socket, { context, tickets, organization }: ClientSide, 
   });
 }
 
-function foreignManager({ subject }: PeerCertificate, organization: string | undefined): Error | undefined {
+function checkCluster({ subject }: PeerCertificate, organization: string | undefined): Error | undefined {
   if (organization === undefined || subject.O === organization) return undefined;
   return new Error(`the manager there belongs to the cluster ${subject.O}, this node to ${organization}`);
 }

@@ -18,10 +18,14 @@ export interface ConnectionLimits {
   readonly anonymous: number;
   /** The most connections without a certificate from one address, since many nodes may join from behind it. */
   readonly anonymousPerAddress: number;
-  /** The most connections of one node, so that a compromised node cannot take the places of others. */
+  /** The most connections of one node, so that a compromised node cannot crowd out others. */
   readonly perNode: number;
 }
 
+/**
+ * The total has room for 10,000 agents with three connections each, plus all anonymous ones. One address gets at most half of the handshakes and a
+ * quarter of the anonymous connections: many nodes can join from behind one NAT, but one host cannot lock out the rest.
+ */
 export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = {
   total: 40_000,
   handshakes: 4096,
@@ -34,21 +38,21 @@ export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = {
 /** The name of a limit that was reached. */
 export type Limit = keyof ConnectionLimits;
 
-type Place =
+type Quota =
   | { readonly kind: "handshake"; readonly address: string }
   | { readonly kind: "anonymous"; readonly address: string }
   | { readonly kind: "node"; readonly nodeId: string };
 
-/** A connection that was admitted, with the place that it is counted in. */
+/** A connection that was admitted, with the quota that it counts against. */
 export interface Admitted {
-  place: Place;
+  place: Quota;
 }
 
 export class ConnectionGate {
   readonly #limits: ConnectionLimits;
-  readonly #handshakes = new Tally();
-  readonly #anonymous = new Tally();
-  readonly #nodes = new Tally();
+  readonly #handshakes = new KeyedCounter();
+  readonly #anonymous = new KeyedCounter();
+  readonly #nodes = new KeyedCounter();
 
   constructor(limits: ConnectionLimits) {
     this.#limits = limits;
@@ -70,23 +74,23 @@ export class ConnectionGate {
    * @param nodeId undefined without a certificate
    * @returns the limit that was reached, if any: then the connection has to be closed
    */
-  verified(one: Admitted, nodeId: string | undefined): Limit | undefined {
-    if (one.place.kind !== "handshake") throw new Error("a connection has one handshake");
-    const { address } = one.place;
+  verified(connection: Admitted, nodeId: string | undefined): Limit | undefined {
+    if (connection.place.kind !== "handshake") throw new Error("a connection has one handshake");
+    const { address } = connection.place;
     const { anonymous, anonymousPerAddress, perNode } = this.#limits;
     if (nodeId === undefined) {
       if (this.#anonymous.total >= anonymous) return "anonymous";
       if (this.#anonymous.of(address) >= anonymousPerAddress) return "anonymousPerAddress";
-      this.#move(one, { kind: "anonymous", address });
+      this.#move(connection, { kind: "anonymous", address });
       return undefined;
     }
     if (this.#nodes.of(nodeId) >= perNode) return "perNode";
-    this.#move(one, { kind: "node", nodeId });
+    this.#move(connection, { kind: "node", nodeId });
     return undefined;
   }
 
   closed({ place }: Admitted): void {
-    this.#tally(place).remove(keyOf(place));
+    this.#counterOf(place).remove(keyOf(place));
   }
 
   get counts() {
@@ -96,22 +100,22 @@ export class ConnectionGate {
     return { total: handshakes + anonymous + nodes, handshakes, anonymous, nodes };
   }
 
-  #move(one: Admitted, place: Place): void {
-    this.closed(one);
-    one.place = place;
-    this.#tally(place).add(keyOf(place));
+  #move(connection: Admitted, place: Quota): void {
+    this.closed(connection);
+    connection.place = place;
+    this.#counterOf(place).add(keyOf(place));
   }
 
-  #tally({ kind }: Place): Tally {
+  #counterOf({ kind }: Quota): KeyedCounter {
     return kind === "node" ? this.#nodes : kind === "anonymous" ? this.#anonymous : this.#handshakes;
   }
 }
 
-function keyOf(place: Place): string {
+function keyOf(place: Quota): string {
   return place.kind === "node" ? place.nodeId : place.address;
 }
 
-class Tally {
+class KeyedCounter {
   readonly #counts = new Map<string, number>();
   total = 0;
 

@@ -1,5 +1,6 @@
 /** Keeps TLS session tickets, one for each server. With a ticket a new connection costs neither side a signature. */
 
+/** The most servers with a cached ticket. A cluster has far fewer managers, so the limit only evicts addresses that are no longer used. */
 const MAX_SERVERS = 64;
 
 export class TicketCache {
@@ -9,7 +10,10 @@ export class TicketCache {
     return this.#tickets.size;
   }
 
-  /** @returns the ticket, which is not returned again (RFC 8446 appendix C.4: an eavesdropper could link connections by it) */
+  /**
+   * Removes a server's session ticket from the cache for use.
+   * @returns the ticket, which is not returned again (RFC 8446 appendix C.4: an eavesdropper could link connections by it)
+   */
   take(server: string): Buffer | undefined {
     const ticket = this.#tickets.get(server);
     this.#tickets.delete(server);

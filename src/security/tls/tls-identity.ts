@@ -28,7 +28,7 @@ export class TlsIdentity {
   readonly #listeners = new Set<() => void>();
   readonly #channelCredentials = new VerifyingCredentials(() => this.#version?.client);
 
-  /** @throws Error as {@link replace} */
+  /** Creates an identity, which may have no certificate yet. @throws Error as {@link replace} */
   constructor(initial?: NodeCertificate) {
     if (initial) this.replace(initial);
   }
@@ -51,7 +51,7 @@ export class TlsIdentity {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** @returns a function that removes the listener */
+  /** Calls the listener whenever the certificate or the roots are replaced. @returns a function that removes the listener */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -71,8 +71,8 @@ export class TlsIdentity {
 /** Returns credentials for a node that has the cluster's roots, and no certificate yet. */
 export function verifyingCredentials(rootPem: string): ChannelCredentials {
   const context = createSecureContext({ ca: rootPem, minVersion: MIN_VERSION });
-  const side = { context, tickets: new TicketCache(), organization: undefined };
-  return new VerifyingCredentials(() => side);
+  const settings = { context, tickets: new TicketCache(), organization: undefined };
+  return new VerifyingCredentials(() => settings);
 }
 
 function versionOf(certificate: NodeCertificate): Version {

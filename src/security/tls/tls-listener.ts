@@ -32,6 +32,10 @@ export interface ListenerTimes {
   readonly ticketMs: number;
 }
 
+/**
+ * A handshake has time to wait in the admission queue, and an anonymous client to join, while idle clients soon release their quota. The lifetime
+ * of tickets trades cheap reconnects against how long a verified chain is relied on.
+ */
 const DEFAULT_LISTENER_TIMES: ListenerTimes = { handshakeMs: 10_000, anonymousMs: 60_000, ticketMs: 3_600_000 };
 
 /** The reason why a connection was rejected. */
@@ -54,6 +58,7 @@ interface Connection extends Admitted {
   certificate?: CertificateSubject;
 }
 
+/** Each reason for rejecting connections is logged at most once in this time, so that a flood of connections shows in the log without filling it. */
 const LOG_INTERVAL_MS = 10_000;
 /**
  * How many handshakes begin in each turn of the event loop. A handshake, and what follows from it, blocks the loop for some milliseconds,
@@ -64,14 +69,14 @@ const HANDSHAKES_PER_TURN = 2;
 export class TlsListener {
   readonly #options: TlsListenerOptions;
   readonly #times: ListenerTimes;
-  readonly #gate: ConnectionGate;
+  readonly #limiter: ConnectionGate;
   readonly #listener: Server;
   readonly #tls: TlsServer;
   readonly #connections = new Map<string, Connection>();
   readonly #refusals = new Map<Refusal, number>();
   readonly #logged = new Map<Refusal, number>();
   readonly #now: () => number;
-  readonly #endChanges: () => void;
+  readonly #unsubscribe: () => void;
   readonly #admissionQueue = new AdmissionQueue<Socket>(HANDSHAKES_PER_TURN, (raw) => {
     if (!raw.destroyed) this.#tls.emit("connection", raw);
   });
@@ -80,7 +85,7 @@ export class TlsListener {
     this.#options = options;
     this.#now = options.now ?? Date.now;
     this.#times = { ...DEFAULT_LISTENER_TIMES, ...options.times };
-    this.#gate = new ConnectionGate({ ...DEFAULT_CONNECTION_LIMITS, ...options.limits });
+    this.#limiter = new ConnectionGate({ ...DEFAULT_CONNECTION_LIMITS, ...options.limits });
     this.#listener = createServer({ noDelay: true, pauseOnConnect: false }, (raw) => this.#accept(raw));
     const { identity } = options;
     this.#tls = createTlsServer({
@@ -90,7 +95,7 @@ export class TlsListener {
       ALPNProtocols: ["h2"],
       sessionTimeout: Math.ceil(this.#times.ticketMs / 1000),
     });
-    this.#endChanges = identity.onChange(() => this.#tls.setSecureContext(this.#context()));
+    this.#unsubscribe = identity.onChange(() => this.#tls.setSecureContext(this.#context()));
     this.#tls.on("secureConnection", (socket) => this.#secured(socket));
     this.#tls.on("tlsClientError", (error, socket) => {
       this.#refuse("handshake", socket.remoteAddress, (error as Error).message);
@@ -98,7 +103,11 @@ export class TlsListener {
     });
   }
 
-  /** @returns the port @throws Error of the system, with its code */
+  /**
+   * Starts to accept connections.
+   * @returns the port
+   * @throws Error of the system, with its code
+   */
   listen(host: string, port: number): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#listener.once("error", reject);
@@ -116,7 +125,7 @@ export class TlsListener {
 
   /** Ends every connection at once. */
   close(): void {
-    this.#endChanges();
+    this.#unsubscribe();
     this.#listener.close();
     for (const { raw } of [...this.#connections.values()]) raw.destroy();
   }
@@ -130,7 +139,7 @@ export class TlsListener {
 
   /** The numbers of connections at present, and how many were rejected so far. */
   get counts() {
-    return { ...this.#gate.counts, refused: Object.fromEntries(this.#refusals) as Partial<Record<Refusal, number>> };
+    return { ...this.#limiter.counts, refused: Object.fromEntries(this.#refusals) as Partial<Record<Refusal, number>> };
   }
 
   #context() {
@@ -149,7 +158,7 @@ export class TlsListener {
       raw.destroy();
       return;
     }
-    const admitted = this.#gate.open(peer);
+    const admitted = this.#limiter.open(peer);
     if (typeof admitted === "string") {
       this.#refuse(admitted, peer);
       raw.destroy();
@@ -164,7 +173,7 @@ export class TlsListener {
     this.#connections.set(key, connection);
     raw.once("close", () => {
       connection.stopTimer();
-      this.#gate.closed(connection);
+      this.#limiter.closed(connection);
       this.#connections.delete(key);
     });
     // While the socket is in the admission queue, nothing else listens for its errors.
@@ -182,8 +191,8 @@ export class TlsListener {
     }
     connection.stopTimer();
     const peer = socket.remoteAddress;
-    const shown = socket.getPeerCertificate() as PeerCertificate | undefined;
-    const certificate = shown?.raw ? shown : undefined;
+    const presented = socket.getPeerCertificate() as PeerCertificate | undefined;
+    const certificate = presented?.raw ? presented : undefined;
     const problem = certificate && this.#problemOf(socket, certificate);
     if (problem) {
       this.#refuse("certificate", peer, problem);
@@ -196,7 +205,7 @@ export class TlsListener {
       return;
     }
     const subject = certificate && subjectOf(certificate);
-    const limit = this.#gate.verified(connection, subject?.nodeId);
+    const limit = this.#limiter.verified(connection, subject?.nodeId);
     if (limit) {
       this.#refuse(limit, subject?.nodeId ?? peer);
       connection.raw.destroy();

@@ -22,6 +22,7 @@ const ACTIONS: Readonly<Record<number, ChangeAction>> = Object.fromEntries(
 );
 /** The bytes that the length of most objects takes. */
 const LENGTH_BYTES = 2;
+/** The protobuf tags of the fields of InternalRaftRequest and StoreAction. */
 const ID_TAG = 8;
 const ACTION_TAG = 18;
 const ACTION_KIND_TAG = 8;
@@ -32,7 +33,10 @@ export class EntryCodec {
   readonly #scratch: MessageWriter;
   #nextId: bigint;
 
-  /** @param random the source of entry ids that no other manager's entries have; without it, ids are counted from 1 */
+  /**
+   * Creates a codec that interns common messages in `shared`.
+   * @param random the source of entry ids that no other manager's entries have; without it, ids are counted from 1
+   */
   constructor(shared = new SharedMessages(), random?: RandomBytes) {
     this.#shared = shared;
     this.#writer = new MessageWriter(shared);

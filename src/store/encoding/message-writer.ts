@@ -1,9 +1,13 @@
 import type { BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { MessageFns, SharedMessages } from "./shared-messages.js";
 
-const FIRST_CAPACITY = 64 * 1024;
+/** The initial size of the buffer, which holds most entries. It doubles on demand and is reused, so the value matters little. */
+const INITIAL_CAPACITY = 64 * 1024;
 const MAX_VARINT_BYTES = 10;
-/** The longest text that is written character by character; the engine writes longer ones. */
+/**
+ * The longest text that is written character by character; the engine writes longer ones. It covers ids and names, and must stay below 128 so that
+ * the length takes one byte.
+ */
 const MAX_ASCII_LENGTH = 64;
 const MAX_UTF8_PER_UNIT = 3;
 
@@ -22,7 +26,7 @@ export class MessageWriter {
   /** The start of each message that is being written. */
   readonly #starts: number[] = [];
   /** The space that is reserved for the length of each. */
-  readonly #rooms: number[] = [];
+  readonly #reservedBytes: number[] = [];
   #depth = 0;
 
   constructor(shared: SharedMessages) {
@@ -61,7 +65,7 @@ export class MessageWriter {
   fork(lengthBytes = 1): this {
     this.#reserve(lengthBytes);
     this.#starts[this.#depth] = this.#length;
-    this.#rooms[this.#depth] = lengthBytes;
+    this.#reservedBytes[this.#depth] = lengthBytes;
     this.#depth++;
     this.#length += lengthBytes;
     return this;
@@ -70,11 +74,11 @@ export class MessageWriter {
   join(): this {
     this.#depth--;
     const at = this.#starts[this.#depth]!;
-    const room = this.#rooms[this.#depth]!;
-    const start = at + room;
+    const reserved = this.#reservedBytes[this.#depth]!;
+    const start = at + reserved;
     const length = this.#length - start;
     const needed = varintSize(length);
-    if (needed !== room) {
+    if (needed !== reserved) {
       this.#reserve(MAX_VARINT_BYTES);
       this.#buffer.copyWithin(at + needed, start, this.#length);
     }
@@ -168,7 +172,7 @@ export class MessageWriter {
 
   #reserve(bytes: number): void {
     if (this.#length + bytes <= this.#buffer.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(FIRST_CAPACITY, this.#buffer.length * 2, this.#length + bytes));
+    const larger = Buffer.allocUnsafeSlow(Math.max(INITIAL_CAPACITY, this.#buffer.length * 2, this.#length + bytes));
     this.#buffer.copy(larger, 0, 0, this.#length);
     this.#buffer = larger;
   }

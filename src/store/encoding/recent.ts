@@ -6,7 +6,11 @@ export class Recent<Key, Value> {
   #old = new Map<Key, Value>();
   #weight = 0;
 
-  /** @param capacity the total weight of one generation @param weigh returns the weight of a value, which is 1 by default */
+  /**
+   * Creates an empty cache.
+   * @param capacity the total weight of one generation
+   * @param weigh returns the weight of a value, which is 1 by default
+   */
   constructor(capacity: number, weigh: (value: Value) => number = () => 1) {
     this.#capacity = capacity;
     this.#weigh = weigh;

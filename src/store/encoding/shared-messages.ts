@@ -11,8 +11,12 @@ export interface MessageFns<T> {
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }
 
-/** The capacity of one generation, by the estimate of {@link weigh}. */
+/**
+ * The capacity of one generation, by the estimate of {@link weigh}. It trades memory against repeated decoding, and holds about 2,700 messages of a
+ * kilobyte.
+ */
 const MAX_KEPT_BYTES = 16 * 1024 * 1024;
+/** The interned strings or lists of one generation, which is room for the ids of thousands of nodes and services. A miss only costs a duplicate. */
 const MAX_STRINGS = 8192;
 /** The largest message that is cached, because larger ones are rarely shared. */
 const MAX_SHARED_BYTES = 256 * 1024;
@@ -31,6 +35,7 @@ interface Shared {
 
 const weigh = ({ bytes }: { readonly bytes: Buffer }) => DECODED_FACTOR * bytes.length + OVERHEAD_BYTES;
 
+/** The size of a slab, which trades fewer allocations against the memory that one surviving piece keeps alive. */
 const SLAB_BYTES = 64 * 1024;
 
 /**

@@ -90,7 +90,7 @@ function writeAttachment(
   }
 }
 
-/** @param end the offset at which the task ends in the reader */
+/** Decodes a task. @param end the offset at which the task ends in the reader */
 export function readTask(reader: MessageReader, end: number): Task {
   // All fields are created at once, so that all tasks have the same hidden class.
   const task: Mutable<Task> = {
