@@ -29,7 +29,7 @@ for (const [name, contents] of Object.entries(DAMAGED)) {
   });
 }
 
-test("a damaged state file of this run of the host is named, as tasks may depend on it", async (t) => {
+test("a state file that was damaged since the last boot is an error, because tasks may depend on it", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "tswarm-state-"));
   try {
     await replaceStateFile(join(directory, "local.json"), "{");

@@ -33,7 +33,7 @@ test("streams are written and read as the generated codecs do, whatever their le
   }
 });
 
-test("all other messages go the general way", (t) => {
+test("messages without stream data fall back to the generated codec", (t) => {
   const { requestSerialize, requestDeserialize } = TASK_ACCESS.exec;
   const value = Buffer.from("some");
   const messages: ExecInput[] = [

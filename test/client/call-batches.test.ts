@@ -166,7 +166,7 @@ test("calls fail when the manager goes away, and the next ones find it again", a
   t.is(await get("one"), "one seen one");
 });
 
-test("one call too many is refused at once, and the others stay", async (t) => {
+test("a call beyond the limit is rejected at once, and the others are unaffected", async (t) => {
   let arrived = 0;
   const { get } = await bed(t.context, () => void arrived++);
   const calls = Array.from({ length: MAX_ACTIVE }, () => t.throwsAsync(get("never")));
@@ -192,7 +192,7 @@ test("a handler learns that its caller has gone", async (t) => {
   await call;
 });
 
-test("a stream that nobody uses keeps no server from stopping", async (t) => {
+test("an idle stream does not block the server's shutdown", async (t) => {
   const { server, get } = await bed(t.context, answering);
   await get("one");
   const error = await new Promise<Error | undefined>((resolve) => server.tryShutdown(resolve));

@@ -25,7 +25,7 @@ for (const [argument, candidates, expected] of rows) {
   });
 }
 
-test("what fits several is refused and they are named", (t) => {
+test("an ambiguous argument is rejected with a list of its matches", (t) => {
   const error = t.throws(() => pickOne("service", "ab", [web, api]), { instanceOf: ClientError });
   t.is(error?.message, "service ab is ambiguous, it fits 2: abc111 (web), abd222 (api); give more of the id");
   t.throws(
@@ -45,7 +45,7 @@ test("a long list of candidates is cut", (t) => {
   t.throws(() => pickOne("task", "x", many), { message: /it fits 9: x0, x1, x2, x3, x4, 4 more/ });
 });
 
-test("what fits nothing does not exist", (t) => {
+test("an argument without a match is reported as not found", (t) => {
   t.throws(() => pickOne("service", "foo", [web]), { message: "no such service: foo" });
   t.throws(() => pickOne("service", "", [web]), { message: "no such service: the argument is empty" });
 });

@@ -60,7 +60,7 @@ function answerWith(body: Buffer, trailers: Record<string, string>): (stream: Se
   };
 }
 
-test("an answer, with the server's clock", async (t) => {
+test("a unary call returns the response and the server's time", async (t) => {
   const body = Buffer.from([1, 2, 3]);
   const channel = await channelTo(t.context, answerWith(writeMessage(body), { "grpc-status": "0" }));
   const { message, serverTimeMs } = await channel.call(PATH, Buffer.alloc(0), TIMEOUT_MS);
@@ -106,7 +106,7 @@ for (const [title, answer, code, details] of FAILURES) {
   });
 }
 
-test("a server that says nothing is waited for as long as was said, and not longer", async (t) => {
+test("a call to an unresponsive server fails at its timeout", async (t) => {
   const answers = [answerWith(writeMessage(Buffer.alloc(0)), { "grpc-status": "0" })];
   const channel = await channelTo(t.context, (stream) => answers.shift()?.(stream));
   // The connection stands before the short time begins.
@@ -115,13 +115,13 @@ test("a server that says nothing is waited for as long as was said, and not long
   t.is(error.code, Status.DEADLINE_EXCEEDED);
 });
 
-test("nobody listens", async (t) => {
+test("a missing socket causes a ConnectError", async (t) => {
   const channel = new Channel({ kind: "unix", path: join(t.context.directory, "none.sock") });
   const error = await t.throwsAsync(channel.call(PATH, Buffer.alloc(0), TIMEOUT_MS), { instanceOf: ConnectError });
   t.deepEqual([error.code, error.stage], ["ENOENT", "connect"]);
 });
 
-test("the codes are those of the library", (t) => {
+test("the status codes match those of the gRPC library", (t) => {
   for (const [name, code] of Object.entries(Status)) {
     t.is(status[code], name);
     t.is(statusName(code), name);
@@ -130,7 +130,7 @@ test("the codes are those of the library", (t) => {
   t.is(statusName(99), "99");
 });
 
-test("what a server says reaches the terminal whole, whatever is in it", async (t) => {
+test("a server's error message arrives intact, whatever characters it has", async (t) => {
   const peer = await Peer.start();
   t.context.stop.push(() => peer.stop());
   peer.overrides.set("listNodes", () => {
@@ -139,7 +139,7 @@ test("what a server says reaches the terminal whole, whatever is in it", async (
   t.is((await tsctl(peer, "node", "ls")).stderr, 'tsctl: nöde "ä" at 100 % is not there\n');
 });
 
-test("a message is read as it was written, and nothing but a whole one is read", (t) => {
+test("framing round-trips a message, and rejects anything but one complete message", (t) => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(310), (message, at) => {
       const frame = writeMessage(message);

@@ -65,84 +65,87 @@ class Typist {
   }
 }
 
-test.serial("a command in a task of any node, by any manager: pipes, a terminal, its status, its end", async (t) => {
-  const setting = { hosts: ["host1", "host2", "host3"], managers: ["host1", "host2"] };
-  await withCluster(t, "ac", setting, async (cluster) => {
-    cluster.control([
-      ...["service", "create", "--name", "web", "--constraint", "node.hostname==host3", "--user", "nobody"],
-      ...["--env", "COLOUR=blue", "--limit-memory", "64M", "--", "sleep", "100000"],
-    ]);
-    await cluster.until("it runs", () => running(cluster, "web").length === 1);
-    const leader = await cluster.untilLeader();
-    const follower = setting.managers.find((name) => name !== leader)!;
+test.serial(
+  "exec reaches a task on any node through any manager: pipes, terminal, exit status and termination",
+  async (t) => {
+    const setting = { hosts: ["host1", "host2", "host3"], managers: ["host1", "host2"] };
+    await withCluster(t, "ac", setting, async (cluster) => {
+      cluster.control([
+        ...["service", "create", "--name", "web", "--constraint", "node.hostname==host3", "--user", "nobody"],
+        ...["--env", "COLOUR=blue", "--limit-memory", "64M", "--", "sleep", "100000"],
+      ]);
+      await cluster.until("it runs", () => running(cluster, "web").length === 1);
+      const leader = await cluster.untilLeader();
+      const follower = setting.managers.find((name) => name !== leader)!;
 
-    const script = "id -un; echo $COLOUR; cat; echo wrong >&2; exit 7";
-    for (const host of [leader, follower]) {
-      t.deepEqual(await run(cluster, host, "exec", "web.1", "sh", "-c", script), {
-        status: 7,
-        stdout: "nobody\nblue\n",
-        stderr: "wrong\n",
+      const script = "id -un; echo $COLOUR; cat; echo wrong >&2; exit 7";
+      for (const host of [leader, follower]) {
+        t.deepEqual(await run(cluster, host, "exec", "web.1", "sh", "-c", script), {
+          status: 7,
+          stdout: "nobody\nblue\n",
+          stderr: "wrong\n",
+        });
+      }
+      t.like(await run(cluster, follower, "exec", "web", "no-such"), {
+        status: 127,
+        stderr: "no-such: command not found\n",
       });
-    }
-    t.like(await run(cluster, follower, "exec", "web", "no-such"), {
-      status: 127,
-      stderr: "no-such: command not found\n",
-    });
 
-    const piped = tsctl(cluster, follower, "exec", "web", "md5sum");
-    const sum = createHash("md5");
-    const begunMs = performance.now();
-    const result = outcomeOf(piped);
-    for (let sent = 0; sent < 100; sent++) {
-      const part = Buffer.alloc(MEGABYTE, `${sent}: some text, `);
-      sum.update(part);
-      if (!piped.stdin.write(part)) await new Promise((resolve) => piped.stdin.once("drain", resolve));
-    }
-    piped.stdin.end();
-    t.deepEqual(await result, { status: 0, stdout: `${sum.digest("hex")}  -\n`, stderr: "" });
-    t.log(`100 MB in ${((performance.now() - begunMs) / 1000).toFixed(1)} s`);
-    const back = await run(cluster, follower, "exec", "web", "head", "-c", "3000000", "/dev/urandom");
-    t.is(back.stdout.length, 3_000_000);
+      const piped = tsctl(cluster, follower, "exec", "web", "md5sum");
+      const sum = createHash("md5");
+      const begunMs = performance.now();
+      const result = outcomeOf(piped);
+      for (let sent = 0; sent < 100; sent++) {
+        const part = Buffer.alloc(MEGABYTE, `${sent}: some text, `);
+        sum.update(part);
+        if (!piped.stdin.write(part)) await new Promise((resolve) => piped.stdin.once("drain", resolve));
+      }
+      piped.stdin.end();
+      t.deepEqual(await result, { status: 0, stdout: `${sum.digest("hex")}  -\n`, stderr: "" });
+      t.log(`100 MB in ${((performance.now() - begunMs) / 1000).toFixed(1)} s`);
+      const back = await run(cluster, follower, "exec", "web", "head", "-c", "3000000", "/dev/urandom");
+      t.is(back.stdout.length, 3_000_000);
 
-    const typist = new Typist(cluster, follower, "exec -e 'PS1=> ' web sh");
-    await cluster.until("there is a prompt", () => typist.text.includes("> "));
-    typist.type("stty size; tty\r");
-    await cluster.until("the size is known", () => /\r\n33 101\r\n\/dev\/pts\/\d+\r\n/.test(typist.text));
-    typist.resize(20, 70);
-    typist.type("stty size\r");
-    // The new size may come after the question.
-    await cluster.until("the new size is known", () => {
-      if (typist.text.includes("\n20 70\r")) return true;
+      const typist = new Typist(cluster, follower, "exec -e 'PS1=> ' web sh");
+      await cluster.until("there is a prompt", () => typist.text.includes("> "));
+      typist.type("stty size; tty\r");
+      await cluster.until("the size is known", () => /\r\n33 101\r\n\/dev\/pts\/\d+\r\n/.test(typist.text));
+      typist.resize(20, 70);
       typist.type("stty size\r");
-      return false;
+      // The new size may come after the question.
+      await cluster.until("the new size is known", () => {
+        if (typist.text.includes("\n20 70\r")) return true;
+        typist.type("stty size\r");
+        return false;
+      });
+      typist.type("sleep 9999\r");
+      await cluster.until("it sleeps", () => isSleeping(9999));
+      typist.type("\x03");
+      typist.type("exit 9\r");
+      t.is(await typist.ended, 9);
+
+      const { stdout: table } = await run(cluster, follower, "task", "stats", "--no-stream");
+      t.regex(table, /^web\.1 +host3 +[\d.]+ +[\d.]+[KM]iB \/ 64MiB +1 /m);
+
+      const left = tsctl(cluster, follower, "exec", "web", "sleep", "9998");
+      await cluster.until("it sleeps", () => isSleeping(9998));
+      left.kill("SIGKILL");
+      await cluster.until("it went with who asked for it", () => !isSleeping(9998));
+
+      const lost = run(cluster, follower, "exec", "web", "sh", "-c", "echo begun; exec sleep 9997");
+      await cluster.until("it sleeps", () => isSleeping(9997));
+      await cluster.stopDaemon("host3", "SIGKILL");
+      t.deepEqual(await lost, {
+        status: 1,
+        stdout: "begun\n",
+        stderr: "tsctl: the command was broken off: node host3 went away in the midst of the call\n",
+      });
+      await cluster.startDaemon("host3");
+      await cluster.until("nobody's command is ended", () => !isSleeping(9997));
+      await cluster.until(
+        "commands run again",
+        async () => (await run(cluster, leader, "exec", "web", "true")).status === 0,
+      );
     });
-    typist.type("sleep 9999\r");
-    await cluster.until("it sleeps", () => isSleeping(9999));
-    typist.type("\x03");
-    typist.type("exit 9\r");
-    t.is(await typist.ended, 9);
-
-    const { stdout: table } = await run(cluster, follower, "task", "stats", "--no-stream");
-    t.regex(table, /^web\.1 +host3 +[\d.]+ +[\d.]+[KM]iB \/ 64MiB +1 /m);
-
-    const left = tsctl(cluster, follower, "exec", "web", "sleep", "9998");
-    await cluster.until("it sleeps", () => isSleeping(9998));
-    left.kill("SIGKILL");
-    await cluster.until("it went with who asked for it", () => !isSleeping(9998));
-
-    const lost = run(cluster, follower, "exec", "web", "sh", "-c", "echo begun; exec sleep 9997");
-    await cluster.until("it sleeps", () => isSleeping(9997));
-    await cluster.stopDaemon("host3", "SIGKILL");
-    t.deepEqual(await lost, {
-      status: 1,
-      stdout: "begun\n",
-      stderr: "tsctl: the command was broken off: node host3 went away in the midst of the call\n",
-    });
-    await cluster.startDaemon("host3");
-    await cluster.until("nobody's command is ended", () => !isSleeping(9997));
-    await cluster.until(
-      "commands run again",
-      async () => (await run(cluster, leader, "exec", "web", "true")).status === 0,
-    );
-  });
-});
+  },
+);

@@ -92,7 +92,7 @@ async function reachable(cluster: Cluster): Promise<void> {
 }
 
 kernelTest(
-  "encrypted networks carry everything, ingress too, and no packet is lost while keys turn and an agent restarts",
+  "encrypted networks carry all traffic including ingress, without loss during key rotation and an agent restart",
   { needs: ["esp", "xfrm-interface"], long: true },
   async (t) => {
     await withCluster(t, "en", { hosts: HOSTS, clients: ["client"], timeoutMs: 600_000 }, async (cluster) => {

@@ -30,7 +30,7 @@ const HEALTH = [
 ];
 
 test.serial(
-  "an update whose tasks never get healthy goes back; they get no traffic, and say why they failed",
+  "an update whose tasks never become healthy is rolled back; they get no traffic, and report why they failed",
   async (t) => {
     await withCluster(t, "h", TWO_HOSTS, async (cluster) => {
       cluster.control([

@@ -54,7 +54,7 @@ async function outcome<Request, Response>(
   }
 }
 
-test("a worker that was taken over, on an agent's own stream: its node's tasks alone, whatever it says that it is", async (t) => {
+test("a compromised worker gets only its own node's tasks from the dispatcher, whatever identity it claims", async (t) => {
   const cluster = await TestCluster.start(t, 3);
   const service = await cluster.createService(processService("web", 3));
   const tasks = await cluster.untilRunning(service.id, 3);
@@ -74,7 +74,7 @@ test("a worker that was taken over, on an agent's own stream: its node's tasks a
   t.is(cluster.agents[VICTIM - 1]!.ended, undefined, "the victim's session goes on");
 });
 
-test("a worker that was taken over, on the link: nothing of networks that its tasks are not on", async (t) => {
+test("a compromised worker learns nothing from the relay about networks that its tasks are not on", async (t) => {
   const cluster = await TestCluster.start(t, 3);
   const [shop, vault] = [await cluster.createNetwork("shop"), await cluster.createNetwork("vault")];
   const at = (number: number) => ({ constraints: [`node.hostname==host${number}`] });
@@ -107,7 +107,7 @@ test("a worker that was taken over, on the link: nothing of networks that its ta
   t.deepEqual([...heard].sort(), [open.id, last.id].sort());
 });
 
-test("a request for a certificate that somebody else made gives nothing: the name is the caller's, the key its maker's", async (t) => {
+test("replaying another node's CSR yields only a certificate in the caller's name, for a key that it lacks", async (t) => {
   const cluster = await TestCluster.start(t, 3);
   const seen = makeCsr();
   const csr = Buffer.from(seen.csrPem);
@@ -127,7 +127,7 @@ test("a request for a certificate that somebody else made gives nothing: the nam
   t.regex(await outcome(nobody, NodeIdentityService.join, { token: "", csr, availability: 0 }), /^INVALID_ARGUMENT/);
 });
 
-test("a manager that was taken over is the cluster: it reads every key, speaks for every node, and changes all", async (t) => {
+test("a compromised manager controls the cluster: it reads every key, impersonates every node and changes everything", async (t) => {
   const cluster = await TestCluster.start(t, 2);
   const own = await callUnary(
     cluster.client,
@@ -168,7 +168,7 @@ test("a manager that was taken over is the cluster: it reads every key, speaks f
   t.is(await outcome(taken, ControlService.createNetwork, { spec }), "OK");
 });
 
-test("a connection that stands goes on when its certificate has expired; a new one is refused", async (t) => {
+test("an established connection survives the expiry of its certificate; a new one is rejected", async (t) => {
   let nowMs = Date.now();
   const authority = new Authority();
   const bed = await RemoteBed.start(t, { identity: authority.manager("m1"), now: () => nowMs });

@@ -158,7 +158,7 @@ class Story {
   }
 }
 
-test("the root changes while clients write and agents hold their sessions: not one request fails, and the old root is worth nothing", async (t) => {
+test("no request fails during a root rotation under load, and the old root is no longer trusted", async (t) => {
   t.timeout(900_000);
   const openssl = new OpenSsl(t);
   const cluster = await Cluster.start({

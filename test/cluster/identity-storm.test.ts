@@ -36,7 +36,7 @@ async function nodeIds(socket: string): Promise<readonly string[]> {
   }
 }
 
-test("a thousand nodes join at once: all are taken in, the leader stays, and others are served meanwhile", async (t) => {
+test("a thousand nodes join at once: all are admitted, the leader stays, and other clients are served meanwhile", async (t) => {
   t.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "tsw-storm-"));
   const managers = await Managers.start(folder, MANAGERS);

@@ -20,7 +20,7 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
   ["slow", ["--timeout", "2s", "--constraint", "node.labels.disk==ssd", "--", "true"], /not converged within 2 s/],
 ];
 
-test("a command that waits for what cannot happen ends, and says why", async (t) => {
+test("a command stops waiting when convergence is impossible, and reports why", async (t) => {
   const setting = { hosts: ["host1"], daemonArguments: ["--engine-socket", "off"] };
   await withCluster(t, "iv", setting, async (cluster) => {
     for (const [name, words, expected] of rows) {

@@ -167,7 +167,7 @@ test.serial(
 );
 
 test.serial(
-  "who follows sees a task's restart, an agent's, and another leader, without a line twice or too few",
+  "followed logs survive a task restart, an agent restart and a leader change without duplicate or missing lines",
   async (t) => {
     await withReadings(t, "lf", ["host1", "host2", "host3"], async (cluster, read) => {
       cluster.control([

@@ -42,7 +42,7 @@ async function found(cluster: Cluster, what: string): Promise<readonly string[]>
 
 const PORT = "port 8080/tcp of web";
 
-test("all comes through; then a host's firewall shuts its tasks, its tunnels, and long packets out", async (t) => {
+test("net check passes on a healthy cluster, then detects a firewall that blocks tasks, tunnels and large packets", async (t) => {
   await withCluster(t, "nc", SETTING, async (cluster) => {
     cluster.control(["network", "create", "shop"]);
     cluster.control([
@@ -125,7 +125,7 @@ function leadDatagrams(cluster: Cluster, host: string, port: number, backend: st
   });
 }
 
-test("hosts that cannot tell connections apart which have the same numbers", async (t) => {
+test("net check detects colliding connections from one source port, and UDP flows to a stopping task", async (t) => {
   const setting = { ...SETTING, daemonArguments: ["--packet-filter", "iptables-nft"] };
   await withCluster(t, "np", setting, async (cluster) => {
     cluster.control(["service", "create", "--name", "web", "--publish", "8080:80", ...webServer()]);

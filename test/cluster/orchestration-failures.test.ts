@@ -46,7 +46,7 @@ test.afterEach.always((t) => {
   if (!t.passed) t.log(cluster?.logs());
 });
 
-test.after.always("the cluster goes", async (t) => {
+test.after.always("stop the cluster", async (t) => {
   t.timeout(300_000);
   operator?.close();
   await cluster?.remove();
@@ -90,7 +90,7 @@ async function removed(service: Service, name: string): Promise<void> {
 }
 
 test.serial(
-  "a node dies: its tasks run elsewhere, each once, and the others are not touched; when it is back it gets nothing of them",
+  "the tasks of a dead node are rescheduled once each, others are untouched, and none move back when it returns",
   async (t) => {
     t.timeout(300_000);
     const web = await create("dies");
@@ -128,7 +128,7 @@ function isOnItsWay(nodeId: string) {
 }
 
 test.serial(
-  "a node is cut off until it is given up, and comes back: what was replaced ends there, and each slot has one process",
+  "a partitioned node that was declared down stops its replaced tasks on return, leaving one process per slot",
   async (t) => {
     t.timeout(300_000);
     const web = await create("cut");
@@ -210,7 +210,7 @@ test.serial(
 );
 
 test.serial(
-  "four of five agents fall silent at once: two are given up, the others keep what they run; all is well when they are back",
+  "when four of five agents become unreachable at once, only two have their tasks replaced, and the cluster recovers when they return",
   async (t) => {
     t.timeout(300_000);
     const web = await create("silent");

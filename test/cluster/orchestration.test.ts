@@ -34,7 +34,7 @@ test.afterEach.always((t) => {
   if (!t.passed) t.log(cluster?.logs());
 });
 
-test.after.always("the cluster goes", async (t) => {
+test.after.always("stop the cluster", async (t) => {
   t.timeout(300_000);
   operator?.close();
   await cluster?.remove();
@@ -77,33 +77,30 @@ async function removed(t: ExecutionContext, name: string, service: Service): Pro
   t.pass();
 }
 
-test.serial(
-  "scaled up and down: so many processes run, one in each slot, and those that stay are not touched",
-  async (t) => {
-    t.timeout(300_000);
-    const web = await create("scaled", { release: "1" }, replicas(5));
-    await untilRuns("scaled", web, upTo(5), "1");
-    const first = lives.running("scaled");
-    t.deepEqual(first.map(({ node }) => node).sort(), [...HOSTS].sort(), "spread over all nodes");
-    await operator.scale(web.id, 15);
-    await untilRuns("scaled", web, upTo(15), "1");
-    const pids = new Set(lives.running("scaled").map(({ pid }) => pid));
-    t.true(first.every(({ pid }) => pids.has(pid)));
-    for (const host of HOSTS) t.is(lives.running("scaled").filter(({ node }) => node === host).length, 3, host);
-    await operator.scale(web.id, 5);
-    await operator.untilRunning(web.id, 5);
-    await operator.until(
-      () => lives.running("scaled").length === 5,
-      () => "ten end",
-    );
-    const last = lives.running("scaled");
-    t.true(last.every(({ pid }) => pids.has(pid)));
-    t.deepEqual(last.map(({ node }) => node).sort(), [...HOSTS].sort(), "spread over all nodes again");
-    t.deepEqual(doubled(lives.of("scaled")), []);
-    t.is(lives.begun("scaled").length, 15, "nothing was begun twice");
-    await removed(t, "scaled", web);
-  },
-);
+test.serial("scaling up and down leaves one process per slot, and does not touch the remaining ones", async (t) => {
+  t.timeout(300_000);
+  const web = await create("scaled", { release: "1" }, replicas(5));
+  await untilRuns("scaled", web, upTo(5), "1");
+  const first = lives.running("scaled");
+  t.deepEqual(first.map(({ node }) => node).sort(), [...HOSTS].sort(), "spread over all nodes");
+  await operator.scale(web.id, 15);
+  await untilRuns("scaled", web, upTo(15), "1");
+  const pids = new Set(lives.running("scaled").map(({ pid }) => pid));
+  t.true(first.every(({ pid }) => pids.has(pid)));
+  for (const host of HOSTS) t.is(lives.running("scaled").filter(({ node }) => node === host).length, 3, host);
+  await operator.scale(web.id, 5);
+  await operator.untilRunning(web.id, 5);
+  await operator.until(
+    () => lives.running("scaled").length === 5,
+    () => "ten end",
+  );
+  const last = lives.running("scaled");
+  t.true(last.every(({ pid }) => pids.has(pid)));
+  t.deepEqual(last.map(({ node }) => node).sort(), [...HOSTS].sort(), "spread over all nodes again");
+  t.deepEqual(doubled(lives.of("scaled")), []);
+  t.is(lives.begun("scaled").length, 15, "nothing was begun twice");
+  await removed(t, "scaled", web);
+});
 
 test.serial(
   "an update that stops first, and its rollback by hand: each slot gets the release, and none has two processes at any moment",
@@ -231,7 +228,7 @@ test.serial(
 );
 
 test.serial(
-  "a command that ends is begun again in its slot, after the delay, on whichever node; the others are not touched",
+  "a process that exits is restarted in its slot after the delay, and the others are untouched",
   async (t) => {
     t.timeout(300_000);
     const restart = { condition: 2, delay: { seconds: 1 } };
@@ -255,36 +252,33 @@ test.serial(
   },
 );
 
-test.serial(
-  "a job's commands run to their end, so many at once, each slot once; the next run is another",
-  async (t) => {
-    t.timeout(300_000);
-    const job = await create(
-      "job",
-      { release: "1", endAfterSeconds: 0.3 },
-      { mode: { $case: "replicatedJob", value: { maxConcurrent: 3, totalCompletions: 9 } } },
-    );
-    const done = async (release: string) => {
-      await operator.until(
-        async () => Number((await operator.counts(job.id)).completedTasks) === 9,
-        () => operator.describe(job.id),
-      );
-      const begun = lives.begun("job").filter((life) => life.release === release);
-      t.deepEqual(
-        begun.map(({ slot }) => Number(slot)).sort((a, b) => a - b),
-        upTo(9),
-        `release ${release}`,
-      );
-    };
-    await done("1");
-    await operator.release(job.id, command("job", { release: "2", endAfterSeconds: 0.3 }));
+test.serial("a job completes each slot once within its concurrency limit, and can run again", async (t) => {
+  t.timeout(300_000);
+  const job = await create(
+    "job",
+    { release: "1", endAfterSeconds: 0.3 },
+    { mode: { $case: "replicatedJob", value: { maxConcurrent: 3, totalCompletions: 9 } } },
+  );
+  const done = async (release: string) => {
     await operator.until(
-      async () => (await operator.service(job.id)).jobStatus?.jobIteration?.index === 1,
-      () => "another run begins",
+      async () => Number((await operator.counts(job.id)).completedTasks) === 9,
+      () => operator.describe(job.id),
     );
-    await done("2");
-    t.true(mostAtOnce(lives.of("job")) <= 3);
-    t.deepEqual(doubled(lives.of("job")), []);
-    await removed(t, "job", job);
-  },
-);
+    const begun = lives.begun("job").filter((life) => life.release === release);
+    t.deepEqual(
+      begun.map(({ slot }) => Number(slot)).sort((a, b) => a - b),
+      upTo(9),
+      `release ${release}`,
+    );
+  };
+  await done("1");
+  await operator.release(job.id, command("job", { release: "2", endAfterSeconds: 0.3 }));
+  await operator.until(
+    async () => (await operator.service(job.id)).jobStatus?.jobIteration?.index === 1,
+    () => "another run begins",
+  );
+  await done("2");
+  t.true(mostAtOnce(lives.of("job")) <= 3);
+  t.deepEqual(doubled(lives.of("job")), []);
+  await removed(t, "job", job);
+});

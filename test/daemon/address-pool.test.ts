@@ -59,7 +59,7 @@ function tsctl({ host, control }: DaemonHost, ...args: readonly string[]): strin
   return stdout + stderr;
 }
 
-test("a node that joins from a LAN with addresses of ingress is told so, with the command that gives ingress others", async (t) => {
+test("a node whose LAN overlaps the ingress subnet is warned on joining, with the command that changes the subnet", async (t) => {
   t.timeout(300_000);
   const [first, second] = new DaemonHosts(t, "clash", 2).hosts as readonly [DaemonHost, DaemonHost];
   joinLan(second.host.namespace, "10.0.0.200/23");

@@ -44,7 +44,7 @@ for (const [title, finds, expected] of rows) {
   test(title, async (t) => t.deepEqual((await watched(finds, expected.length)).moved, expected));
 }
 
-test("what is in the way is said once", async (t) => {
+test("a repeated error is logged once", async (t) => {
   const { lines } = await watched(["no address", "no address", "no address", home], 0);
   t.deepEqual(lines, ["other nodes may not reach this one: no address"]);
 });

@@ -20,7 +20,7 @@ interface NodeRow {
   readonly message: string;
 }
 
-test("the first machine stays the node, the copy is refused and can leave; both are named", async (t) => {
+test("a cloned machine is rejected and can leave, while the original stays the node; both are named", async (t) => {
   t.timeout(300_000);
   const { hosts, directory } = new DaemonHosts(t, "copy", 4);
   const [first, second, third, copy] = hosts as readonly [DaemonHost, DaemonHost, DaemonHost, DaemonHost];

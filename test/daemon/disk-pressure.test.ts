@@ -14,7 +14,7 @@ const ROWS: readonly (readonly [FreeRoom, string | undefined])[] = [
   [{ ...MUCH, files: Number.POSITIVE_INFINITY }, undefined],
 ];
 
-test("a disk is full when nothing fits, and has room again when there is twice as much", (t) => {
+test("disk pressure begins below the threshold, and ends at twice the threshold", (t) => {
   let room = MUCH;
   const disk = new DiskPressure("/", () => room);
   for (const [free, reason] of ROWS) {

@@ -40,7 +40,7 @@ test("the runtime is taken out, and all else stays", (t) => {
   t.deepEqual(JSON.parse(text!), { debug: true });
 });
 
-test("people's own indentation stays", (t) => {
+test("the configuration's indentation is preserved", (t) => {
   t.is(withRuntime('{\n\t"a": 1\n}', "f", PATH), `${JSON.stringify({ a: 1, ...OURS }, undefined, "\t")}\n`);
 });
 

@@ -43,11 +43,11 @@ for (const [title, status, refusal] of table) {
   test(title, (t) => t.is(leaveRefusal(status, false), refusal));
 }
 
-test("one that has not heard of the others yet, and is not the last", (t) => {
+test("a manager that has not learned of its existing peers yet may not leave without force", (t) => {
   t.is(leaveRefusal(running(), true), MAY_LOSE_CONSENSUS);
 });
 
-test("alone is who knows of nobody but itself: who has not heard of itself has others to leave", (t) => {
+test("a manager counts as alone only if it knows no other peer, whether or not it lists itself", (t) => {
   t.true(isAlone(running()));
   t.true(isAlone({ peers: [] }));
   t.false(isAlone(running(false)));

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import test from "ava";
 import { LoadWatch } from "../../src/daemon/engine-api/load-watch.js";
 
-test("many requests at a time make V8 quick, until there are fewer", async (t) => {
+test("V8 optimizes for speed under load, and for memory again afterwards", async (t) => {
   const told: string[] = [];
   let wake = () => {};
   const calm = new Promise<void>((resolve) => {
@@ -26,7 +26,7 @@ test("many requests at a time make V8 quick, until there are fewer", async (t) =
   t.deepEqual(told, ["speed", "memory"]);
 });
 
-test("this Node knows the settings", async (t) => {
+test("this version of Node recognizes the V8 flags", async (t) => {
   const settings = join(import.meta.dirname, "../../src/daemon/v8-settings.js");
   const program = `const { optimizeFor } = await import(${JSON.stringify(settings)}); optimizeFor("memory"); optimizeFor("speed"); optimizeFor("memory");`;
   const args = ["--optimize-for-size", "--input-type=module", "-e", program];

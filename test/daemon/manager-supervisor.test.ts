@@ -50,14 +50,14 @@ function keep(t: ExecutionContext, ...runs: readonly string[]) {
   };
 }
 
-test("a manager that cannot start for the first time ends that with its own line, and is not kept", async (t) => {
+test("a failed first start throws the manager's error, and is not retried", async (t) => {
   const { supervisor, events } = keep(t, "fail");
   await t.throwsAsync(supervisor.begin(FIRST), { message: "the disk is full" });
   t.false(supervisor.isKept);
   t.deepEqual(events, ["manager: tswarm-manager: the disk is full"]);
 });
 
-test("one that dies later is started again, with growing pauses, however it dies", async (t) => {
+test("a manager that exits later is restarted with backoff, whatever the cause", async (t) => {
   const { supervisor, events, runs, until } = keep(t, "ready die", "fail", "ready fail", "die", "ready");
   await supervisor.begin(FIRST);
   await until("serving", 5);
@@ -76,7 +76,7 @@ test("one that dies later is started again, with growing pauses, however it dies
   t.deepEqual(runs(), ["first:1", "again:1", "again:1", "again:1", "again:1"]);
 });
 
-test("one that was taken out of the cluster is not started again", async (t) => {
+test("a manager that was removed from the cluster is not restarted", async (t) => {
   const { supervisor, events, runs, until } = keep(t, "ready removed", "ready");
   await supervisor.begin(FIRST);
   await until("removed", 2);
@@ -89,14 +89,14 @@ test("one that was taken out of the cluster is not started again", async (t) => 
   t.is(runs().length, 2, "unless the node is made a manager again");
 });
 
-test("one that was taken out while it was down is no failure of the start", async (t) => {
+test("a manager that was removed while it was down does not fail the start", async (t) => {
   const { supervisor, until } = keep(t, "removed");
   await supervisor.begin(FIRST);
   await until("removed");
   t.false(supervisor.isKept);
 });
 
-test("a locked one serves: what opens it is said", async (t) => {
+test("a locked manager counts as serving, and the unlock command is logged", async (t) => {
   const { supervisor, events } = keep(t, "locked");
   await supervisor.begin(FIRST);
   t.regex(events.join("\n"), /the manager is locked: "tsctl unlock"[^\n]*\nserving/);

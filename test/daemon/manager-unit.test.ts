@@ -64,7 +64,7 @@ function unit(t: ExecutionContext, result = "success") {
   return { runner, bed, events, enabled, flags, until, told: () => readFileSync(flags, "utf8") };
 }
 
-test("it is told by two files, and by others once it has come up", async (t) => {
+test("the unit is started through its enabled and flags files, and the bootstrap flag is dropped afterwards", async (t) => {
   const { runner, enabled, flags, told, until } = unit(t);
   await runner.begin({ ...FIRST, bootstrap: "/b" });
   t.true(runner.isKept);
@@ -77,7 +77,7 @@ test("it is told by two files, and by others once it has come up", async (t) => 
   await until("stop m.service");
 });
 
-test("one that does not come up is said, and not kept", async (t) => {
+test("a unit that fails to start is reported, and not supervised", async (t) => {
   const { runner, bed, enabled } = unit(t, "exit-code");
   bed.starts = false;
   await t.throwsAsync(runner.begin(FIRST), {
@@ -87,7 +87,7 @@ test("one that does not come up is said, and not kept", async (t) => {
   t.false(existsSync(enabled));
 });
 
-test("it runs on while the daemon is away, and is found again", async (t) => {
+test("the unit keeps running while the daemon is down, and is adopted again", async (t) => {
   const first = unit(t);
   await first.runner.begin(FIRST);
   await first.until("serving");
@@ -102,7 +102,7 @@ test("it runs on while the daemon is away, and is found again", async (t) => {
   );
 });
 
-test("one that removes its file was taken out of the cluster, and may be made a manager again", async (t) => {
+test("a manager that deletes its enabled file counts as removed, and can be promoted again", async (t) => {
   const { runner, bed, events, enabled, until } = unit(t);
   runner.promote(FIRST);
   await until("serving");
@@ -118,7 +118,7 @@ test("one that removes its file was taken out of the cluster, and may be made a 
   t.true(runner.isKept);
 });
 
-test("one that dies is systemd's to start again", async (t) => {
+test("restarting a crashed manager is left to systemd", async (t) => {
   const { runner, bed, events, enabled, until } = unit(t);
   await runner.begin(FIRST);
   await until("serving");
@@ -130,7 +130,7 @@ test("one that dies is systemd's to start again", async (t) => {
   t.false(events.includes("removed"));
 });
 
-test("one that starts does not serve yet; one that is too busy to answer goes on as it was", async (t) => {
+test("a starting manager does not count as serving, and a probe timeout leaves the state unchanged", async (t) => {
   const { runner, bed, events, until } = unit(t);
   bed.looks = ["away", "starting", "silent", "starting"];
   await runner.begin({ ...FIRST, bootstrap: "/b" });

@@ -32,7 +32,7 @@ const passwd = () => PASSWD;
 const USER = { name: "nobody", uid: 65_534, gid: 65_534 };
 const asRoot = process.getuid?.() === 0 ? test : test.skip;
 
-test("the user that is there for it, or another that was chosen", (t) => {
+test("the manager runs as the default user, or as a configured one", (t) => {
   t.deepEqual(findManagerUser(undefined, 0, passwd), { name: "tswarm-manager", uid: 990, gid: 991 });
   t.deepEqual(findManagerUser("bob", 0, passwd), { name: "bob", uid: 1000, gid: 1000 });
   t.is(findManagerUser("root", 0, passwd), undefined);
@@ -44,7 +44,7 @@ test("the user that is there for it, or another that was chosen", (t) => {
   t.throws(() => findManagerUser("eve", 0, passwd), { message: /--manager-user: \S+ knows no user eve/ });
 });
 
-test("its process has no groups, no capabilities, no ways to any, and little of the environment", (t) => {
+test("the manager's process has no groups or capabilities, cannot gain privileges, and gets a minimal environment", (t) => {
   t.deepEqual(asUser(undefined, ["node", "x"]), ["node", "x"]);
   t.deepEqual(asUser(USER, ["node", "x"]), [
     ...["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--no-new-privs"],

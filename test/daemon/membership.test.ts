@@ -33,7 +33,7 @@ const MEMBER: Membership = {
   settings: { hostname: "host3", dataPathPort: 4789 },
 };
 
-test("it is read as it was written, by the owner alone, and nothing else is left", (t) => {
+test("the membership file round-trips, is private to its owner, and leaves no temporary file", (t) => {
   const path = folder(t);
   t.is(readMembership(path), undefined);
   writeMembership(path, MEMBER);
@@ -43,7 +43,7 @@ test("it is read as it was written, by the owner alone, and nothing else is left
   t.is(statSync(join(path, "membership.json")).mode & 0o777, 0o600);
 });
 
-test("what is damaged is refused in one line that says what to do", (t) => {
+test("a corrupt membership file is rejected in one line with a remedy", (t) => {
   const path = folder(t);
   for (const text of [
     "",
@@ -63,11 +63,11 @@ test("what is damaged is refused in one line that says what to do", (t) => {
   }
 });
 
-test("the managers on other hosts, without this one under any of its addresses", (t) => {
+test("the list of other managers excludes every address of this node", (t) => {
   t.deepEqual(otherManagers(MEMBER), ["10.0.0.1:2377", "m1:2377"]);
 });
 
-test("a manager that others count on does not leave by itself", (t) => {
+test("a stopped manager with peers needs --force to leave", (t) => {
   t.throws(() => checkLeave(MEMBER), {
     message: /one of the cluster's 2 managers: .*tsctl leave.*--force/,
   });
@@ -76,7 +76,7 @@ test("a manager that others count on does not leave by itself", (t) => {
   t.notThrows(() => checkLeave(undefined));
 });
 
-test("what is begun is marked until it is known how it ended", (t) => {
+test("the joining marker is set and cleared, and clearing is idempotent", (t) => {
   const path = folder(t);
   t.false(isMarkedJoining(path));
   markJoining(path);
@@ -86,7 +86,7 @@ test("what is begun is marked until it is known how it ended", (t) => {
   t.false(isMarkedJoining(path));
 });
 
-test("what is forgotten leaves nothing but people's volumes, also of what a crash cut short", (t) => {
+test("removing the cluster state leaves only volumes, even after an interrupted write", (t) => {
   const path = folder(t);
   const state = StateDirectory.open(path);
   for (const part of ["tasks", "task-volumes", "manager", "certificates", "volumes"]) mkdirSync(join(path, part));

@@ -17,7 +17,7 @@ async function figures({ host }: DaemonHost): Promise<ReadonlyMap<string, number
   return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").at(-1))]));
 }
 
-test("a node's figures have the names that a Docker Engine gives them; an address that is taken is named", async (t) => {
+test("metrics have Docker Engine's names, and an address in use is reported", async (t) => {
   const [daemon] = new DaemonHosts(t, "metric", 1).hosts as readonly [DaemonHost];
   await daemon.start("--engine-socket", "off", "--metrics-addr", ADDRESS);
   const before = await figures(daemon);

@@ -8,7 +8,7 @@ import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
 
 const CONTROL = new URL("../../src/cli/main.js", import.meta.url).pathname;
 
-test("by any manager: whoever may change things does, whoever may look looks, and what is taken back ends at once", async (t) => {
+test("every manager enforces full and read-only client access, and revocation takes effect at once", async (t) => {
   t.timeout(300_000);
   const { hosts, directory } = new DaemonHosts(t, "remote", 3);
   const [first, second, elsewhere] = hosts as readonly [DaemonHost, DaemonHost, DaemonHost];

@@ -24,7 +24,7 @@ for (const [title, before, role, step, after] of table) {
   test(title, (t) => t.deepEqual(onRole(before, role), [step, after]));
 }
 
-test("one whose manager was just taken out is no manager again before the cluster has called it a worker", (t) => {
+test("a removed manager is not promoted again until the cluster has reported it as a worker", (t) => {
   const expelled = onExpelled(MANAGER);
   t.like(expelled, { role: "worker", isExpelled: true });
   t.deepEqual(onRole(expelled, "manager"), ["none", expelled]);
@@ -33,7 +33,7 @@ test("one whose manager was just taken out is no manager again before the cluste
   t.is(onRole(worker, "manager")[0], "promote");
 });
 
-test("one that is a worker already is no more than that when its manager ends", (t) => {
+test("the removal of its manager does not change a node that is already a worker", (t) => {
   t.is(onExpelled(WORKER), WORKER);
   t.is(onRole(onExpelled(WORKER), "manager")[0], "promote");
 });

@@ -27,7 +27,7 @@ test("a node's run folder is in memory, is found again, and goes with all that i
   removeRunFolder(nodeId);
 });
 
-test("what an earlier agent left for its tasks is not hidden", (t) => {
+test("task files of an earlier agent are not hidden by a new mount", (t) => {
   const nodeId = newNode(t);
   const tasks = join(runFolder(nodeId), "tasks", "one");
   mkdirSync(tasks, { recursive: true });
@@ -36,7 +36,7 @@ test("what an earlier agent left for its tasks is not hidden", (t) => {
   t.is(readFileSync(join(tasks, "pid"), "utf8"), "1 2\n");
 });
 
-test("a daemon with mounts of its own leaves its tasks' traces where the next one finds them", (t) => {
+test("a daemon in a private mount namespace keeps task files where the next daemon finds them", (t) => {
   const nodeId = newNode(t);
   const module = new URL("../../src/daemon/run-folder.js", import.meta.url).href;
   const open = `import { openRunFolder } from ${JSON.stringify(module)}; const folder = openRunFolder(process.argv[1], console.error);`;

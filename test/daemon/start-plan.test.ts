@@ -38,7 +38,7 @@ const INIT: StartFlags = { ...NONE, init: true };
 const join = (...joinAddresses: string[]): StartFlags => ({ ...NONE, joinAddresses, joinTokenFile: "/t" });
 const FORCE: StartFlags = { ...NONE, forceNewCluster: true };
 
-test("a node that is in no cluster does what it is told, or waits", (t) => {
+test("a node in no cluster initializes or joins as its flags say, or waits", (t) => {
   t.deepEqual(planStart(NONE, EMPTY), { kind: "wait" });
   t.deepEqual(planStart(INIT, EMPTY), { kind: "init" });
   t.deepEqual(planStart(join("a:1", "b:2"), EMPTY), { kind: "join", addresses: ["a:1", "b:2"], tokenFile: "/t" });
@@ -83,18 +83,18 @@ for (const [title, flags, folder, role, asked] of starts) {
   });
 }
 
-test("what is left of an earlier life as manager goes", (t) => {
+test("a worker drops leftover manager state", (t) => {
   t.true(resumed(NONE, at(WORKER, true)).dropsManagerState);
 });
 
-test("a forced manager forgets the others, and keeps the rest", (t) => {
+test("--force-new-cluster forgets the other managers, and keeps the other settings", (t) => {
   const { manager, membership } = resumed(FORCE, at({ ...MANAGER, role: "worker", isExpelled: true }, true));
   t.deepEqual(manager, { join: [], forceNewCluster: true });
   t.like(membership, { nodeId: "me", role: "manager", isExpelled: false, settings: { hostname: "host3" } });
   t.deepEqual([membership.managers, membership.joinAddresses], [[], []]);
 });
 
-test("what the flags say of the node replaces what was said before, the rest stays", (t) => {
+test("flags override stored settings, and the other settings are kept", (t) => {
   const flags = { ...NONE, settings: { controlSocket: "/s" } };
   t.deepEqual(resumed(flags, at(WORKER)).membership.settings, { hostname: "host3", controlSocket: "/s" });
 });

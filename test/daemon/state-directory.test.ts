@@ -28,7 +28,7 @@ async function holder(t: ExecutionContext, path: string) {
   return child;
 }
 
-test("one at a time; killed with SIGKILL it leaves nothing in the way", async (t) => {
+test("the lock is exclusive, and is released when its holder gets SIGKILL", async (t) => {
   const { path, lockFile } = folder(t);
   const child = await holder(t, path);
   t.throws(() => StateDirectory.open(path), {
@@ -44,7 +44,7 @@ test("one at a time; killed with SIGKILL it leaves nothing in the way", async (t
   state.unlock();
 });
 
-test("a number that another process has now is no lock, whatever one may know of that process", (t) => {
+test("a reused pid does not count as the lock's holder", (t) => {
   const { path, lockFile } = folder(t);
   writeFileSync(lockFile, "1 99@pid:[4026531836]\n");
   // As the unit of systemd has it: other processes' namespaces are closed to it.
@@ -61,7 +61,7 @@ test("a number that another process has now is no lock, whatever one may know of
   t.is(run.status, 0);
 });
 
-test("a daemon of the first release, which holds no lock of the kernel's, is heeded", async (t) => {
+test("a running daemon of the first release is detected, although it holds no file lock", async (t) => {
   const { path, lockFile } = folder(t);
   const child = spawn("sleep", ["600"]);
   t.teardown(() => child.kill("SIGKILL"));
@@ -72,7 +72,7 @@ test("a daemon of the first release, which holds no lock of the kernel's, is hee
   t.true(existsSync(lockFile));
 });
 
-test("a daemon that was killed and that nobody has collected is gone", async (t) => {
+test("a zombie daemon does not hold the lock", async (t) => {
   const { path, lockFile } = folder(t);
   // The shell becomes a program that collects no children, as the first process of many containers is.
   const parent = spawn("sh", ["-c", "sleep 600 & echo $!; exec sleep 600"], { stdio: ["ignore", "pipe", "inherit"] });
@@ -88,7 +88,7 @@ test("a daemon that was killed and that nobody has collected is gone", async (t)
   t.notThrows(() => StateDirectory.open(path).unlock());
 });
 
-test("what cannot be made or written is said, with the folder", (t) => {
+test("an error names the folder that cannot be created or written", (t) => {
   const { path } = folder(t);
   writeFileSync(join(path, "file"), "");
   t.throws(() => StateDirectory.open(join(path, "file", "state")), {

@@ -20,7 +20,7 @@ kernelTest("three hosts reach each other, and the wire sees ESP alone", NEEDS, (
   }
 });
 
-kernelTest("whatever is flushed, nothing passes in the clear, and one look repairs it", NEEDS, (t) => {
+kernelTest("no flush lets clear text pass, and one reconciliation repairs it", NEEDS, (t) => {
   const wire = new Wire(2);
   t.teardown(() => wire.remove());
   const apply = () => wire.hosts.flatMap((host) => host.apply(wantedOf(host, wire.hosts, 5)));

@@ -108,7 +108,7 @@ kernelTest(
   },
 );
 
-kernelTest("no flush of rules opens anything, nor does the end of the agent", NEEDS, (t) => {
+kernelTest("clear text stays blocked after a flush of the rules and after the agent exits", NEEDS, (t) => {
   const wire = new Wire(2);
   t.teardown(() => wire.remove());
   for (const host of wire.hosts) host.apply(wantedOf(host));
@@ -119,7 +119,7 @@ kernelTest("no flush of rules opens anything, nor does the end of the agent", NE
 });
 
 kernelTest(
-  "when the link that drops goes, the devices that send go with it, and the next look brings both back",
+  "deleting the blackhole link deletes the sending VXLAN devices, and the next reconciliation restores both",
   NEEDS,
   (t) => {
     const wire = new Wire(2);

@@ -117,7 +117,7 @@ const ANY_PEERS = fc.uniqueArray(
   { selector: ({ address }) => address, maxLength: 6 },
 );
 
-test("whatever was there, one pass brings it to what is wanted, and nothing is left to do", (t) => {
+test("one pass converges from any initial state", (t) => {
   fc.assert(
     fc.property(fc.array(ANY_PEERS, { minLength: 1, maxLength: 6 }), (turns) => {
       const kernel = new ModelKernel();
@@ -140,7 +140,7 @@ test("whatever was there, one pass brings it to what is wanted, and nothing is l
   );
 });
 
-test("a turn of the keys: receive with the new one, send with it, lead to it; only then forget the old one", (t) => {
+test("key rotation adds the inbound association, the outbound one and the policy before it removes the old key", (t) => {
   const kernel = new ModelKernel();
   settle(kernel, wantedOf([peer("192.0.2.2", 2, [1, 2, 3])]));
   const { extend, trim } = planIpsec(kernel, wantedOf([peer("192.0.2.2", 3, [2, 3, 4])]));

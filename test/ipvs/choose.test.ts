@@ -33,7 +33,7 @@ const ipvs = kernelHasIpvs();
 const nftables = missingProbe(["nftables"]) === undefined;
 
 kernelTest(
-  "nf_tables where the kernel has it, else IPVS, and says why not the other",
+  "nf_tables is preferred to IPVS, and a rejected driver is reported with the reason",
   { needs: ["load-balancer"], everyKernel: true },
   (t) => {
     const { choice } = chosenFreely();

@@ -8,7 +8,7 @@ function sockets(count: number) {
   return { closed, list: list as unknown as Disposable[] };
 }
 
-test.serial("sockets close after the work in hand, once, in order", async (t) => {
+test.serial("deferred sockets are closed after the current work, once each and in order", async (t) => {
   const { closed, list } = sockets(3);
   for (const socket of list) closeLater(socket);
   t.deepEqual(closed, []);
@@ -18,14 +18,14 @@ test.serial("sockets close after the work in hand, once, in order", async (t) =>
   t.deepEqual(closed, [0, 1, 2]);
 });
 
-test.serial("they close at once when that is asked for", (t) => {
+test.serial("closePending closes deferred sockets at once", (t) => {
   const { closed, list } = sockets(1);
   closeLater(list[0]!);
   closePending();
   t.deepEqual(closed, [0]);
 });
 
-test.serial("not more than some hundred wait", (t) => {
+test.serial("the number of sockets that wait to be closed is bounded", (t) => {
   const { closed, list } = sockets(513);
   for (const socket of list) closeLater(socket);
   t.is(closed.length, 512);

@@ -126,7 +126,7 @@ for (const { title, before, after, stale, looks } of tables) {
   });
 }
 
-test("a destination that drains keeps its connections, but not the datagrams of a sender that goes on", (t) => {
+test("a draining destination keeps its TCP connections, but not its UDP flows", (t) => {
   const udp = (source: string): Flow => ({ ...tcp(VIP, 80, source), original: { protocol: 17, destination: VIP } });
   const [before, drained, alone] = [web(300, { [A]: 1, [B]: 1 }), web(300, { [A]: 0, [B]: 1 }), web(300, { [A]: 0 })];
   const rules = flowRulesOfChanges(serviceChanges([before], [drained]));
@@ -138,7 +138,7 @@ test("a destination that drains keeps its connections, but not the datagrams of 
   t.false(isStale(udp(A), flowRulesOfChanges(serviceChanges([web(300, { [A]: 1 })], [alone]))), "there is no other");
 });
 
-test("after a look: what leads to nobody wanted ends, also by ways that only the kernel knew", (t) => {
+test("after a resync, flows to unwanted destinations are stale, also through frontends that only the kernel had", (t) => {
   const rules = flowRulesOfLook([web(300, { [A]: 1 })], ["10.99.0.5"], ["tcp/81"]);
   const ends = (flow: Flow) => isStale(flow, rules);
   t.false(ends(flows["VIP→A"]));
@@ -159,7 +159,7 @@ function agrees({ original, reply }: Flow, query: FlowQuery): boolean {
   );
 }
 
-test("a lost destination is asked for alone; what is not known is asked for as a whole", (t) => {
+test("conntrack queries select a removed destination when it is known, and otherwise the whole frontend", (t) => {
   const before = web(300, { [A]: 1, [B]: 1 }, { published: TCP80 });
   const after = web(300, { [B]: 1 }, { published: TCP80 });
   t.deepEqual(flowQueries(flowRulesOfChanges(serviceChanges([before], [after]))), [

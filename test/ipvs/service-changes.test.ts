@@ -73,7 +73,7 @@ for (const { title, before, after, removed, added, changed } of tables) {
   });
 }
 
-test("changes lead from any list to any other", (t) => {
+test("the computed changes turn any list of services into any other", (t) => {
   const service = fc.tuple(fc.integer({ min: 300, max: 309 }), fc.constantFrom(A, B));
   const list = fc
     .uniqueArray(service, { selector: ([mark]) => mark, maxLength: 10 })

@@ -16,7 +16,7 @@ test("the problem's values are in the error and in its text", (t) => {
   t.is(error.message, "wanted services: duplicate-mark: mark 300, ids web300 and b");
 });
 
-test("a change into another service's way is refused, a change of destinations is not looked at for it", (t) => {
+test("changing a service to another's port, mark or virtual address is refused; changing its destinations is not", (t) => {
   const before = [web(300, { [A]: 1 }), web(301, {}, { published: TCP80 })];
   const check = (after: typeof before) => () => validateChanges(serviceChanges(before, after), after, DRIVER);
   t.throws(check([{ ...before[0]!, published: TCP80 }, before[1]!]), { message: /duplicate-published-port/ });

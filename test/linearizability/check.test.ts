@@ -236,7 +236,7 @@ for (const [name, steps] of Object.entries(BAD_OBJECTS)) {
   });
 }
 
-test("a refusal names the first answer that nothing explains, and what was around it", (t) => {
+test("a failed check names the first response that cannot be linearized, with its context", (t) => {
   const steps: RegisterSteps = [
     ["a", 0, 1, write("1"), written],
     ["a", 2, 3, write("2"), written],
@@ -271,7 +271,7 @@ test("a refusal names the first answer that nothing explains, and what was aroun
   );
 });
 
-test("keys have nothing to do with each other, and the bad one is named", (t) => {
+test("keys are checked independently, and the failing key is named", (t) => {
   const good = history(GOOD_REGISTERS["one after the other"]!);
   const bad = history(BAD_REGISTERS["stale read"]!).map((one) => ({ ...one, key: "other" }));
   const verdict = checkLinearizable(registerModel, [...good, ...bad]);

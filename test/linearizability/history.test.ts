@@ -8,7 +8,7 @@ const line = (fields: object) => `${JSON.stringify(fields)}\n`;
 const callOf = (client: string, at: number, input: RegisterInput) =>
   line({ client, key: "k", event: "call", at, input });
 
-test("calls meet their outcomes; those without one stay unknown, and a line that was cut off is left out", (t) => {
+test("calls are paired with their outcomes or stay unknown, and a truncated line is ignored", (t) => {
   const text = [
     callOf("a", 1, { kind: "write", value: "1" }),
     callOf("b", 2, { kind: "read" }),

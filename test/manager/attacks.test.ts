@@ -56,7 +56,7 @@ const report = (sessionId: string, taskId: string) => ({
   updates: [{ taskId, status: TaskStatus.fromPartial({ state: TaskState.FAILED, timestamp: { seconds: 1 } }) }],
 });
 
-test("it has its own session, tasks and reports, and nobody else's", async (t) => {
+test("a compromised worker can access only its own session, tasks and reports", async (t) => {
   const cluster = await TestCluster.start(t, 3);
   const service = await cluster.createService(processService("web", 3));
   const tasks = await cluster.untilRunning(service.id, 3);
@@ -80,7 +80,7 @@ test("it has its own session, tasks and reports, and nobody else's", async (t) =
   t.deepEqual([...cluster.agents[1]!.tasks.keys()], [mine.id]);
 });
 
-test("it cannot steer the cluster, read its keys, take part in the log, or become a manager", async (t) => {
+test("a compromised worker cannot control the cluster, read its keys, join Raft or become a manager", async (t) => {
   const cluster = await TestCluster.start(t, 2);
   const client = takenOver(t, cluster, 2);
   const refused =
@@ -95,7 +95,7 @@ test("it cannot steer the cluster, read its keys, take part in the log, or becom
   t.is(await outcome(client, NodeIdentityService.renew, { role: NodeRole.WORKER, csr }), "OK");
 });
 
-test("once its node is removed its connections end, and it is let in nowhere", async (t) => {
+test("a removed worker is disconnected and refused everywhere", async (t) => {
   const cluster = await TestCluster.start(t, 3);
   const agent = cluster.agents[1]!;
   const client = takenOver(t, cluster, 2);

@@ -203,7 +203,7 @@ test("a global service runs once on every node, on new ones too, and not on drai
   t.is(again.filter((task) => task.nodeId === nodeId(3)).length, 1);
 });
 
-test("an agent that comes again gets all its tasks, and the session before ends", async (t) => {
+test("a reconnecting agent gets all its tasks, and its previous session ends", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const web = await cluster.createService(processService("web", 2));
   await cluster.untilRunning(web.id, 2);

@@ -27,7 +27,7 @@ function world(act: (name: string, store: Store) => Promise<number | undefined> 
   return { clock, store, loop, create, log, take: () => log.splice(0) };
 }
 
-test("everybody begins with the same state and runs once; many changes are one run", async (t) => {
+test("all reconcilers start from the same state and run once; many changes cause one run", async (t) => {
   const { loop, create, take } = world(() => undefined);
   await create("t0");
   loop.start();
@@ -42,7 +42,7 @@ test("everybody begins with the same state and runs once; many changes are one r
   t.deepEqual(take(), []);
 });
 
-test("what one changes the others look at, and he who works without end leaves the others their turn", async (t) => {
+test("reconcilers see each other's changes, and a busy one does not starve the others", async (t) => {
   let count = 0;
   const { loop, take } = world(async (name, store) => {
     if (name === "a" && count++ < 2)
@@ -55,7 +55,7 @@ test("what one changes the others look at, and he who works without end leaves t
   await loop.stop();
 });
 
-test("who asks to be called later is, and no alarm is left after the stop", async (t) => {
+test("a reconciler runs again at the time that it asks for, and no timer outlives the loop", async (t) => {
   let calls = 0;
   const { loop, clock, take } = world(async (name) => (name === "b" && calls++ === 0 ? clock.now() + 5000 : undefined));
   loop.start();
@@ -71,7 +71,7 @@ test("who asks to be called later is, and no alarm is left after the stop", asyn
   await loop.stop();
 });
 
-test("who fails is said to, and tries again after a second; the others go on", async (t) => {
+test("a failing reconciler is logged and retried after a second while the others continue", async (t) => {
   let failing = true;
   const { loop, clock, take } = world(async (name) => {
     if (name === "a" && failing) throw new Error("no luck");

@@ -119,7 +119,7 @@ class Place {
 
 const addressIn = (ready: string) => /remote=(\S+)/.exec(ready)![1]!;
 
-test("one joins by its flag, is killed and comes again without it, and ends with status 3 when it is taken out", async (t) => {
+test("a manager joins with --join, restarts without it, and exits with status 3 when removed", async (t) => {
   const first = Place.first(t);
   const address = addressIn(await first.begin().ready);
   const second = await Place.joining(t, { socket: first.socket, address });
@@ -193,7 +193,7 @@ test("a damaged log is one line with the file and the place, and status 1", asyn
   t.regex(line!, /Where other managers run: /);
 });
 
-test("flags that do not fit", async (t) => {
+test("invalid cluster flags are refused", async (t) => {
   const place = Place.first(t);
   for (const [args, line] of [
     [["--join", "here"], /--join: "here" is not HOST:PORT/],

@@ -66,7 +66,7 @@ const flags = (dir: string, ...more: readonly string[]) => [
   ...more,
 ];
 
-test("it says when it is ready, serves, and ends well on SIGTERM with nothing left", async (t) => {
+test("the manager reports readiness, serves, and exits cleanly on SIGTERM", async (t) => {
   const dir = folder(t);
   const { child, ready, ended } = run(t, flags(dir, "--listen-remote-api", "127.0.0.1:0", ...bootstrap(dir)));
   t.regex(await ready, /^ready control=\S+\/control\.sock remote=127\.0\.0\.1:\d+\n$/);
@@ -85,7 +85,7 @@ test("it says when it is ready, serves, and ends well on SIGTERM with nothing le
   t.is(statSync(join(dir, "control.sock"), { throwIfNoEntry: false }), undefined);
 });
 
-test("it ends when its parent's pipe closes, and starts again on what it left", async (t) => {
+test("the manager exits when its parent's pipe closes, and restarts from its state", async (t) => {
   const dir = folder(t);
   const first = run(t, flags(dir, ...bootstrap(dir)));
   await first.ready;
@@ -102,7 +102,7 @@ test("it ends when its parent's pipe closes, and starts again on what it left", 
   t.is((await last.ended).code, 0);
 });
 
-test("what it is asked while it starts is answered once it has started", async (t) => {
+test("calls during startup are answered once the manager has started", async (t) => {
   const dir = folder(t);
   const first = run(t, flags(dir, ...bootstrap(dir)));
   await first.ready;
@@ -125,7 +125,7 @@ async function oneLine(t: ExecutionContext, args: readonly string[], line: RegEx
   t.is(stderr.trim().split("\n").length, 1);
 }
 
-test("what is in its way is one clear line and status 1", async (t) => {
+test("a startup failure prints one line and exits with status 1", async (t) => {
   const dir = folder(t);
   const busy = run(t, flags(dir, ...bootstrap(dir)));
   await busy.ready;
@@ -154,7 +154,7 @@ test("what is in its way is one clear line and status 1", async (t) => {
   );
 });
 
-test("folders and files that do not fit", async (t) => {
+test("unusable folders and files are reported", async (t) => {
   const dir = folder(t);
   writeFileSync(join(dir, "state"), "");
   await oneLine(t, flags(dir, ...bootstrap(dir)), /^tswarm-manager: cannot use the state folder \S+\/state: /);
@@ -171,7 +171,7 @@ test("folders and files that do not fit", async (t) => {
   );
 });
 
-test("one that is of no cluster does not make one by itself", async (t) => {
+test("a manager without a cluster does not create one by itself", async (t) => {
   const dir = folder(t);
   await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate, and nobody to ask for one$/m);
   const support = ["--support-socket", join(dir, "agent.sock")];
@@ -187,7 +187,7 @@ test("one that is of no cluster does not make one by itself", async (t) => {
   await oneLine(t, flags(dir, ...bootstrap(dir)), /a cluster was begun in \S+\/state before/);
 });
 
-test("it ends with the file that it runs for", async (t) => {
+test("the manager exits when the file of --while-exists is removed", async (t) => {
   const dir = folder(t);
   const file = join(dir, "enabled");
   writeFileSync(file, "");
@@ -197,7 +197,7 @@ test("it ends with the file that it runs for", async (t) => {
   t.is((await ended).code, 0);
 });
 
-test("flags that do not fit", async (t) => {
+test("invalid flags are refused", async (t) => {
   const dir = folder(t);
   await oneLine(t, ["--state-dir", dir], /--node-id is missing/);
   await oneLine(t, flags(dir, "--data-path-port", "x"), /--data-path-port: "x" is not in 1-65535/);
@@ -205,7 +205,7 @@ test("flags that do not fit", async (t) => {
   await oneLine(t, flags(dir, "--bogus"), /--bogus/);
 });
 
-test("a manager that has stopped keeps the process no longer", async (t) => {
+test("a stopped manager does not keep the process alive", async (t) => {
   const dir = folder(t);
   const options = {
     stateDir: dir,

@@ -27,7 +27,7 @@ const linearizable = () => {
   return metadata;
 };
 
-test("whichever manager is asked: it changes by the leader, and reads its own writes", async (t) => {
+test("any manager forwards writes to the leader, and reads its own writes", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one, two] = await group.followers();
   await create(one!, "by-one");
@@ -106,7 +106,7 @@ test("the leader goes: another takes over, its loops run there, and agents are n
   );
 });
 
-test("what one leader gave out the next one gives to nobody else", async (t) => {
+test("a new leader does not reallocate what its predecessor allocated", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [first] = await group.followers();
   for (let number = 1; number <= 3; number++) await group.agent(number, first!);
@@ -203,7 +203,7 @@ test("a manager that leaves by itself is a worker then", async (t) => {
   });
 });
 
-test("a manager without which those that are left would be no quorum stays, leader or not", async (t) => {
+test("a manager cannot leave when that would lose the quorum, leader or not", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const leader = await group.leader();
   const [one, two] = await group.followers();
@@ -274,7 +274,7 @@ test("all managers stop and start again: nothing is lost", async (t) => {
   await create(one!, "more");
 });
 
-test("leadership is handed over on request", async (t) => {
+test("leadership is transferred on request", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const leader = await group.leader();
   const [one] = await group.followers();

@@ -46,7 +46,7 @@ test("an address without a length is a range of one", (t) => {
   t.is(rangeOf("x"), undefined);
 });
 
-test("there is one text for each address", (t) => {
+test("each address has one canonical form", (t) => {
   t.is(canonicalIp("FD00:1:0::4/64"), "fd00:1::4");
   t.is(canonicalPrefix("fd00:1:0::4/64"), "fd00:1::4/64");
   t.is(canonicalIp("fe80::1%eth0"), "");

@@ -39,7 +39,7 @@ test("devices and GPUs, as docker's flags write them", (t) => {
   }
 });
 
-test("what cannot be read grants nothing, and is told by its label", (t) => {
+test("a malformed label grants nothing and is named in the error", (t) => {
   for (const [label, texts] of Object.entries(BAD)) {
     for (const text of texts) {
       const rights = readExtraRights({ [PRIVILEGED_LABEL]: "true", [label]: text });

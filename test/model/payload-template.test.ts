@@ -50,7 +50,7 @@ for (const [text, expected] of [
   });
 }
 
-test("what is no template is not touched, text or not", (t) => {
+test("a payload without templating is unchanged, whether text or binary", (t) => {
   t.is(expandPayload(SECRETS.s2!, TASK, NODE, given(site(""))), SECRETS.s2!.data);
   t.notThrows(() => checkPayload(SECRETS.s1!));
 });

@@ -25,7 +25,7 @@ for (const [title, routes, expected] of rows) {
   });
 }
 
-test("of many routes the widest are told, each once", (t) => {
+test("only the widest of many routes are reported, without duplicates", (t) => {
   const routes = Array.from({ length: 100 }, (_, index) => `10.9.${index}.0/24`);
   const label = formatRoutes([...routes, "10.0.0.0/8", "10.0.0.0/8"]);
   t.true(label.startsWith("10.0.0.0/8,10.9.0.0/24,"));

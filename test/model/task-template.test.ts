@@ -71,7 +71,7 @@ test("environment, hostname and mounts are filled in, of processes and container
   }
 });
 
-test("a task without templates stays the one it is", (t) => {
+test("a task without templates is returned unchanged", (t) => {
   const task = Task.fromPartial({ ...TASK, spec: { runtime: container({ env: ["A=1"], hostname: "web" }) } });
   t.is(expandTask(task, NODE), task);
 });
@@ -96,7 +96,7 @@ for (const [spec, message] of [
   });
 }
 
-test("a service may take a part of an id, and go by labels that it has", (t) => {
+test("a service's templates may slice ids and refer to its labels", (t) => {
   const texts = ["{{slice .Task.ID 0 12}}", "{{.Service.Labels.tier}}", "{{slice .Node.Hostname 0 3}}"];
   const service = ServiceSpec.fromPartial({
     annotations: { name: "web", labels: { tier: "front" } },

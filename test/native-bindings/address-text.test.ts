@@ -61,7 +61,7 @@ for (const [given, canonical] of CANONICAL) {
   });
 }
 
-test("IPv6 bytes survive text", (t) => {
+test("IPv6 addresses round-trip through text", (t) => {
   const sparse = fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 });
   fc.assert(
     fc.property(fc.oneof(sparse, fc.array(fc.nat(255), { minLength: 16, maxLength: 16 })), (numbers) => {

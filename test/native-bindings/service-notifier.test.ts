@@ -50,7 +50,7 @@ for (const kind of ["a path", "an abstract name"]) {
   });
 }
 
-test("without systemd nothing is sent, and a socket that is gone is said once", (t) => {
+test("without systemd nothing is sent, and a missing socket is logged once", (t) => {
   const silent = notifier({}, t.fail, () => t.fail());
   silent.ready("x");
   const lines: string[] = [];
@@ -61,7 +61,7 @@ test("without systemd nothing is sent, and a socket that is gone is said once", 
   t.regex(lines[0]!, /systemd cannot be told \(\S+\/none\): .*ENOENT/);
 });
 
-test("signs of life are due in half the time, of the process that is named alone", (t) => {
+test("the watchdog interval is half of WATCHDOG_USEC, and applies only to WATCHDOG_PID", (t) => {
   t.is(watchdogMs({ WATCHDOG_USEC: "30000000" }), 15_000);
   t.is(watchdogMs({ WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" }, 7), 15_000);
   t.is(watchdogMs({ WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" }, 8), undefined);

@@ -54,7 +54,7 @@ test("a namespace is made with its loopback up, found, opened, and leaves nothin
   t.is(mountsOf(name), 0);
 });
 
-test.serial("no descriptor stays open behind a life", (t) => {
+test.serial("creating, opening and removing a namespace leaks no descriptor", (t) => {
   const name = testNamespace("descriptors");
   const life = () => {
     createNamespace(name).close();
@@ -66,7 +66,7 @@ test.serial("no descriptor stays open behind a life", (t) => {
   t.is(life(), before);
 });
 
-test("a name that is taken is refused, and what has it stays", (t) => {
+test("creating a namespace under a taken name fails, and leaves the existing one intact", (t) => {
   const { name } = scratchNamespace(t, "taken");
   const error = t.throws(() => createNamespace(name), { instanceOf: NamespaceError });
   t.is(error.code, "EEXIST");
@@ -75,12 +75,12 @@ test("a name that is taken is refused, and what has it stays", (t) => {
   t.notThrows(() => ensureNamespace(name).close());
 });
 
-test("one that is not there cannot be opened", (t) => {
+test("a namespace that does not exist cannot be opened", (t) => {
   const error = t.throws(() => openNamespace(testNamespace("none")), { instanceOf: NamespaceError });
   t.is(error.code, "ENOENT");
 });
 
-test("a half-made one (a plain file) is none, can be listed, made whole, and removed", (t) => {
+test("a file left by an interrupted creation is no namespace, but can be listed, completed and removed", (t) => {
   const name = testNamespace("half");
   t.teardown(() => removeNamespace(name));
   scratchNamespace(t, "folder");
@@ -102,7 +102,7 @@ test("a name that was mounted over several times is removed whole", (t) => {
   t.is(mountsOf(name), 0);
 });
 
-test("when it cannot be made, the thread is at home and nothing of ours stays", (t) => {
+test("a failed creation restores the thread's namespace and leaves nothing behind", (t) => {
   const name = testNamespace("folder");
   scratchNamespace(t, "parent");
   mkdirSync(namespacePath(name));
@@ -112,13 +112,13 @@ test("when it cannot be made, the thread is at home and nothing of ours stays", 
   t.is(mountsOf(name), 0);
 });
 
-test("names that lead elsewhere are refused", (t) => {
+test("names that would escape the namespace folder are refused", (t) => {
   for (const name of ["", ".", "..", "../etc", "a/b", ".hidden", "a b"]) {
     t.throws(() => namespacePath(name), { instanceOf: RangeError });
   }
 });
 
-test("the thread is home after an exception, after a promise, and after nested visits", async (t) => {
+test("the thread's namespace is restored after an exception, a returned promise and nested calls", async (t) => {
   const [outer, inner] = [scratchNamespace(t, "outer"), scratchNamespace(t, "inner")];
   t.throws(
     () =>
@@ -162,7 +162,7 @@ test("a namespace that cannot be entered: the work does not run", (t) => {
   t.is(here(), HOME);
 });
 
-test("a Worker's visits do not move the main thread", async (t) => {
+test("a Worker that enters a namespace does not move the main thread", async (t) => {
   const { name } = scratchNamespace(t, "worker");
   const worker = new Worker(
     `const { parentPort } = require("node:worker_threads");
@@ -219,7 +219,7 @@ for (const thread of ["main thread", "Worker"]) {
   });
 }
 
-test("a process killed while it makes and removes leaves only what its names find again", async (t) => {
+test("a process killed while it creates and removes namespaces leaves only ones that can be found by name", async (t) => {
   const prefix = testNamespace("kill");
   t.teardown(() => {
     for (const name of listNamespaces(prefix)) removeNamespace(name);

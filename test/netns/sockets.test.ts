@@ -10,7 +10,7 @@ import { scratchNamespace } from "./scratch.js";
 
 const ANY_PORT = { address: "127.0.0.1", port: 0 };
 
-test("UDP: asked and answered inside, unheard outside", async (t) => {
+test("UDP: a socket answers inside its namespace and is unreachable from outside", async (t) => {
   const [one, other] = [scratchNamespace(t, "one"), scratchNamespace(t, "other")];
   const server = await openUdpSocket(one, ANY_PORT);
   const client = await openUdpSocket(one, ANY_PORT);
@@ -43,7 +43,7 @@ test("TCP: a server inside, reached from inside only", async (t) => {
   t.is(error.code, "ECONNREFUSED");
 });
 
-test("TCP: a connection that is refused says so; one from a chosen address has it", async (t) => {
+test("TCP: a refused connection reports its error, and a chosen source address is used", async (t) => {
   const namespace = scratchNamespace(t, "refused");
   const refused = connectTcp(namespace, { address: "127.0.0.1", port: 1 });
   const [error] = (await once(refused, "error")) as [NodeJS.ErrnoException];

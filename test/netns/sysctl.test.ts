@@ -14,7 +14,7 @@ test("a setting is the namespace's own", (t) => {
   t.is(readFileSync(sysctlFile(path), "utf8"), home);
 });
 
-test("several in one visit", (t) => {
+test("several sysctls are handled in one call", (t) => {
   const namespace = scratchNamespace(t, "several");
   writeSysctls(namespace, { "net/ipv4/ip_forward": 1, "net/ipv4/ip_local_port_range": "20000 21000" });
   t.deepEqual(readSysctls(namespace, ["net/ipv4/ip_forward", "net/nosuch/setting", "net/ipv4/ip_local_port_range"]), [
@@ -24,7 +24,7 @@ test("several in one visit", (t) => {
   ]);
 });
 
-test("what the kernel has not, or does not take, is an error of the write", (t) => {
+test("writing an unknown sysctl or an invalid value throws", (t) => {
   const namespace = scratchNamespace(t, "errors");
   t.throws(() => writeSysctl(namespace, "net/nosuch/setting", 1), { code: "ENOENT" });
   t.throws(() => writeSysctl(namespace, "net/ipv4/ip_forward", "maybe"), { code: "EINVAL" });

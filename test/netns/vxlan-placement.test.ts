@@ -53,15 +53,19 @@ for (const [way, make] of Object.entries(WAYS)) {
   });
 }
 
-kernelTest("made inside, the socket is inside, and the link says so", { needs: ["vxlan"] }, (t) => {
-  const network = scratchNamespace(t, "network");
-  const socket = socketIn(t, network);
-  socket.execute(addLink({ ...device(), up: true }));
-  t.true(hasTunnelSocket(network));
-  t.is(socket.link({ name: "vxlan0" })?.linkNamespaceId, undefined);
-});
+kernelTest(
+  "a VXLAN device created inside a namespace has its UDP socket there, and no link namespace id",
+  { needs: ["vxlan"] },
+  (t) => {
+    const network = scratchNamespace(t, "network");
+    const socket = socketIn(t, network);
+    socket.execute(addLink({ ...device(), up: true }));
+    t.true(hasTunnelSocket(network));
+    t.is(socket.link({ name: "vxlan0" })?.linkNamespaceId, undefined);
+  },
+);
 
-kernelTest("packets pass between two hosts' networks made so", { needs: ["vxlan"] }, async (t) => {
+kernelTest("packets pass between the network namespaces of two hosts over VXLAN", { needs: ["vxlan"] }, async (t) => {
   const sides = ["one", "two"].map((side, index) => ({
     host: scratchNamespace(t, `host-${side}`),
     network: scratchNamespace(t, `network-${side}`),

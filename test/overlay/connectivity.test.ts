@@ -133,7 +133,7 @@ kernelTest("an underlay of jumbo frames carries overlays of them", { needs: ["vx
 });
 
 kernelTest(
-  "tunnels between addresses that are routed to hosts come from there, and follow when they change",
+  "tunnels use a source address that is routed to the host, and follow its changes",
   { needs: ["vxlan", "bridge"] },
   (t) => {
     const bed = new HostBed({ hosts: 2 });
@@ -167,7 +167,7 @@ kernelTest(
   },
 );
 
-kernelTest("a gateway's address that has changed hands is reached at once", { needs: ["vxlan", "bridge"] }, (t) => {
+kernelTest("a reassigned gateway address is reachable at once", { needs: ["vxlan", "bridge"] }, (t) => {
   const bed = new HostBed({ hosts: 1 });
   t.teardown(() => bed.remove());
   const [host] = bed.hosts;
@@ -227,7 +227,7 @@ kernelTest("what ip(8) and bridge(8) say of a network's namespace", { needs: ["v
   t.regex(port, /isolated on/);
 });
 
-kernelTest("the MTU of the way to other nodes", { needs: ["bridge"] }, (t) => {
+kernelTest("the underlay's MTU is that of the path to other nodes", { needs: ["bridge"] }, (t) => {
   const bed = new HostBed({ hosts: 1, mtu: 1400 });
   t.teardown(() => bed.remove());
   const [host] = bed.hosts;

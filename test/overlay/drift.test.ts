@@ -49,7 +49,7 @@ test("everything that is wanted has a row, also when it is in order", (t) => {
   });
 });
 
-test("missing, different and extra objects are told with what is wanted and what was found", (t) => {
+test("missing, different and extra objects are reported with their wanted and found attributes", (t) => {
   const kernel = builtKernel();
   const network = kernel.namespaces.get(NET)!;
   network.neighbours.delete("10.0.1.5 dev vxlan0");

@@ -244,7 +244,7 @@ const acts: readonly Tampering[] = [
 ];
 
 kernelTest(
-  "every kind of tampering is seen, named and healed; a second look writes nothing",
+  "every kind of tampering is detected, reported and repaired; a second reconciliation writes nothing",
   { needs: ["vxlan", "bridge"] },
   (t) => {
     eachIsHealed(t, acts, {}, ({ sandbox }, cluster, when) => {

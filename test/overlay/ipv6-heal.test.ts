@@ -132,7 +132,7 @@ const acts: readonly Tampering[] = [
 ];
 
 kernelTest(
-  "every kind of tampering with IPv6 is seen, named and healed; a second look writes nothing",
+  "every kind of tampering with IPv6 is detected, reported and repaired; a second reconciliation writes nothing",
   { needs: ["vxlan", "bridge", "ipv6"] },
   (t) => {
     eachIsHealed(t, acts, { ipv6: true }, ({ sandbox }, cluster, when) => {

@@ -37,32 +37,28 @@ kernelTest("a VNI that a stale namespace of this node holds is taken over", { ne
   t.false(existsSync(`${NAMESPACE_FOLDER}/${stale}`));
 });
 
-kernelTest(
-  "a VNI that somebody else holds is left to him, and the error says which and who",
-  { needs: ["vxlan", "bridge"] },
-  (t) => {
-    const bed = new HostBed({ hosts: 1 });
-    t.teardown(() => bed.remove());
-    const [host] = bed.hosts;
-    const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
-    run("ip", "-n", host!.namespace, "link", "add", "flannel", "type", "vxlan", "id", "4096", "dstport", "4789");
-    const { failures, drift } = host!.reconcile(wanted!);
-    const [first, ...rest] = failures;
-    t.is(first?.code, "EEXIST");
-    t.regex(
-      first!.text,
-      /^add VXLAN device vxlan0 .* VNI 4096 on UDP port 4789 is taken by flannel in the host's namespace/,
-    );
-    t.true(rest.length > 0);
-    for (const { text } of rest) t.regex(text, /left out, because there is no link vxlan0/);
-    t.true(drift.some(({ kind, key, state }) => kind === "link" && key === "vxlan0" && state === "missing"));
-    t.true(linksOf(host!.namespace).includes("flannel"));
-    // All that does not need the device stands.
-    t.true(pings(sandboxNamespace(host!.nodeId, "task0"), "172.31.0.1"));
-    run("ip", "-n", host!.namespace, "link", "del", "flannel");
-    t.deepEqual(host!.reconcile(wanted!).drift, []);
-  },
-);
+kernelTest("another program's device keeps its VNI, and the error names both", { needs: ["vxlan", "bridge"] }, (t) => {
+  const bed = new HostBed({ hosts: 1 });
+  t.teardown(() => bed.remove());
+  const [host] = bed.hosts;
+  const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
+  run("ip", "-n", host!.namespace, "link", "add", "flannel", "type", "vxlan", "id", "4096", "dstport", "4789");
+  const { failures, drift } = host!.reconcile(wanted!);
+  const [first, ...rest] = failures;
+  t.is(first?.code, "EEXIST");
+  t.regex(
+    first!.text,
+    /^add VXLAN device vxlan0 .* VNI 4096 on UDP port 4789 is taken by flannel in the host's namespace/,
+  );
+  t.true(rest.length > 0);
+  for (const { text } of rest) t.regex(text, /left out, because there is no link vxlan0/);
+  t.true(drift.some(({ kind, key, state }) => kind === "link" && key === "vxlan0" && state === "missing"));
+  t.true(linksOf(host!.namespace).includes("flannel"));
+  // All that does not need the device stands.
+  t.true(pings(sandboxNamespace(host!.nodeId, "task0"), "172.31.0.1"));
+  run("ip", "-n", host!.namespace, "link", "del", "flannel");
+  t.deepEqual(host!.reconcile(wanted!).drift, []);
+});
 
 kernelTest("a foreign link with the gateway bridge's name is not touched", { needs: ["vxlan", "bridge"] }, (t) => {
   const bed = new HostBed({ hosts: 1 });
@@ -79,7 +75,7 @@ kernelTest("a foreign link with the gateway bridge's name is not touched", { nee
 });
 
 kernelTest(
-  "orphans of this node go, those of others and half-made names of ours too",
+  "this node's orphaned and half-created namespaces and links are removed, and those of other nodes are kept",
   { needs: ["vxlan", "bridge"] },
   (t) => {
     const bed = new HostBed({ hosts: 2 });
@@ -125,7 +121,7 @@ kernelTest("removeAll leaves nothing of the node and all of others", { needs: ["
   t.is(host!.run(() => removeAll(host!.nodeId, GATEWAY_BRIDGE)).done, 0);
 });
 
-kernelTest("a wanted state that cannot be is refused, and nothing is written", { needs: ["vxlan", "bridge"] }, (t) => {
+kernelTest("an invalid wanted state is refused, and nothing is written", { needs: ["vxlan", "bridge"] }, (t) => {
   const bed = new HostBed({ hosts: 1 });
   t.teardown(() => bed.remove());
   const [host] = bed.hosts;

@@ -71,7 +71,7 @@ test("the host's table of connections is made larger, never smaller", (t) => {
   t.deepEqual(steps(1_000_000, 500_000), []);
 });
 
-test("bring-up with IPv6: a link is told to speak it when it can do no harm, and before it has to", (t) => {
+test("bring-up with IPv6: a link gets IPv6 after autoconfiguration is off, and before its addresses and neighbours", (t) => {
   const before = descriptions(new World().plan(SAMPLE));
   const added = descriptions(new World().plan(DUAL_SAMPLE)).filter((step) => !before.includes(step));
   const on = (link: string, place: string) =>
@@ -129,7 +129,7 @@ test("an IPv6 address that moves here with another MAC address is no neighbour o
   t.false(steps.some((step) => step.startsWith("set neighbour fd00:1::4 ")));
 });
 
-test("removal goes the other way round", (t) => {
+test("removal runs in the reverse order of bring-up", (t) => {
   t.deepEqual(descriptions(new World(SAMPLE).plan(EMPTY)), [
     "remove link eth0 @box",
     "remove link eth1 @box",
@@ -151,7 +151,7 @@ test("a sandbox without a gateway has no default route", (t) => {
   t.false(steps.some((step) => step.kind === "create-veth" && step.place === HOST));
 });
 
-test("an endpoint that moves here gives way to its sandbox before that comes up", (t) => {
+test("the remote entries of an endpoint that moves to this node are removed before its sandbox comes up", (t) => {
   const [network] = SAMPLE.networks;
   const elsewhere: NodeWanted = {
     ...SAMPLE,

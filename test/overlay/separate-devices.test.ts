@@ -21,7 +21,7 @@ function separate(wanted: NodeWanted, { nodeId }: TestHost): NodeWanted {
 }
 
 kernelTest(
-  "what is sent goes to the link below alone, what arrives unasked is dropped and counted, and what is changed by hand comes back",
+  "the sending device uses only its lower link, drops and counts what it receives, and is repaired after tampering",
   { needs: ["vxlan", "bridge", "nftables"] },
   (t) => {
     const bed = new HostBed({ hosts: 2 });

@@ -8,26 +8,19 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { testNamespace } from "../kernel/sandbox-name.js";
 import { run } from "./host-bed.js";
 
-kernelTest(
-  "an IPv6 address that was added is the kernel's own when apply returns",
-  { needs: ["ipv6", "bridge"] },
-  (t) => {
-    const place = makePlace(t);
-    using namespace = openNamespace(place);
-    using socket = inNamespace(namespace, () => RouteSocket.open());
-    t.is(
-      t.throws(() => socket.routeTo({ destination: "fd00:78::1" }), { instanceOf: NetlinkError }).code,
-      "ENETUNREACH",
-    );
-    for (let round = 0; round < 50; round++) {
-      const destination = `fd00:77::${(round + 1).toString(16)}`;
-      t.deepEqual(apply(adding(place, destination), "usable"), { done: 1, failures: [] });
-      t.is(socket.routeTo({ destination }).type, "local", destination);
-    }
-  },
-);
+kernelTest("a new IPv6 address has its local route when apply returns", { needs: ["ipv6", "bridge"] }, (t) => {
+  const place = makePlace(t);
+  using namespace = openNamespace(place);
+  using socket = inNamespace(namespace, () => RouteSocket.open());
+  t.is(t.throws(() => socket.routeTo({ destination: "fd00:78::1" }), { instanceOf: NetlinkError }).code, "ENETUNREACH");
+  for (let round = 0; round < 50; round++) {
+    const destination = `fd00:77::${(round + 1).toString(16)}`;
+    t.deepEqual(apply(adding(place, destination), "usable"), { done: 1, failures: [] });
+    t.is(socket.routeTo({ destination }).type, "local", destination);
+  }
+});
 
-kernelTest("an IPv6 address whose packets do not arrive is told", { needs: ["ipv6", "bridge"] }, (t) => {
+kernelTest("an IPv6 address that never becomes usable is reported as a failure", { needs: ["ipv6", "bridge"] }, (t) => {
   const place = makePlace(t);
   // In the place of the rule that leads to the local addresses.
   run("ip", "-n", place, "-6", "rule", "add", "pref", "1", "prohibit");

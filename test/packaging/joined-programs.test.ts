@@ -92,7 +92,7 @@ test("the daemon starts without its modules, from any folder, through a link", (
   isStarted();
 });
 
-test("what is joined names no folder of the machine that built it", (t) => {
+test("bundled programs contain no path of the build machine", (t) => {
   const files = [
     ...readdirSync(JOINED).map((name) => join(JOINED, name)),
     ...["daemon/main.js", "manager/main.js"].map((path) => join(BUILD, "src", path)),

@@ -16,7 +16,7 @@ const FACTS = {
   homepage: "https://example.invalid/",
 };
 
-test("times are as in mail", (t) => {
+test("dates are formatted as in RFC 5322", (t) => {
   t.is(mailDate(0), "Thu, 01 Jan 1970 00:00:00 +0000");
   t.is(mailDate(1_700_000_000), "Tue, 14 Nov 2023 22:13:20 +0000");
 });
@@ -34,7 +34,7 @@ test("the changelog is one that dpkg can read", (t) => {
 const PARSE = `my $c = Dpkg::Changelog::Debian->new(); $c->load($ARGV[0]); my $e = @{$c}[0]; my @wrong = $c->get_parse_errors();
 print $e->get_source(), " ", $e->get_version(), ", not understood: ", scalar @wrong;`;
 
-test("the description of the package takes only names that have a value", (t) => {
+test("placeholders of the control file are filled in, and unknown ones are rejected", (t) => {
   t.is(controlText("V @VERSION@ @ARCHITECTURE@ @INSTALLED_SIZE@", FACTS, 7), "V 1.2.3-4 amd64 7");
   t.throws(() => controlText("@WHAT@", FACTS, 7), { message: /@WHAT@/ });
 });

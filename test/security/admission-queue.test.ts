@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import test from "ava";
 import { AdmissionQueue } from "../../src/security/admission-queue.js";
 
-test("a crowd goes on a few at a time, in its order, with turns for others in between", async (t) => {
+test("a burst is admitted in order, a few items per turn of the event loop", async (t) => {
   const passed: number[] = [];
   const admissionQueue = new AdmissionQueue<number>(8, (one) => passed.push(one));
   for (let at = 0; at < 100; at++) admissionQueue.enter(at);
@@ -19,7 +19,7 @@ test("a crowd goes on a few at a time, in its order, with turns for others in be
   );
 });
 
-test("who comes while others go on goes on behind them; and it works again after it was empty", async (t) => {
+test("items that arrive during admission queue up behind the others, and a drained queue works again", async (t) => {
   const passed: string[] = [];
   const admissionQueue = new AdmissionQueue<string>(1, (one) => {
     passed.push(one);

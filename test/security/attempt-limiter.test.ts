@@ -7,7 +7,7 @@ function limiter(limits = { burst: 3, refillMs: 1000, addresses: 4 }) {
   return { time, attempts: new AttemptLimiter(limits, () => time.now) };
 }
 
-test("so many wrong tries at once, then one each time; other addresses notice nothing", (t) => {
+test("a burst of failures is allowed, then one per refill, without affecting other addresses", (t) => {
   const { time, attempts } = limiter();
   for (let i = 0; i < 3; i++) {
     t.false(attempts.isBarred("10.0.0.1:1"));
@@ -24,7 +24,7 @@ test("so many wrong tries at once, then one each time; other addresses notice no
   for (const expected of [true, true, true, false]) t.is(attempts.take("10.0.0.1:1"), expected);
 });
 
-test("to look costs nothing; whoever is barred does not get further away by trying", (t) => {
+test("checking takes no token, and attempts while blocked do not extend the block", (t) => {
   const { time, attempts } = limiter();
   for (let i = 0; i < 10; i++) attempts.take("a");
   for (let i = 0; i < 100; i++) t.true(attempts.isBarred("a"));
@@ -32,7 +32,7 @@ test("to look costs nothing; whoever is barred does not get further away by tryi
   t.false(attempts.isBarred("a"));
 });
 
-test("so many addresses are remembered; the one that was wrong longest ago is forgotten, or has its tries back", (t) => {
+test("tracked addresses are limited: the oldest and those with a full bucket are evicted", (t) => {
   const { time, attempts } = limiter();
   for (let i = 0; i < 10; i++) {
     attempts.note(`10.0.0.${i}`);
@@ -43,7 +43,7 @@ test("so many addresses are remembered; the one that was wrong longest ago is fo
   t.is(attempts.size, 1, "all others have their tries back");
 });
 
-test("over any time, nobody is wrong more often than the burst and what comes back", (t) => {
+test("failures never exceed the burst plus the refilled tokens", (t) => {
   fc.assert(
     fc.property(fc.array(fc.nat(2000), { maxLength: 100 }), (pauses) => {
       const { time, attempts } = limiter();

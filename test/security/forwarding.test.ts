@@ -55,7 +55,7 @@ async function startChain(t: ExecutionContext) {
   return { leader, near, far, client };
 }
 
-test("the one that leads knows who called, from where, and who passed it on", async (t) => {
+test("the leader learns the caller, its address and the forwarding manager", async (t) => {
   const { leader, near, client } = await startChain(t);
   t.is(await leader.heartbeat(client(near, leader.authority.worker(WORKER))), "OK");
   const { caller } = leader.seen.pop()!;
@@ -65,7 +65,7 @@ test("the one that leads knows who called, from where, and who passed it on", as
   t.like(leader.seen.pop()!.caller, { nodeId: "m3", role: NodeRole.MANAGER, forwardedBy: "near" });
 });
 
-test("whoever shows no certificate is nobody there too, and is known by where he is", async (t) => {
+test("a forwarded caller without a certificate stays anonymous and keeps its address", async (t) => {
   const { leader, near, client } = await startChain(t);
   const nobody = client(near);
   t.is(await leader.call(nobody, CAService.getRootCaCertificate, {}), "OK");
@@ -76,7 +76,7 @@ test("whoever shows no certificate is nobody there too, and is known by where he
   t.deepEqual(leader.seen, []);
 });
 
-test("a worker does not become a manager by way of one", async (t) => {
+test("a worker gains no manager role through forwarding", async (t) => {
   const { leader, near, client } = await startChain(t);
   t.regex(await leader.health(client(near, leader.authority.worker(WORKER))), /not part of OUs: \[swarm-manager\]$/);
   leader.managers.set("m3", false);
@@ -84,7 +84,7 @@ test("a worker does not become a manager by way of one", async (t) => {
   t.deepEqual(leader.seen, []);
 });
 
-test("a call is passed on once", async (t) => {
+test("a call is forwarded at most once", async (t) => {
   const { leader, far, client } = await startChain(t);
   const outcome = await leader.heartbeat(client(far, leader.authority.worker(WORKER)));
   t.regex(outcome, /^RESOURCE_EXHAUSTED: more than one redirect to leader from: \[127\.0\.0\.1:\d+\]$/);

@@ -137,7 +137,7 @@ test("a connection without a certificate and without calls is closed before its 
   t.true(await serves(bed));
 });
 
-test("streams that stall: so many at a time, and no longer than the connection may last", async (t) => {
+test("stalled streams are limited in number, and end with the connection's time limit", async (t) => {
   const limits = { times: { anonymousMs: 1000 }, visitors: { anonymous: { streams: 4 } } };
   const bed = await RemoteBed.start(t, limits);
   const session = connectHttp2(`https://127.0.0.1:${bed.port}`, { rejectUnauthorized: false });
@@ -179,7 +179,7 @@ test("a message that is too large is refused with RESOURCE_EXHAUSTED, by the siz
   t.true(await serves(bed));
 });
 
-test("bytes that no request is made of, and headers without end", async (t) => {
+test("malformed requests and oversized headers are rejected", async (t) => {
   const bed = await RemoteBed.start(t);
   const worker = bed.client(bed.authority.worker(WORKER).channelCredentials());
   for (const bytes of [Buffer.from([0x0a, 0xff]), Buffer.from("\xff\xff\xff", "latin1"), Buffer.alloc(100, 0x0b)]) {
@@ -231,7 +231,7 @@ test("a path that nobody serves, and a call that is none of gRPC", async (t) => 
   t.true(await serves(bed));
 });
 
-test("places are limited: in handshakes, without a certificate, of one node; others come in", async (t) => {
+test("handshakes, anonymous connections and connections per node are limited, while others are admitted", async (t) => {
   const limits = { handshakesPerAddress: 3, anonymousPerAddress: 2, perNode: 2 };
   const bed = await RemoteBed.start(t, { limits });
   const waiting = [tcp(bed.port), tcp(bed.port), tcp(bed.port)];
@@ -271,7 +271,7 @@ test("calls without a certificate are limited by address; those with one are not
   t.true(await serves(bed));
 });
 
-test("a session that was resumed without a certificate is nobody's", async (t) => {
+test("a session that is resumed without a certificate stays anonymous", async (t) => {
   const bed = await RemoteBed.start(t);
   const ticket = await ticketOf(bed.port);
   const socket = connectTls({

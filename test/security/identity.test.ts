@@ -20,7 +20,7 @@ test("whoever may open the socket is this node's manager, whatever the call says
   }
 });
 
-test("a call that came by the network is looked at as any other, wherever it says that it came from", (t) => {
+test("a call over the network is authenticated as usual, whatever origin it claims", (t) => {
   for (const peer of [SOCKET, "unknown", "127.0.0.1:1"]) {
     const context = { path: "/x/Y", metadata: new Metadata(), peer };
     t.like(

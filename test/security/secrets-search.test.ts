@@ -34,7 +34,7 @@ for (const [name, wrap] of Object.entries(WRAPPINGS)) {
   });
 }
 
-test("a private key is known as one, whosever it is; a sealed one and a request are not", (t) => {
+test("the search finds any plaintext private key, but no encrypted key or certificate request", (t) => {
   const { keyPem, csrPem } = makeCsr();
   const search = new SecretSearch();
   search.add(...ANY_KEY);

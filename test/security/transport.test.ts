@@ -92,7 +92,7 @@ test("TLS on a unix socket, with h2 in ALPN as other clients expect", async (t) 
   t.is(protocol, "h2");
 });
 
-test("no certificate authorities are read for it", (t) => {
+test("credentials for local sockets do not load the public root certificates", (t) => {
   const addressOf = (path: string) => JSON.stringify(new URL(`../../src/security/${path}.js`, import.meta.url).href);
   const script = `const { serverCredentials, trustingCredentials } = await import(${addressOf("transport")});
 const { selfSignedCertificate } = await import(${addressOf("pki/self-signed")});

@@ -30,7 +30,7 @@ for (const seeds of SEEDS) {
   });
 }
 
-test.serial("a seed goes the same way every time", async (t) => {
+test.serial("a seed is deterministic", async (t) => {
   const plan = clusterPlanOf(4711, { members: 3, agents: 8, faults: FAULTS, requests: REQUESTS });
   const first = await simulateCluster(plan);
   const second = await simulateCluster(plan);
@@ -39,7 +39,7 @@ test.serial("a seed goes the same way every time", async (t) => {
   t.is(second.events, first.events);
 });
 
-test.serial("seeds differ, and every kind of trouble comes", (t) => {
+test.serial("seeds differ, and together inject every kind of fault", (t) => {
   t.is(new Set(outcomes.map(({ hash }) => hash)).size, outcomes.length);
   const lines = outcomes.flatMap(({ trace }) => trace);
   for (const happening of HAPPENINGS) {

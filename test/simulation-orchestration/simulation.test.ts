@@ -16,13 +16,13 @@ for (let first = 1; first <= SEEDS; first += SEEDS_OF_A_TEST) {
   });
 }
 
-test.serial("a seed goes the same way every time", async (t) => {
+test.serial("a seed is deterministic", async (t) => {
   const [first, second] = [await simulate(17), await simulate(17)];
   t.deepEqual(second.told, first.told);
   t.is(second.transactions, first.transactions);
 });
 
-test.serial("everything that is to be shown happens", async (t) => {
+test.serial("the seeds cover every scenario that the simulation is meant to exercise", async (t) => {
   const outcomes: Outcome[] = [];
   for (let seed = 200; seed < 225; seed++) outcomes.push(await simulate(seed));
   const seen = new Set(outcomes.flatMap((outcome) => [...outcome.seen]));

@@ -44,7 +44,7 @@ const runs = (world: World, id: string) =>
   world.tasks(id).filter((task) => stateOf(task) === TaskState.RUNNING && isWanted(task)).length;
 const statusOf = (world: World) => world.services()[0]?.updateStatus;
 
-test("what always fails is begun again every five seconds, no sooner, however long", async (t) => {
+test("a task that always fails is restarted every five seconds, indefinitely", async (t) => {
   const world = await begin(3);
   let made = 0;
   world.store.watch([{ kind: "task" }], (events) => {
@@ -124,7 +124,7 @@ test("a paused update stays so until the service is changed again", async (t) =>
   await world.unlead();
 });
 
-test("an update that came while another was under way takes its place, and its answer is the last word", async (t) => {
+test("a newer update supersedes the one in progress and determines the final status", async (t) => {
   const world = await begin(3);
   const id = await world.createService(spec("good", 6, { update: { parallelism: 2, monitor: { seconds: 1 } } }));
   t.true(await pass(world, 60, () => runs(world, id) === 6));
@@ -161,7 +161,7 @@ test("all nodes but one are lost and come back: what runs goes on where it is, n
   await world.unlead();
 });
 
-test("a task of no service is nobody's, and goes when it is over", async (t) => {
+test("a task without a service is left alone, and deleted when it has terminated", async (t) => {
   const world = await begin(1);
   const stray = (id: string, state: TaskState, desiredState: TaskState) =>
     Task.fromPartial({ id, nodeId: "n1", status: { state }, desiredState });

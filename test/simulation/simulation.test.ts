@@ -39,7 +39,7 @@ test.serial(
   },
 );
 
-test.serial("a seed goes the same way every time", async (t) => {
+test.serial("a seed gives the same run every time", async (t) => {
   for (const seed of [1, 17, 4711]) {
     const first = await simulate(planOf(seed));
     const second = await simulate(planOf(seed));
@@ -49,7 +49,7 @@ test.serial("a seed goes the same way every time", async (t) => {
   }
 });
 
-test.serial("seeds differ, every kind of trouble comes, and most of what is asked for is answered", (t) => {
+test.serial("seeds give different runs, every kind of fault occurs, and most requests are answered", (t) => {
   t.is(new Set(outcomes.map(({ hash }) => hash)).size, outcomes.length);
   const sum = (of: (requests: Outcome["requests"]) => number) =>
     outcomes.reduce((total, { requests }) => total + of(requests), 0);

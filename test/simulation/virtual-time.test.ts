@@ -5,7 +5,7 @@ import { VirtualTime } from "./virtual-time.js";
 
 const never = () => false;
 
-test("events come by time, those of one moment in the order in which they were asked for, without those taken back", async (t) => {
+test("events run by time, simultaneous ones in scheduling order, and cancelled ones not at all", async (t) => {
   const time = new VirtualTime();
   const seen: string[] = [];
   const see = (what: string) => () => seen.push(`${what}@${time.now}`);

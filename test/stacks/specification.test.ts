@@ -187,7 +187,7 @@ services:
   t.false(stack.services[0]!.hasReplicas);
 });
 
-test("a merged environment has variables in names, once", (t) => {
+test("a merged environment is interpolated exactly once, including variable names", (t) => {
   const stack = loadFiles(
     {
       "a.yaml": "services: {web: {image: nginx, environment: ['${K}=$$1', FROM], labels: [a=1]}}",
@@ -255,7 +255,7 @@ services:
   t.deepEqual(stack.warnings, ["one.env: quotes are no part of the value of A, B: format: raw keeps them"]);
 });
 
-test("older keys of a service limit it where deploy does not", (t) => {
+test("legacy resource keys apply where deploy sets no limits", (t) => {
   const stack = loadKeys(`cpus: 1.5
 mem_limit: 64m
 mem_reservation: 32m
@@ -299,7 +299,7 @@ test("a GPU that is reserved as a device is one of the container", (t) => {
   t.is(reserve("{capabilities: [gpu]}"), "all");
 });
 
-test("a network has all that the specification knows of its addresses", (t) => {
+test("a network supports all IPAM settings of the Compose specification", (t) => {
   const stack = loadKeys(
     "networks: [back]",
     `networks:

@@ -58,12 +58,12 @@ deploy: {mode: $U, endpoint_mode: $U, restart_policy: {condition: $U}, resources
   t.throws(() => loadKeys("env_file: $U"), { message: /"" \(from \$U\) names no file$/ });
 });
 
-test("what is not used needs no variables", (t) => {
+test("unused values are not interpolated", (t) => {
   const stack = loadKeys("profiles: []", "  debug: {image: '${U:?x}', profiles: [debug]}\nx-more: ${U:?x}");
   t.deepEqual(stack.warnings, []);
 });
 
-test("the process comes before .env, and --env-file takes the place of .env", (t) => {
+test("the process environment takes precedence over .env, and --env-file replaces .env", (t) => {
   const files = {
     "web.yaml": "services: {web: {image: nginx, command: [$A, $B, $C]}}",
     ".env": "A=1\nB=2\nC=$A$B",

@@ -20,14 +20,14 @@ function bed() {
   };
 }
 
-test("it is this manager's time where that is ahead of all stamps", (t) => {
+test("the cluster clock follows the local clock when that is ahead of all timestamps", (t) => {
   const { now, set } = bed();
   t.is(now(), 1000);
   set(1500);
   t.is(now(), 1500);
 });
 
-test("it goes on from about the latest stamp a little slower, until this manager's clock has caught up", (t) => {
+test("the cluster clock runs slower from the latest timestamp until the local clock has caught up", (t) => {
   const { now, set, stamp } = bed();
   stamp(2020);
   t.is(now(), 2000);
@@ -41,7 +41,7 @@ test("it goes on from about the latest stamp a little slower, until this manager
   t.is(now(), 6500);
 });
 
-test("a clock that is set back does not set it back, nor stop it", (t) => {
+test("setting the local clock back neither reverses nor stops the cluster clock", (t) => {
   const { now, set } = bed();
   set(10_000);
   t.is(now(), 10_000);
@@ -51,7 +51,7 @@ test("a clock that is set back does not set it back, nor stop it", (t) => {
   t.is(now(), 10_080);
 });
 
-test("what a store writes is stamped by it", async (t) => {
+test("the store takes its timestamps from the cluster clock", async (t) => {
   const clock = new ManualClock();
   const store = new Store(new MemoryProposer(), clock);
   await store.update((tx) => tx.create("config", { id: "a" } as never));

@@ -19,7 +19,7 @@ function increment(store: Store, id: string): Promise<number> {
   });
 }
 
-test("transactions in flight stand on each other: none waits, none runs twice", async (t) => {
+test("transactions build on those in flight without waiting or running twice", async (t) => {
   const { store, log } = newReplica();
   let runs = 0;
   const created = store.update((tx) => tx.create("task", task("t")));
@@ -42,7 +42,7 @@ test("transactions in flight stand on each other: none waits, none runs twice", 
   t.is(versionOf(stored), 5);
 });
 
-test("a change that is safe does not uncover what stands on it", async (t) => {
+test("committing a transaction keeps later in-flight changes of the same object visible", async (t) => {
   const { store, log } = newReplica();
   const created = store.update((tx) => tx.create("task", task("t")));
   const first = [increment(store, "t"), increment(store, "t")];
@@ -68,7 +68,7 @@ test("update resolves once its changes can be read", async (t) => {
   t.is(await done, 1);
 });
 
-test("two in flight that take the same name: one is refused, and only once the other is safe", async (t) => {
+test("of two in-flight transactions that take the same name, the second fails once the first is committed", async (t) => {
   const { store, log } = newReplica();
   const first = store.update((tx) => tx.create("service", service("s1", "web")));
   let refused: unknown;
@@ -82,7 +82,7 @@ test("two in flight that take the same name: one is refused, and only once the o
   t.true(refused instanceof StoreError && refused.code === "name-taken");
 });
 
-test("a name that was taken by what is lost is free", async (t) => {
+test("a name that a lost proposal had taken is free again", async (t) => {
   const { store, log } = newReplica();
   const first = store.update((tx) => tx.create("service", service("s1", "web")));
   const second = store.update((tx) => tx.create("service", service("s2", "web")));
@@ -114,7 +114,7 @@ test("a stale version is refused at once, whatever is in flight", async (t) => {
   t.is(await pending, 2);
 });
 
-test("what is given up and applied after all is there", async (t) => {
+test("a proposal that was considered lost is visible if it is applied after all", async (t) => {
   const { store, log } = newReplica();
   const outcomes = Promise.allSettled([
     store.update((tx) => tx.create("task", task("a"))),
@@ -136,7 +136,7 @@ test("what is given up and applied after all is there", async (t) => {
   t.is(refused.code, "not-leader");
 });
 
-test("a new term does not stand on what an earlier one lost, even when nobody has said that it is lost", async (t) => {
+test("transactions of a new term do not build on proposals lost in an earlier term, even before the loss is reported", async (t) => {
   const { store, log } = newReplica();
   void store.update((tx) => tx.create("task", task("ghost")));
   const unsure = store.update((tx) => tx.all("task").length);
@@ -292,7 +292,7 @@ function run(tx: Parameters<Parameters<Store["update"]>[0]>[0], one: Operation):
   }
 }
 
-test("whatever commits late or is lost: what is there, and what each was told, is that of one after the other", async (t) => {
+test("state and results are serializable, whichever proposals commit late or are lost", async (t) => {
   const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
     const { store, log } = newReplica();
     const told: Promise<void>[] = [];

@@ -81,7 +81,7 @@ test("messages of different types with the same bytes stay different", (t) => {
   t.true("endpoint" in other);
 });
 
-test("what was used of late is kept, within its bounds", (t) => {
+test("the cache keeps recently used values within its capacity", (t) => {
   const recent = new Recent<number, number>(10);
   for (let i = 0; i < 1000; i++) {
     recent.set(i, i);

@@ -115,7 +115,7 @@ test("what was acknowledged is there after a restart, from a snapshot and the lo
   await second.outcome(second.node.stop());
 });
 
-test("transactions stand on each other in the real log too; those under way at the end hear of it", async (t) => {
+test("transactions are pipelined over a real Raft log, and those in flight at shutdown are notified", async (t) => {
   const member = new Member(t, new MemoryLogStorage());
   await member.start("bootstrap");
   const increments = Array.from({ length: 50 }, () =>

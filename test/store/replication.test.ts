@@ -151,7 +151,7 @@ test("a snapshot that breaks off changes nothing", async (t) => {
   t.is(store.version, 1);
 });
 
-test("many restored objects are told in pieces; who begins to watch in between hears none of them", async (t) => {
+test("the events of a large restore are delivered in batches, and a watcher that starts meanwhile gets none", async (t) => {
   const source = newReplica();
   const done = source.store.batch(
     Array.from({ length: 1300 }, (_, i) => `t${i}`),
@@ -182,7 +182,7 @@ test("many restored objects are told in pieces; who begins to watch in between h
   t.deepEqual(late, []);
 });
 
-test("SwarmKit's entries and snapshots are taken: versions as it gave them, what is unknown left out", async (t) => {
+test("SwarmKit's entries and snapshots are applied with their versions, and unknown content is skipped", async (t) => {
   const { replicated, store, log, logged } = newReplica();
   const theirs = Task.fromPartial({ id: "t", slot: 3, meta: { version: { index: 4 } } });
   // Unknown fields: 99 in the request, 90 in the action, 77 in the task.
@@ -216,7 +216,7 @@ test("SwarmKit's entries and snapshots are taken: versions as it gave them, what
   );
 });
 
-test("a listener that fails is told of in the log; the others hear the commit, and the log goes on", async (t) => {
+test("a listener's error is logged, and affects neither other listeners nor later commits", async (t) => {
   const { store, log, logged } = newReplica();
   let heard = 0;
   store.watch([{ kind: "task" }], () => {

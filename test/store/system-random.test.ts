@@ -14,7 +14,7 @@ test("no bytes come twice, however many are asked for", (t) => {
   t.is(seen.size, 50 * counts.length);
 });
 
-test("what was handed out is its owner's", (t) => {
+test("returned bytes are not changed by later calls", (t) => {
   const first = systemRandom(64);
   const before = Buffer.from(first).toString("hex");
   for (let count = 0; count < 200; count++) systemRandom(64).fill(0);

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import test from "ava";
 import { Turns } from "../../src/store/turns.js";
 
-test("works that are sliced at the same time have turns of their own, one after the other", async (t) => {
+test("concurrent computations run their slices in separate turns of the event loop, in order", async (t) => {
   const turns = new Turns();
   const slices: string[] = [];
   const work = async (name: string, count: number) => {
@@ -24,7 +24,7 @@ test("works that are sliced at the same time have turns of their own, one after 
   t.deepEqual(slices, ["a", "b", "c", "a", "c", "a", "c"]);
 });
 
-test("work that nothing else waits beside runs in the next turn", async (t) => {
+test("a single waiting computation runs in the next turn of the event loop", async (t) => {
   const turns = new Turns();
   let hasRun = false;
   void turns.next().then(() => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import test from "ava";
 import { buildPackage, fetchDependencies } from "../../scripts/package/build-package.js";
 
-test("the same sources give the same bytes", (t) => {
+test("the package build is reproducible", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-bytes-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const dependencies = fetchDependencies(folder);

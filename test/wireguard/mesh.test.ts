@@ -45,7 +45,7 @@ kernelTest(
   },
 );
 
-kernelTest("what is changed by hand comes back", NEEDS, (t) => {
+kernelTest("manual changes are reverted", NEEDS, (t) => {
   const mesh = new MeshBed({ hosts: 2, networks: 1 });
   t.teardown(() => mesh.bed.remove());
   mesh.reconcileAll();

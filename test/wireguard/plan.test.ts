@@ -136,14 +136,14 @@ for (const [what, actual, extend, trim] of [
   });
 }
 
-test("no device is wanted", (t) => {
+test("an unwanted device is removed with its namespace by trim, not by extend", (t) => {
   t.deepEqual(planTunnel(right, undefined, "extend"), []);
   t.deepEqual(planTunnel(right, undefined, "trim"), [{ kind: "remove-device" }, { kind: "remove-namespace" }]);
   t.deepEqual(planTunnel({ ...NO_TUNNEL, hasNamespace: true }, undefined, "trim"), [{ kind: "remove-namespace" }]);
   t.deepEqual(planTunnel(NO_TUNNEL, undefined, "trim"), []);
 });
 
-test("what is shown has no private key", (t) => {
+test("comparisons and plans contain no private key", (t) => {
   const shown = JSON.stringify([compareTunnel(right, wanted), planTunnel(NO_TUNNEL, wanted, "extend")]);
   t.true(shown.includes(keys.publicKey));
   for (const encoding of ["base64", "hex"] as const) {

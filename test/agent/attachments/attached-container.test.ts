@@ -59,7 +59,7 @@ test("a container has its own names, hosts and name servers on the network", (t)
   t.deepEqual(aliasesOn(container, container.networks[0]!), ["0123456789ab", "till"]);
 });
 
-test("a port is taken by what was published before, and by programs of the host", (t) => {
+test("a port is in use when it is already published or a program of the host listens on it", (t) => {
   const taken: TakenPorts = {
     published: [{ protocol: "tcp", publishedPort: 8080 }],
     listening: { tcp: new Set([49_153]), udp: new Set() },

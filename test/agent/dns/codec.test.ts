@@ -7,7 +7,7 @@ import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { encodeName, foldCase, nameKey, nameText, readName } from "../../../src/agent/dns/name.js";
 import { anyMessage, anyName } from "./arbitraries.js";
 
-test("a message survives the way to bytes and back", (t) => {
+test("a message survives an encode and parse round trip", (t) => {
   fc.assert(
     fc.property(anyMessage, (message) => t.deepEqual(parseMessage(encodeMessage(message)), message)),
     {
@@ -16,7 +16,7 @@ test("a message survives the way to bytes and back", (t) => {
   );
 });
 
-test("a name survives the way to bytes and back", (t) => {
+test("a name survives an encode and parse round trip", (t) => {
   fc.assert(
     fc.property(anyName, (name) => {
       const wire = encodeName(name);
@@ -74,7 +74,7 @@ for (const [title, code, hex] of refused) {
   });
 }
 
-test("names that no message can carry", (t) => {
+test("invalid names are rejected by the encoder", (t) => {
   const codeOf = (name: string) => t.throws(() => encodeName(name), { instanceOf: DnsFormatError })?.code;
   t.is(codeOf("a".repeat(64)), "label-length");
   t.is(codeOf("a..b"), "label-length");
@@ -87,7 +87,7 @@ test("names that no message can carry", (t) => {
   t.is(encodeName(`${"a".repeat(63)}.`.repeat(3) + "a".repeat(61)).length, 255);
 });
 
-test("values that their fields cannot hold", (t) => {
+test("values that overflow their fields are rejected", (t) => {
   const message = (header: object): DnsMessage => ({
     header: { ...parseMessage(Buffer.alloc(12)).header, ...header },
     questions: [],
@@ -107,7 +107,7 @@ test("keys fold ASCII letters alone, and drop the final dot", (t) => {
   t.is(foldCase("\\195\\137A"), "\\195\\137a");
 });
 
-test("pointers of a chain each lead further back", (t) => {
+test("each compression pointer of a chain must point further back", (t) => {
   const message = Buffer.concat([
     Buffer.from("01610001", "hex"),
     Buffer.from("62c000", "hex"),

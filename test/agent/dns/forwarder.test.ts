@@ -139,7 +139,7 @@ test("upstream gets the question with its spelling, and of EDNS only size and DO
   t.deepEqual(sent.edns, { udpSizeBytes: 1400, version: 0, dnssecOk: false, options: [] });
 });
 
-test("only the answer to the question that was sent is believed", (t) => {
+test("only a response that matches the query is accepted", (t) => {
   const asked = question();
   const good = answerWith(asked, 0, 1).bytes;
   const changed = (at: number, value: number) => {

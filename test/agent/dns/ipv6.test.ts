@@ -138,7 +138,7 @@ for (const [balancesIpv6, table] of [
   }
 }
 
-test("of IPv6 a network that has it answers, whatever the order; without, the name is there and has none", (t) => {
+test("AAAA queries prefer networks with IPv6, and get an empty answer when there is none", (t) => {
   const view = rows(
     [
       serviceRow({ serviceId: "s1", networkId: "n2", virtualAddress: "10.0.2.9" }),

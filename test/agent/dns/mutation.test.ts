@@ -41,7 +41,7 @@ test("100,000 mutated messages end in a message or a DnsFormatError, and never u
   t.true(refused > MUTANTS / 10 && refused < MUTANTS, `${refused} refused`);
 });
 
-test("any bytes behind a sound header", (t) => {
+test("arbitrary bytes after a valid header either parse or raise a DnsFormatError", (t) => {
   const property = fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 0, max: 3 }), (tail, count) => {
     const bytes = Buffer.concat([Buffer.of(0, 1, 1, 0, 0, 1, 0, count, 0, count, 0, count), tail]);
     readQuery(bytes);

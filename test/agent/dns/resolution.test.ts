@@ -108,7 +108,7 @@ for (const { name, type = TYPE.A, ...expected } of table) {
   });
 }
 
-test("of two networks with the same name the sandbox's first answers", (t) => {
+test("a name that exists on two networks resolves on the sandbox's first network", (t) => {
   const view = rows(
     [
       serviceRow({ name: "api" }),
@@ -137,7 +137,7 @@ test("two services may share an alias", (t) => {
   t.deepEqual(addressesIn(answer).sort(), ["10.0.1.20", "10.0.1.21"]);
 });
 
-test("what is no query for us", (t) => {
+test("malformed and unsupported queries are rejected or ignored", (t) => {
   const rcodeOf = (bytes: Buffer) => {
     const answer = ask(names, bytes);
     return typeof answer === "string" ? answer : answer.header.rcode;
@@ -191,7 +191,7 @@ test("a long answer keeps what fits into the client's UDP, and is whole over TCP
   t.deepEqual(over("tcp"), { bytes: 27 + 200 * 16, truncated: false, records: 200 });
 });
 
-test("answers are shuffled: each address stands first as often as the others", (t) => {
+test("answers are shuffled: each address comes first equally often", (t) => {
   let state = 12345;
   const random = (below: number): number => {
     state = (Math.imul(state, 1103515245) + 12345) >>> 0;

@@ -27,7 +27,7 @@ test("a file without a server means the local machine, as for the C library", (t
   t.deepEqual(parseNameServers("search example.com\n"), [{ address: "127.0.0.1", port: 53 }]);
 });
 
-test("how names are completed: the last search or domain, and all options", (t) => {
+test("the last search or domain line wins, and all options lines are combined", (t) => {
   const text =
     "domain old.example\noptions timeout:1\n; search no.example\nsearch corp.example lab.example\noptions edns0 trust-ad\n";
   t.deepEqual(parseResolverConfig(text), {

@@ -48,7 +48,7 @@ const change = fc.oneof(
   fc.record({ put: fc.constant("complete" as const) }),
 );
 
-test("changes row by row give the zone that is built from nothing", (t) => {
+test("incremental updates give the same zone as a full rebuild", (t) => {
   fc.assert(
     fc.property(fc.array(change, { maxLength: 40 }), fc.boolean(), (changes, balancesIpv6) => {
       const view = { services: new Map<string, ServiceRow>(), endpoints: new Map<string, Endpoint>() };
@@ -141,7 +141,7 @@ test("a change leaves the records of other names as they are", (t) => {
   t.deepEqual([...zone.lookup("tasks.web")!.four.addresses].sort(), ["10.0.1.12", "10.0.1.13", "10.0.1.99"]);
 });
 
-test("rows with no address, or what is none of its family, make no record", (t) => {
+test("rows with a missing or invalid address produce no record", (t) => {
   const rows = {
     services: new Map([["s1/n1", serviceRow({ virtualAddress: "fd00::1", virtualAddress6: "fe80::1%eth0" })]]),
     endpoints: new Map([

@@ -18,7 +18,7 @@ test("what a specification leaves out has Docker's defaults", (t) => {
   });
 });
 
-test("a line for the shell goes to the shell, and all numbers are taken over", (t) => {
+test("CMD-SHELL runs in a shell, and all configured times are used", (t) => {
   const spec = read({
     test: ["CMD-SHELL", "curl -f localhost || exit 1"],
     interval: { seconds: 1, nanos: 500_000_000 },

@@ -102,7 +102,7 @@ test("the next check comes an interval after the end of the one before", async (
   t.deepEqual(journal, ["begin 30", "end 31", "healthy 31", "begin 61", "end 63"]);
 });
 
-test("a check is broken off at its timeout, and the next one does not overlap with it", async (t) => {
+test("a check is cancelled at its timeout, and the next one does not overlap with it", async (t) => {
   const { clock, journal } = begin([]);
   await clock.advance(90_000);
   t.deepEqual(journal, [
@@ -147,7 +147,7 @@ test("the start period of a task that another agent started counts from the task
   t.is(journal.at(-2), "task: unhealthy: the check ended with 1: out at 30");
 });
 
-test("a task that was found healthy is so at once, and its failures count", async (t) => {
+test("an adopted healthy task is healthy at once, and its failures count", async (t) => {
   const { clock, journal } = begin([[1, 0]], { phase: "healthy", times: { startPeriodMs: 99_000, retries: 1 } });
   await clock.advance(31_000);
   t.deepEqual(journal, [
@@ -159,7 +159,7 @@ test("a task that was found healthy is so at once, and its failures count", asyn
   ]);
 });
 
-test("who stops watching hears nothing more; a check under way is killed and nothing is left waiting", async (t) => {
+test("a stopped watch reports nothing more, kills the running check and leaves no timer", async (t) => {
   const { clock, watch, journal } = begin([]);
   await clock.advance(31_000);
   watch.stop();

@@ -6,7 +6,7 @@ import { endpoint, serviceRow, update } from "../network/rows.js";
 const identity = { nodeId: "me", hostname: "host1", tunnelAddress: "192.0.2.1" };
 const own = endpoint({ id: "t1/n1", nodeId: "me", revision: 5 });
 
-test("a link begins with who we are, what we want to hear, and all own rows", (t) => {
+test("a new link sends the node's identity, its subscription and all its own rows", (t) => {
   const machine = new AgentRelayMachine(identity);
   machine.subscribe(new Set(["n2", "n1"]));
   machine.publish(own);

@@ -121,7 +121,7 @@ async function bed(t: ExecutionContext, managers: readonly FakeManager[]) {
   };
 }
 
-test("it listens where the session is, serves what it is asked, and stops when it is told", async (t) => {
+test("the listener connects to the session's manager, serves subscriptions and closes them on request", async (t) => {
   const manager = await new FakeManager().start(t);
   const { session } = await bed(t, [manager]);
   session(0);
@@ -137,7 +137,7 @@ test("it listens where the session is, serves what it is asked, and stops when i
   t.is(manager.listening.length, 1, "all on one stream");
 });
 
-test("when the stream breaks it stops all and listens anew; when the session moves it moves with it", async (t) => {
+test("a broken stream ends all subscriptions and reconnects; the listener follows the session to another manager", async (t) => {
   const managers = [await new FakeManager().start(t), await new FakeManager().start(t)];
   const [first, second] = managers as [FakeManager, FakeManager];
   const { session } = await bed(t, managers);

@@ -84,7 +84,7 @@ function writeAt(path: string, text: string, second: number): void {
   renameSync(`${path}.new`, path);
 }
 
-test("the kernel tells of what is written, in a folder that is new too; each line carries the time of its write", async (t) => {
+test("inotify reports writes, also in a new folder; each line carries the time of its write", async (t) => {
   const world = await bed(t);
   mkdirSync(join(world.folder, "task2"));
   const path = join(world.folder, "task2", "stderr");
@@ -105,7 +105,7 @@ test("the kernel tells of what is written, in a folder that is new too; each lin
   t.is(two!.nanos, statSync(path, { bigint: true }).mtimeNs);
 });
 
-test("an agent that comes later knows the times of the one before; what was written in between has that of its last write", async (t) => {
+test("a restarted agent keeps earlier timestamps; output written in between gets the time of the last write", async (t) => {
   const world = await bed(t);
   for (const second of [1000, 2000]) {
     writeAt(world.path, `at ${second}\n`, second);
@@ -129,7 +129,7 @@ test("an agent that comes later knows the times of the one before; what was writ
   );
 });
 
-test("of many marks those in memory and those on the disk tell the same, before and after a restart", async (t) => {
+test("marks in memory and on disk give the same timestamps, before and after a restart", async (t) => {
   const world = await bed(t);
   const count = 300;
   let text = "";
@@ -152,7 +152,7 @@ test("of many marks those in memory and those on the disk tell the same, before 
   t.deepEqual(await read(world, { lines: undefined, sinceNanos: 299n * 1_000_000_000n }), ["299\n", "300\n"]);
 });
 
-test("the newest lines, and those since a time", async (t) => {
+test("tail and since select the expected lines", async (t) => {
   const world = await bed(t);
   for (const second of [1000, 2000, 3000]) {
     writeAt(world.path, `a${second}\nb${second}\n`, second);
@@ -182,7 +182,7 @@ test("a line that is marked in the middle is whole, and has the time of its end"
   t.deepEqual(await read(world, { lines: undefined, sinceNanos: 1500n * 1_000_000_000n }), ["half and half\n"]);
 });
 
-test("a long line comes in pieces, whatever way it is reached", async (t) => {
+test("a long line is split into pieces, wherever reading starts", async (t) => {
   const world = await bed(t);
   const long = "x".repeat(40_000);
   appendFileSync(world.path, `short\n${long}\nlast\n`);
@@ -217,7 +217,7 @@ test("of a file whose oldest part was punched out the rest is read, from the beg
   t.true(bytes <= KEPT_BYTES && bytes > KEPT_BYTES - 20, `${bytes} of ${KEPT_BYTES}`);
 });
 
-test("who reads more slowly than the file goes is told how much was dropped", async (t) => {
+test("a reader that falls behind the trimming learns how many bytes were dropped", async (t) => {
   const world = await bed(t);
   const file = world.recorder.file("task1", "stdout")!;
   const line = `${"y".repeat(99)}\n`;
@@ -258,7 +258,7 @@ test("a file that was emptied begins anew, and so do its times", async (t) => {
   t.deepEqual([line!.data.toString(), line!.nanos], ["anew\n", statSync(world.path, { bigint: true }).mtimeNs]);
 });
 
-test("a file that is gone is read to its end by who holds it; its folder is left alone", async (t) => {
+test("an open reader finishes an unlinked file, and its folder is not recreated", async (t) => {
   const world = await bed(t);
   const file = world.recorder.file("task1", "stdout")!;
   appendFileSync(world.path, "one\n");

@@ -131,7 +131,7 @@ test("both streams of all selected tasks come in one order, and then the end", a
   });
 });
 
-test("one stream, the newest lines of each, since a time; by task and by node", async (t) => {
+test("a subscription filters by stream, tail, since, task and node", async (t) => {
   const world = await bed(t);
   world.tasks = [taskOf("t1", "web"), taskOf("t2", "other", TaskState.FAILED)];
   await world.write("t1", "stdout", "a\nb\n", 1000);
@@ -153,7 +153,7 @@ test("one stream, the newest lines of each, since a time; by task and by node", 
   t.is(await read({ selector: node, options: { since: { seconds: 2000 } } }), "cd");
 });
 
-test("who does not follow gets what is there when it is asked for, although more comes", async (t) => {
+test("without follow, only the output that exists at the time of the request is sent", async (t) => {
   const world = await bed(t);
   world.tasks = [taskOf("t1", "web")];
   await world.write("t1", "stdout", "a\nno end", 1000);
@@ -162,7 +162,7 @@ test("who does not follow gets what is there when it is asked for, although more
   t.deepEqual(published.lines, ["a\n", "no end"]);
 });
 
-test("who follows gets what is written, by tasks that come later too, and hears when there is nothing more at present", async (t) => {
+test("with follow, new output and new tasks are sent, and an empty batch signals that the node is idle", async (t) => {
   const world = await bed(t);
   world.tasks = [taskOf("t1", "web")];
   await world.write("t1", "stdout", "old\nnewest\n", 1000);

@@ -32,7 +32,7 @@ test("what ends between two marks was written at the time of the later one", (t)
   t.is(timeOf([], 5), 0n);
 });
 
-test("where to begin for a time: nothing of that time or later is before", (t) => {
+test("the start offset for a time skips no output of that time or later", (t) => {
   const table: readonly [nanos: bigint, offset: number][] = [
     [0n, 0],
     [100n, 0],
@@ -45,7 +45,7 @@ test("where to begin for a time: nothing of that time or later is before", (t) =
   for (const [nanos, offset] of table) t.is(offsetSince(MARKS, nanos), offset, `${nanos}`);
 });
 
-test("marks survive their file, a torn end and bytes that are none", (t) => {
+test("marks survive a round trip, a torn write and trailing garbage", (t) => {
   const bytes = encodeMarks(MARKS);
   t.is(bytes.length, MARKS.length * MARK_BYTES);
   t.deepEqual(decodeMarks(bytes), MARKS);
@@ -61,7 +61,7 @@ test("marks survive their file, a torn end and bytes that are none", (t) => {
   );
 });
 
-test("thinned marks forget what is not kept, and of the rest only become coarser", (t) => {
+test("compaction drops the marks of trimmed output and only lowers the precision of the others", (t) => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 400 }),

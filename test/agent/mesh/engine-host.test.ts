@@ -88,7 +88,7 @@ function inTask(hosts: MeshHosts, host: MeshHost, command: readonly string[]): s
   return hosts.exec(host.inSandbox(`web${hosts.hosts.indexOf(host) + 1}`, command));
 }
 
-test("everything of ours passes beside an engine, whatever becomes of its chains, and nothing of ours stays", async (t) => {
+test("cluster traffic passes beside a Docker Engine whatever happens to its chains, and teardown leaves no rule", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-host-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const work = async (hosts: MeshHosts) => {

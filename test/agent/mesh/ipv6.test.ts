@@ -99,7 +99,7 @@ async function withShop(t: { timeout(ms: number): void }, work: (hosts: MeshHost
 }
 
 kernelTest(
-  "a packet of IPv6 finds its way: by virtual address and by the task's own, draining, nobody there, gone",
+  "IPv6 packets are routed by virtual and task address, through draining, an empty service and removal",
   { needs: ["ipv6", "load-balancer", "packet-filter", "vxlan"] },
   async (t) => {
     await withShop(t, async (hosts) => {

@@ -12,7 +12,7 @@ import { type MeshHost, withMeshHosts } from "./mesh-hosts.js";
 import { rows, SOURCE, startWeb, WEB } from "./web-mesh.js";
 
 kernelTest(
-  "a packet finds its way: mesh, virtual address, host itself, draining, nobody there",
+  "packets are routed by mesh, by virtual address and from the host itself, through draining and an empty service",
   { needs: ["load-balancer", "packet-filter", "vxlan"], everyKernel: true },
   async (t) => {
     await withMeshHosts(t, "m", 2, async (hosts) => {

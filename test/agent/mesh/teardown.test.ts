@@ -18,7 +18,7 @@ const TASK: LocalTask = {
 };
 
 kernelTest(
-  "what was taken down is not made again, whatever is asked for before the end",
+  "nothing is recreated after a teardown, whatever changes still arrive",
   { needs: ["load-balancer", "packet-filter"] },
   async (t) => {
     await withMeshHosts(t, "t", 1, async ({ hosts: [host] }) => {

@@ -89,7 +89,7 @@ function planeOver(t: ExecutionContext) {
   return { plane: new DataPlane(options, kernel, addresses, keys), held, refused };
 }
 
-test("a look that comes before an earlier run's tasks are known takes none of them away", (t) => {
+test("a resync before the state is restored removes no task of the earlier run", (t) => {
   const { plane, held } = planeOver(t);
   plane.lookAtNode();
   plane.flush();
@@ -106,7 +106,7 @@ test("a look that comes before an earlier run's tasks are known takes none of th
   t.deepEqual([...held], ["one"]);
 });
 
-test("what was taken down is made again neither by a change nor by a look", (t) => {
+test("neither a change nor a resync recreates anything after a teardown", (t) => {
   const { plane, held } = planeOver(t);
   plane.take({ kind: "restored" });
   plane.take({ kind: "task", task: TASK });

@@ -43,7 +43,7 @@ const FOUR = [
 ];
 const TASKS6 = "fd00:1::11 fd00:1::12";
 
-test("names of a network of both families are looked at in both, of another one in IPv4 alone", (t) => {
+test("names are checked in both families on a dual-stack network, and in IPv4 only on others", (t) => {
   t.deepEqual(items(SHOP, true), FOUR);
   t.deepEqual(items(BOTH, true), [
     ...FOUR,
@@ -52,7 +52,7 @@ test("names of a network of both families are looked at in both, of another one 
   ]);
 });
 
-test("where virtual addresses of IPv6 are not balanced the tasks are wanted for the service", (t) => {
+test("without IPv6 load balancing a service is expected to resolve to its tasks", (t) => {
   t.deepEqual(items(BOTH, false)[2], ["web AAAA", TASKS6, TASKS6, "ITEM_PRESENT"]);
 });
 

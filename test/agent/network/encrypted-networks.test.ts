@@ -45,13 +45,13 @@ function bed(answers: Partial<IpsecPort> = {}) {
   return { encrypted, around, calls };
 }
 
-test("what keeps clear text apart comes before links, and frames are encrypted as soon as there are links", (t) => {
+test("plaintext isolation is installed before links, and frames are encrypted as soon as links exist", (t) => {
   const { around, calls } = bed();
   t.deepEqual(around(WANTED, false), []);
   t.deepEqual(calls, ["extend", "up secret plain one two", "mark secret"]);
 });
 
-test("what has not changed is left to the next look", (t) => {
+test("unchanged state is left to the next resync", (t) => {
   const { around, calls } = bed();
   around(WANTED, false);
   calls.length = 0;
@@ -62,7 +62,7 @@ test("what has not changed is left to the next look", (t) => {
   t.deepEqual(calls, ["extend", "up secret plain one two", "mark secret"]);
 });
 
-test("a network that clear text cannot be kept from does not come up, nor do its tasks; others do", (t) => {
+test("a network that cannot be isolated from plaintext stays down with its tasks; others come up", (t) => {
   const refuse = () => {
     throw new Error("no room for links");
   };

@@ -53,7 +53,7 @@ test("a damaged file is named and left alone", (t) => {
   });
 });
 
-test("subnets that touch a route of the host are passed over", (t) => {
+test("subnets that overlap a route of the host are skipped", (t) => {
   t.is(freeSubnet(BRIDGE_SUBNETS, ["10.0.0.0/8", "172.18.4.0/24"]), "172.19.0.0/16");
   t.throws(() => freeSubnet(BRIDGE_SUBNETS, ["172.16.0.0/12"]), { message: /172\.18\.0\.0\/16 … 172\.31\.0\.0\/16/ });
   t.is(freeSubnet(["10.0.0.0/8", "10.0.0.0/25"], ["10.1.2.3", "10.0.0.128/25"]), "10.0.0.0/25");

@@ -27,7 +27,7 @@ class SlowFile {
 
 const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-test("whoever asks waits for a write that has its change; many that ask meanwhile share one", async (t) => {
+test("each caller waits for a write that includes its change; concurrent callers share one", async (t) => {
   const file = new SlowFile();
   const writes = new GatheredWrites(() => file.write());
   const resolved: number[] = [];
@@ -52,7 +52,7 @@ test("whoever asks waits for a write that has its change; many that ask meanwhil
   t.is(file.underWay, 0, "and then none");
 });
 
-test("a write that fails is told to those who waited for it, and the next one is tried", async (t) => {
+test("a failed write rejects its callers, and the next write is still attempted", async (t) => {
   const file = new SlowFile();
   const writes = new GatheredWrites(() => file.write());
   const first = writes.request();

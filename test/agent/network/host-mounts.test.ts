@@ -3,7 +3,7 @@ import { checkPropagation } from "../../../src/agent/network/host-mounts.js";
 
 const line = (point: string, shared: boolean) => `1 2 0:1 / ${point} rw${shared ? " shared:5" : ""} - tmpfs tmpfs rw`;
 
-test("names of namespaces have to reach the daemon's own mount namespace", (t) => {
+test("namespace mounts must propagate to the daemon's own mount namespace", (t) => {
   const check = (...lines: readonly string[]) => checkPropagation(lines.join("\n"));
   t.notThrows(() => check(line("/", true)));
   t.notThrows(() => check(line("/", false), line("/run", true)));

@@ -11,7 +11,7 @@ function publish(protocol: "tcp" | "udp", ...destinationPorts: number[]): Packet
   };
 }
 
-test("between two lists only what both want stays: a port that comes waits, one that goes is gone", (t) => {
+test("during a rule change only common ports stay: added ports wait and removed ports go at once", (t) => {
   const before = [publish("tcp", 80, 443), publish("udp", 53)];
   const after = [publish("tcp", 443, 8080)];
   t.deepEqual(stillWanted(before, after), [publish("tcp", 443)]);
@@ -19,11 +19,11 @@ test("between two lists only what both want stays: a port that comes waits, one 
   t.deepEqual(stillWanted(before, before), before);
 });
 
-test("a rule whose ports all change stays with its new ones: it leads nowhere that the old one did", (t) => {
+test("a rule whose ports all change is kept with its new ports", (t) => {
   t.deepEqual(stillWanted([publish("tcp", 80)], [publish("tcp", 90)]), [publish("tcp", 90)]);
 });
 
-test("UDP ports that come or go are led elsewhere", (t) => {
+test("added and removed UDP ports are reported as changed", (t) => {
   t.deepEqual(
     [...changedUdpPorts([publish("udp", 53, 69)], [publish("udp", 53, 123)])].sort((a, b) => a - b),
     [69, 123],

@@ -78,7 +78,7 @@ function wantedOf(task: Task, means: { readonly hasIpv6?: boolean; readonly unde
   return { networks: wanted.networks, sandbox: wanted.sandboxes[0]! };
 }
 
-test("addresses and subnets of IPv6 are read in one way to write them", (t) => {
+test("IPv6 addresses and subnets are read in canonical form", (t) => {
   const { task, networks } = readTask(assigned(BOTH, BACK));
   t.like(networks[0], { subnet: "10.0.1.0/24", subnet6: "fd00:1::/64", gatewayPrefix6: "fd00:1::1/64" });
   t.deepEqual(task.attachments, [
@@ -101,7 +101,7 @@ test("a task is not ready before it has both addresses, nor its network before i
   t.is(refused({ ...BOTH, configs: [FOUR] }), "network n1 has no IPv6 subnet yet");
 });
 
-test("what a network without IPv6, and the ingress network, have of it does not count", (t) => {
+test("IPv6 settings are ignored on IPv4-only networks and on the ingress network", (t) => {
   for (const spec of [{ ipv6Enabled: false }, { ingress: true }]) {
     const { task, networks } = readTask(assigned({ ...BOTH, spec }));
     t.false("subnet6" in networks[0]!);
@@ -121,7 +121,7 @@ test("a task's rows have its address of IPv6 where its network has one", (t) => 
   );
 });
 
-test("a network of both families has neighbours of both, another one and its sandboxes none", (t) => {
+test("a dual-stack network has neighbours of both families; an IPv4-only network and its sandboxes get no IPv6", (t) => {
   const { networks, sandbox } = wantedOf(assigned(BOTH, BACK));
   t.deepEqual(
     networks.map(({ id, gatewayPrefix6, remotes }) => [id, gatewayPrefix6, remotes.map(({ address6 }) => address6)]),
@@ -149,7 +149,7 @@ test("a sandbox speaks IPv6 where a network has it and nowhere else, and forward
   t.false("net/ipv6/conf/all/forwarding" in four);
 });
 
-test("where IPv6 cannot be carried nothing of it is wanted, and it is said why", (t) => {
+test("a node that cannot support IPv6 wants no IPv6 state, and reports the reason", (t) => {
   const reasons = [
     [{ hasIpv6: false }, "its kernel has no IPv6"],
     [{ underlayMtu: 1329 }, "an MTU of 1279 bytes on the overlay is too small for IPv6, which needs 1280"],

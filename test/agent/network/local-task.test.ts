@@ -3,7 +3,7 @@ import { readTask } from "../../../src/agent/network/local-task.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 
-test("a task on a network of the node's own has a sandbox without links and ports: a rule for them would lead nowhere", (t) => {
+test("a task on a node-local network has a sandbox without links and ports", (t) => {
   const on = (name: string, labels: Record<string, string>) =>
     Task.fromPartial({
       id: "t1",

@@ -29,7 +29,7 @@ test("a node sends with the newest key that the other one has announced", (t) =>
   }
 });
 
-test("a node that has missed turns goes on with the key that it used before, as the other one may lack those in between", (t) => {
+test("a node that missed rotations keeps its previous key, because the peer may lack those in between", (t) => {
   const before = withAnnouncements(ringOf(2, 3, 4), new Map([["other", 3]]), 0);
   t.is(withAnnouncements(before, new Map([["other", 7]]), 1).sending.get("other"), 3);
   const caughtUp = withDistributed(before, keys(5, 6, 7));
@@ -79,7 +79,7 @@ test("old keys are kept until all nodes have announced the newest one for a whil
   );
 });
 
-test("a turn begins the wait anew", (t) => {
+test("a rotation restarts the retention period", (t) => {
   const announced = new Map([["b", 4]]);
   const agreed = withAnnouncements(withDistributed(ringOf(1, 2, 3), keys(2, 3, 4)), announced, 0);
   const turned = withAnnouncements(withDistributed(agreed, keys(3, 4, 5)), new Map([["b", 5]]), KEY_RETENTION_MS);

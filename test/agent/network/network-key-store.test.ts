@@ -48,7 +48,7 @@ test("keys are there again after a restart, and nobody else on the host can read
   t.deepEqual(readdirSync(join(file, "..")), ["keys.json"]);
 });
 
-test("a damaged file is told of, and replaced once a manager has sent the keys again", (t) => {
+test("a damaged file is logged, and replaced once a manager has sent the keys again", (t) => {
   const file = fileFor(t);
   new NetworkKeyStore(file, silent).save();
   const lines: string[] = [];
@@ -129,7 +129,7 @@ test("rows have later revisions than those of an earlier run, also when the cloc
   directory.close();
 });
 
-test("a row that is published again does not end the wait for the one before; a later one counts for both", async (t) => {
+test("republishing a row does not end the earlier wait; acknowledging the later revision ends both", async (t) => {
   const directory = new RelayDirectory({ nodeId: "me", hostname: "me", tunnelAddress: "" }, () =>
     Promise.reject(new Error()),
   );

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { RowTable } from "../../../src/agent/network/row-table.js";
 import { endpoint, serviceRow, update } from "./rows.js";
 
-test("of two rows with one id the higher revision stands, whatever the order", (t) => {
+test("of two rows with one id the higher revision wins, whatever the order", (t) => {
   for (const order of [
     [1, 2],
     [2, 1],

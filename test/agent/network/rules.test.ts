@@ -24,7 +24,7 @@ test("a sandbox without published ports has the resolver's rules and no others",
   );
 });
 
-test("a published task translates its port, notes who asked, and refuses every other port on the ingress network", (t) => {
+test("a published task translates its port, marks the return path, and rejects other ports on the ingress network", (t) => {
   const rules = sandboxRules({
     ingress: { interfaceName: "eth0", address: "10.0.0.7", subnet: "10.0.0.0/24" },
     gateway: { interfaceName: "eth1", address: "172.18.0.5" },
@@ -84,7 +84,7 @@ test("beyond the limit of nodes the ingress sandbox rewrites the source", (t) =>
   t.deepEqual(ingressRules({ ...base, keepClientAddress: false })[0]?.match.notSource, "10.0.0.2/32");
 });
 
-test("the host leads published ports to the ingress sandbox, drops 127/8 from the bridge, and closes the rest of the bridge", (t) => {
+test("the host forwards published ports to the ingress sandbox, drops 127/8 from the bridge, and blocks the rest", (t) => {
   const rules = hostRules({
     bridge: "tswarm0",
     vxlanPort: 4789,
@@ -123,7 +123,7 @@ test("the host leads published ports to the ingress sandbox, drops 127/8 from th
   t.deepEqual(rules.find((rule) => rule.key === "mesh/in/tcp")?.match.destinationPorts, [443, 8080]);
 });
 
-test("a node without an ingress sandbox leads no mesh port anywhere", (t) => {
+test("a node without an ingress sandbox forwards no mesh port", (t) => {
   const rules = hostRules({
     bridge: "tswarm0",
     vxlanPort: 4789,

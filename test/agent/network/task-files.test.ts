@@ -8,7 +8,7 @@ function taskWith(dnsConfig: object): Task {
   return Task.fromPartial({ spec: { runtime: { $case: "container", value: { image: "x", dnsConfig } } } } as never);
 }
 
-test("names are completed as on the host, unless the service says how", (t) => {
+test("search domains and options come from the host unless the service sets them", (t) => {
   const file = (dns: object) => resolvConf(taskWith(dns), HOST).split("\n").slice(1, -1);
   t.deepEqual(file({}), ["search corp.example", "options ndots:0 timeout:1"]);
   t.deepEqual(file({ search: ["shop.example"] }), ["search shop.example", "options ndots:0 timeout:1"]);

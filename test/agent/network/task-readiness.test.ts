@@ -15,7 +15,7 @@ function sockets(readyAt: number) {
   };
 }
 
-test("a task is looked at until it listens at all that it publishes", async (t) => {
+test("a task is polled until it listens on all its published ports", async (t) => {
   const sandbox = sockets(3);
   await untilListening(() => task, sandbox);
   t.is(sandbox.looks(), 3);

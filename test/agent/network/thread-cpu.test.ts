@@ -5,7 +5,7 @@ import { threadCpuMs } from "../../../src/agent/network/thread-cpu.js";
 /** At 100 Hz. */
 const TICK_MS = 10;
 
-test("a thread's own work counts, no more than time passes, and not that of another thread", async (t) => {
+test("thread CPU time counts only this thread's work and never exceeds the elapsed time", async (t) => {
   const [wall, cpu] = [performance.now(), threadCpuMs()];
   while (threadCpuMs() - cpu < 50);
   // The kernel counts at its ticks.

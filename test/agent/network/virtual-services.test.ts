@@ -61,7 +61,7 @@ const WEB = serviceRow({ virtualAddress6: "fd00:1::2" });
 const task = (number: number, over: Parameters<typeof endpoint>[0] | object = {}) =>
   endpoint({ id: `t${number}/n1`, address: `10.0.1.${number}`, address6: `fd00:1::${number}`, ...over });
 
-test("a service of both families is two to the load balancer, each with its id, mark, source and backends", (t) => {
+test("a dual-stack service becomes two virtual services, each with its own id, mark, source and backends", (t) => {
   const bed = new Bed();
   const draining = task(12, { state: EndpointState.ENDPOINT_DRAINING });
   const without = task(13, { address6: "" });
@@ -86,7 +86,7 @@ test("a service of both families is two to the load balancer, each with its id, 
   t.not(bed.service("s1/n1")?.mark, bed.service("s1/n1/6")?.mark);
 });
 
-test("with the row, its address or the last task the half of IPv6 goes or stays as that of IPv4", (t) => {
+test("the IPv6 service reacts like the IPv4 one when its row, address or last task is removed", (t) => {
   const bed = new Bed();
   const ids = () => bed.services.list.map(({ id }) => id).sort();
   bed.take({ services: [WEB], endpoints: [task(11)] });
@@ -101,7 +101,7 @@ test("with the row, its address or the last task the half of IPv6 goes or stays 
   t.deepEqual(ids(), []);
 });
 
-test("where IPv6 is not balanced nothing is made of it", (t) => {
+test("no IPv6 service is created where IPv6 is not balanced", (t) => {
   const bed = new Bed(new Map());
   bed.take({ services: [WEB, serviceRow({ networkId: "n2", virtualAddress6: "fd00:2::2" })], endpoints: [task(11)] });
   t.deepEqual(bed.services.list.map(({ id }) => id).sort(), ["s1/n1", "s1/n2"]);
@@ -140,7 +140,7 @@ const anyChange = fc.oneof(
   fc.record({ kind: fc.constant("no-task" as const), number: fc.integer({ min: 10, max: 15 }) }),
 );
 
-test("change by change comes to the same as from nothing, and a change leaves other services as they are", (t) => {
+test("incremental updates equal a full rebuild, and leave other services untouched", (t) => {
   fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 30 }), fc.boolean(), (changes, isBalanced) => {
       const bed = new Bed(isBalanced ? SIX : new Map());

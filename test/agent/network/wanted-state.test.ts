@@ -7,7 +7,7 @@ import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import { NetworkKeyStore } from "../../../src/agent/network/network-key-store.js";
 import { WantedState } from "../../../src/agent/network/wanted-state.js";
 
-test("a host port of a task that is only on internal networks leads nowhere, and those of others stay", (t) => {
+test("host ports of a task with only internal networks get no rule, and those of other tasks stay", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "tswarm-wanted-"));
   try {
     const wanted = new WantedState(

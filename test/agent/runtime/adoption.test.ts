@@ -41,7 +41,7 @@ test("tasks survive a killed agent and are adopted by the next one", async (t) =
   t.deepEqual(await exit, { code: 5 });
 });
 
-test("the end of a task that ended while no agent ran is told by the next one", async (t) => {
+test("the next agent reports the exit of a task that ended while no agent ran", async (t) => {
   const bed = makeTaskBed(t);
   await startAndKillAgent(bed, { one: up("exit 6") });
   // Its supervisor notes the end a moment after the task's own processes are gone, and who started that one a moment later.
@@ -77,7 +77,7 @@ test("the adopting agent sees at once when the supervisor of an adopted task is 
   t.false(runs(pid!));
 });
 
-test("a dead task whose supervisor's pid belongs to somebody else now is not taken for running, and nobody is hurt", async (t) => {
+test("a dead task whose supervisor's pid was reused is not taken for running, and the other process is not signalled", async (t) => {
   const bed = makeTaskBed(t);
   const bystander = spawn("sleep", ["600"]);
   t.teardown(() => bystander.kill("SIGKILL"));

@@ -59,7 +59,7 @@ test("limits as version 1 and version 2 write them", (t) => {
   t.deepEqual(writes([v2], { nanoCpus: 1 }), ["/cg/cpu.max=1000 100000"]);
 });
 
-test("swap: as much as memory, none, so much, or all there is", (t) => {
+test("swap defaults to the memory limit, and can be zero, a given size or unlimited", (t) => {
   const swap = (hierarchies: readonly CgroupHierarchy[], swapBytes?: number) =>
     writes(hierarchies, { memoryBytes: 1000, swapBytes }).slice(1);
   t.deepEqual(swap(v1), ["/cg/memory/memory.memsw.limit_in_bytes=2000"]);
@@ -71,7 +71,7 @@ test("swap: as much as memory, none, so much, or all there is", (t) => {
   t.throws(() => writes(v1, { swapBytes: 5 }), { message: "a swap limit needs a memory limit" });
 });
 
-test("a limit whose controller is missing is refused by name, one that is not asked for is not missed", (t) => {
+test("a missing controller is an error that names it, but only when a limit needs it", (t) => {
   const message = (what: string, name: string) => ({
     message: `a ${what} limit needs the cgroup controller "${name}", which this node does not have`,
   });
@@ -91,7 +91,7 @@ test("a limit whose controller is missing is refused by name, one that is not as
   });
 });
 
-test("version 2 controllers are needed where a limit is, and wished for where they only count", (t) => {
+test("cgroup v2 controllers are required for limits and optional for accounting", (t) => {
   const controllers = (hierarchy: CgroupHierarchy, limits: Partial<ResourceLimits>) => {
     const { enable, count } = plan([hierarchy], limits).folders[0]!;
     return [enable, count];

@@ -17,7 +17,7 @@ const read = (name) => readFileSync(hierarchies[0].mountPoint + "/" + name, "utf
 console.log([read("cgroup.subtree_control"), read("cgroup.procs"), read("tswarm/node/task/pids.max")].join("|"));
 `;
 
-kernelTest("a limit is kept where processes stand in the way", { needs: ["cgroup2-pids"] }, (t) => {
+kernelTest("a limit is enforced even when the topmost cgroup contains processes", { needs: ["cgroup2-pids"] }, (t) => {
   const root = execFileSync("awk", ['$3 == "cgroup2" { print $2; exit }', "/proc/mounts"], { encoding: "utf8" }).trim();
   const box = `${root}/tswarm-box-${process.pid}`;
   const inside = `umount -a -t cgroup2 && mount -t cgroup2 none ${root} && exec "$@"`;

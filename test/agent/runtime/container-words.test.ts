@@ -9,7 +9,7 @@ import { pullFailure } from "../../../src/agent/runtime/docker/pull-failure.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../src/api/container-labels.js";
 import { Mount, Mount_Type as Type } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 
-test("a container that does not start: the cause, without what is wrapped around it", (t) => {
+test("the cause of a failed container start is extracted from the engine's message", (t) => {
   const said =
     'OCI runtime create failed: container_linux.go:380: starting container process caused: exec: "foo": executable file not found in $PATH: unknown';
   t.is(startFailure(said), 'exec: "foo": executable file not found in $PATH');
@@ -48,7 +48,7 @@ for (const [said, told] of PULLS) {
   });
 }
 
-test("an image is mounted as one, with a part of it where asked", (t) => {
+test("an image volume becomes an image mount, with its subpath", (t) => {
   const volumeOptions = { subpath: "etc", driverConfig: { name: IMAGE_VOLUME_DRIVER } };
   const mount = Mount.fromPartial({ type: Type.VOLUME, source: "a:1", target: "/a", volumeOptions });
   t.deepEqual(engineMount(mount), { Type: "image", Source: "a:1", Target: "/a", ImageOptions: { Subpath: "etc" } });
@@ -81,7 +81,7 @@ const event = (Action: string, atMs: number, signal?: string): EngineEvent => ({
   timeNano: atMs * 1e6,
 });
 
-test("who ended a container, by the engine's events", (t) => {
+test("the termination cause is derived from the engine's events", (t) => {
   const end = event("die", 2000);
   t.is(endedByEvents([end], 0), "itself");
   t.is(endedByEvents([event("kill", 1000, "1"), end], 0), "itself", "told to read its configuration again");
@@ -92,7 +92,7 @@ test("who ended a container, by the engine's events", (t) => {
   t.is(endedByEvents([event("kill", 1000, "15"), end], 1001), "engine", "told before, and ended later");
 });
 
-test("who ended a container whose end the engine has not seen", (t) => {
+test("the termination cause is inferred when the engine has no event for it", (t) => {
   const ended = (StartedAt: string, FinishedAt: string) => ({ State: { StartedAt, FinishedAt } }) as ContainerDetails;
   const [nine, ten, eleven] = ["2026-01-01T09:00:00Z", "2026-01-01T10:00:00Z", "2026-01-01T11:00:00Z"] as const;
   const many = Array.from({ length: 256 }, () => event("exec_die", Date.parse(eleven)));

@@ -77,7 +77,7 @@ test("statuses, signals, and commands that are not there or cannot be run", asyn
   await t.throwsAsync(task.exec(command([])), { message: /no command/ });
 });
 
-test("what is sent arrives byte by byte, and its end too; nobody reads all the time", async (t) => {
+test("stdin and its end of file arrive intact, also under backpressure", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"], { user: "nobody" });
   const session = await task.exec(shell("cat; echo end >/dev/stderr", { stdin: true }));
@@ -95,7 +95,7 @@ test("what is sent arrives byte by byte, and its end too; nobody reads all the t
   t.deepEqual(await resultOf(deaf), [0, "over\n", ""]);
 });
 
-test("a terminal: of its own session, with its size, keys that are signals, and its end", async (t) => {
+test("a command with a terminal has its own session, a window size, signal keys and end of file", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"], { user: "nobody" });
   const script =
@@ -118,7 +118,7 @@ test("a terminal: of its own session, with its size, keys that are signals, and 
   t.deepEqual(await resultOf(typed), [0, "line\r\nline\r\nend\r\n", ""]);
 });
 
-test("who asked is gone: the command is killed with all that it started; nothing is left of any", async (t) => {
+test("when the client disconnects, the command and its children are killed and cleaned up", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"]);
   const before = new Set(bed.pids(task.id));
@@ -152,7 +152,7 @@ test("what a command leaves running goes on within the task, and is not waited f
   t.false(runs(left));
 });
 
-test("a task that ends takes its commands along; one that does not run has none", async (t) => {
+test("commands end with their task, and cannot start in a task that is not running", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"]);
   const session = await task.exec(command(["sleep", "615"]));
@@ -161,7 +161,7 @@ test("a task that ends takes its commands along; one that does not run has none"
   await t.throwsAsync(task.exec(command(["ls"])), { message: "web.1: the task does not run" });
 });
 
-test("another agent ends the commands that nobody watches any more", async (t) => {
+test("a restarted agent kills orphaned commands", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"]);
   await task.exec(command(["sleep", "616"]));

@@ -22,7 +22,7 @@ test("a check has the task's user, environment, folder, namespaces and cgroup", 
   t.is(output, bed.output(task.id).stdout);
 });
 
-test("a check's exit status and both its outputs are told; what it does not know of is an error", async (t) => {
+test("a check reports its exit status and both outputs; an unknown command is an error", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"], shellCheck("echo out; echo err >&2; exit 9"));
   const health = task.healthCheck()!;
@@ -48,7 +48,7 @@ test("checks leave the task's own descriptors and standard input alone", async (
   t.is((await health.check(never())).output, "1\nend\n");
 });
 
-test("a check that is broken off is killed with all that it started, also what left its session", async (t) => {
+test("a cancelled check is killed with all its children, also those that left its session", async (t) => {
   const bed = makeTaskBed(t);
   const line = "echo begun; setsid sh -c 'trap : TERM; sleep 601' & sleep 602 & sleep 603";
   const task = await bed.started(["sleep", "600"], shellCheck(line));
@@ -87,7 +87,7 @@ test("a check that writes without end is read, and only the first of it is kept"
   t.is((await health.check(never())).status, 3);
 });
 
-test("what a check writes cannot be taken for its end", async (t) => {
+test("a check's output cannot forge its end marker", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"], shellCheck("printf '\\000abc)0\\n\\000)0\\n'; exit 5"));
   const health = task.healthCheck()!;
@@ -132,7 +132,7 @@ test("a task's checks end with it, and nothing of them is left", async (t) => {
   t.false(existsSync(join(bed.stateDir, "tasks", task.id)));
 });
 
-test("a limit on processes leaves the task what it was given", async (t) => {
+test("the health check's shell does not count against the task's process limit", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sh", "-c", "sleep 607 & echo $!; wait"], { pidsLimit: 3, ...shellCheck("exit 0") });
   const health = task.healthCheck()!;
@@ -141,7 +141,7 @@ test("a limit on processes leaves the task what it was given", async (t) => {
   t.is((await health.check(never())).status, 0);
 });
 
-test("a task without a check has none; one that cannot be is refused", (t) => {
+test("a task without a health check gets none, and an invalid check is rejected", (t) => {
   const bed = makeTaskBed(t);
   t.is(bed.controller(["true"]).healthCheck(), undefined);
   t.is(bed.controller(["true"], { healthcheck: { test: ["NONE"] } }).healthCheck(), undefined);

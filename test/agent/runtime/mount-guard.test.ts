@@ -9,7 +9,7 @@ import { makeTaskBed } from "./task-bed.js";
 
 const run = promisify(execFile);
 
-test("what a task should have mounted and has not", (t) => {
+test("missing mounts of a task are found in its mountinfo", (t) => {
   const wanted = [
     { name: "hosts", target: "/etc/hosts" },
     { name: "resolv.conf", target: "/run/my resolver/stub.conf" },

@@ -52,7 +52,7 @@ test("accounts: lines that are no entries are passed over", (t) => {
   t.throws(() => findAccount("broken", [], passwd, group, fail), { message: "no such user: broken" });
 });
 
-test("an exit in words", (t) => {
+test("an exit status is described with its signal and out-of-memory kills", (t) => {
   t.deepEqual(describeExit(0, 3, 5), { code: 0 });
   t.deepEqual(describeExit(200, 0, 0), { code: 200 });
   t.deepEqual(describeExit(137, 1, 1.5 * 2 ** 30), {
@@ -70,7 +70,7 @@ test("only what is old enough is cut off, in whole blocks", (t) => {
   t.is(planTrim(1_000_000, 106_496, 100_000), 0, "its head is a hole already");
 });
 
-test("mounts of network namespaces are let go of: the folder if it is a mount, else each of them", (t) => {
+test("network namespaces are unmounted: their folder if it is a mount, else each of them", (t) => {
   const line = (path: string, type: string) => `43 42 0:4 net:[1] ${path} rw shared:2 - ${type} ${type} rw`;
   const each = [line("/", "ext4"), line("/run/netns/a", "nsfs"), line("/run/my\\040ns", "nsfs")].join("\n");
   t.deepEqual(namespaceMounts(each, "/run/netns/a"), ["/run/netns/a", "/run/my ns"]);

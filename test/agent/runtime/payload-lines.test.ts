@@ -51,7 +51,7 @@ function begin(t: ExecutionContext, sizes: readonly number[]) {
   return { path, run };
 }
 
-test("all that was written arrives", async (t) => {
+test("all payload data arrives through the FIFO", async (t) => {
   const { path, run } = begin(t, [3, 200_000]);
   const feed = new PayloadFeed(path, [Buffer.from("abc"), Buffer.alloc(200_000, "x")]);
   const { status, out, errors } = await run().over;
@@ -61,7 +61,7 @@ test("all that was written arrives", async (t) => {
   t.is(out, `abc${"x".repeat(200_000)}`);
 });
 
-test("an agent that goes in the middle leaves a set-up that fails, not a file that is cut short", async (t) => {
+test("an agent that exits during the transfer makes the set-up fail instead of leaving a truncated file", async (t) => {
   const { path, run } = begin(t, [3, 200_000]);
   const feed = new PayloadFeed(path, [Buffer.from("abc"), Buffer.alloc(1000, "x")]);
   const { over, reads } = run();
@@ -74,7 +74,7 @@ test("an agent that goes in the middle leaves a set-up that fails, not a file th
   t.is(errors, "two did not come in full\n");
 });
 
-test("one that goes before anything was read leaves nobody waiting once another comes", async (t) => {
+test("the next agent unblocks a set-up whose agent exited before anything was read", async (t) => {
   const { path, run } = begin(t, [3, 3]);
   const { over } = run();
   let isOver = false;
@@ -90,7 +90,7 @@ test("one that goes before anything was read leaves nobody waiting once another 
   t.is(errors, "one did not come in full\n");
 });
 
-test("what cannot be a file is refused by its name", (t) => {
+test("a secret or config with an invalid file target is rejected by name", (t) => {
   const read = (name: string, more: object = {}) =>
     readPayloadFiles(
       [{ ...secret("pw"), target: { $case: "file", value: { name, uid: "", gid: "", mode: 0, ...more } } }],

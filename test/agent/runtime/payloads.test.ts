@@ -73,7 +73,7 @@ test("the task's user reads what its mode allows, and nobody writes", async (t) 
   t.is(root.stderr.match(/Read-only file system|permission denied|must be superuser/gi)?.length, 3, root.stderr);
 });
 
-test("they are on file systems in memory", async (t) => {
+test("secrets and configs are on tmpfs", async (t) => {
   const bed = makeBed(t);
   const { stdout } = await bed.shell("stat -f -c %T /run/secrets /run/configs", {
     secrets: [secret("password", "p")],
@@ -108,7 +108,7 @@ test("where the host has no such file the task is refused, with what to do; noth
   await t.throwsAsync(folder.prepare(), { message: /secret password: \/etc is no file on this host/ });
 });
 
-test("large ones of any bytes come whole, several in their order", async (t) => {
+test("large binary payloads arrive complete and in order", async (t) => {
   const bed = makeBed(t);
   const bytes = Buffer.from(Uint8Array.from({ length: 511_999 }, (_, at) => (at * 31) % 256));
   bed.payloads.secrets.set("large", bytes);
@@ -165,7 +165,7 @@ test("no other program of the host, and no other task, has the mounts; they go w
   t.false(runs(pid));
 });
 
-test("what the node has not got yet is waited for; what will not come is told", async (t) => {
+test("a payload that may still arrive is a temporary error, and one that will not is fatal", async (t) => {
   const bed = makeBed(t);
   bed.payloads.isComplete = false;
   const task = bed.controller(["sh", "-c", "cat /run/secrets/p"], { secrets: [secret("late", "p")] });

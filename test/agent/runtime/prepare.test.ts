@@ -6,7 +6,7 @@ import { DEFAULT_PATH } from "../../../src/agent/runtime/process/environment.js"
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { makeTaskBed, processTask } from "./task-bed.js";
 
-test("what can never run is refused with one line before anything is made", async (t) => {
+test("a task that can never run is rejected in one line before anything is created", async (t) => {
   const bed = makeTaskBed(t);
   const folder = mkdtempSync(join(tmpdir(), "tswarm-prepare-"));
   t.teardown(() => rmSync(folder, { recursive: true }));

@@ -4,7 +4,7 @@ import test from "ava";
 import { readHierarchies } from "../../../src/agent/runtime/process/task-cgroup.js";
 import { makeTaskBed, runs, until } from "./task-bed.js";
 
-test("a task runs, its output is kept, its exit status is told", async (t) => {
+test("a task runs, its output is kept, and its exit status is reported", async (t) => {
   const bed = makeTaskBed(t);
   const { exit, stdout, stderr } = await bed.shell("echo out; echo err >&2; exit 3");
   t.deepEqual(exit, { code: 3 });
@@ -12,7 +12,7 @@ test("a task runs, its output is kept, its exit status is told", async (t) => {
   t.is(stderr, "err\n");
 });
 
-test("the pid that start tells is the command's, and it runs until it ends", async (t) => {
+test("start returns the pid of the command, which runs until it exits", async (t) => {
   const bed = makeTaskBed(t);
   const task = bed.controller(["sleep", "600"]);
   t.false(await task.isRunning());
@@ -82,7 +82,7 @@ test("what the command leaves behind ends with it", async (t) => {
   t.deepEqual(await bed.executor.list(), []);
 });
 
-test("orphans are collected while the command runs", async (t) => {
+test("orphaned processes are reaped while the command runs", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sh", "-c", "(sleep 0.01 & sleep 0.01 &) ; echo up; exec sleep 600"]);
   await bed.said(task.id, "up");
@@ -117,7 +117,7 @@ test("removal leaves nothing: no process, no cgroup, no file", async (t) => {
   await task.remove();
 });
 
-test("a task is started once: start says the same when it runs and when it has ended", async (t) => {
+test("start is idempotent, both while the task runs and after it has ended", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sh", "-c", "echo once; sleep 600"]);
   await bed.said(task.id, "once");

@@ -140,7 +140,7 @@ for (const [what, mount, message] of refused) {
   });
 }
 
-test("what the host has not got is told before the task starts, and is not made", async (t) => {
+test("a mount path that the host lacks is reported before the start, and is not created", async (t) => {
   const bed = makeTaskBed(t);
   const { source: folder } = hostFolders(t);
   const missing = join(folder, "missing");

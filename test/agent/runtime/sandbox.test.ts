@@ -95,7 +95,7 @@ test("setuid programs work for other users", async (t) => {
   t.is(stdout, "65534\n0\n");
 });
 
-test("user, groups and folder", async (t) => {
+test("a task runs with the given user, groups and working folder", async (t) => {
   const bed = makeTaskBed(t);
   const script = "id -u; id -g; id -G; pwd; echo $HOME";
   const runAs = async (user: string, groups: readonly string[] = []) =>
@@ -107,7 +107,7 @@ test("user, groups and folder", async (t) => {
   t.deepEqual(await runAs("4711:4712", ["adm"]), ["4711", "4712", "4712 4", "/usr", "/"]);
 });
 
-test("the environment is the spec's alone, whatever stands in it", async (t) => {
+test("the environment comes only from the spec, whatever characters it contains", async (t) => {
   const bed = makeTaskBed(t);
   const env = [
     "PLAIN=a b",

@@ -18,7 +18,7 @@ const never = (reason: string): never => {
   throw new Error(reason);
 };
 
-test("only the process that systemd itself started on a machine that it runs is a unit's", (t) => {
+test("only the process that systemd itself started counts as a unit's main process", (t) => {
   const has = (path: string) => path === "/run/systemd/system";
   t.true(isUnitProcess({ SYSTEMD_EXEC_PID: "7" }, 7, has));
   t.false(isUnitProcess({ SYSTEMD_EXEC_PID: "7" }, 8, has), "inherited");
@@ -29,7 +29,7 @@ test("only the process that systemd itself started on a machine that it runs is 
   t.false(isUnitProcess({}, 7, has));
 });
 
-test("where systemd's tree begins", (t) => {
+test("a unit's cgroup is relative to the root of systemd's tree", (t) => {
   const at = (text: string) => unitCgroup("tswarm-n-t.service", text);
   t.is(at("0::/init.scope\n"), "tswarm.slice/tswarm-n-t.service");
   t.is(at("3:memory:/x\n1:name=systemd:/init.scope\n"), "tswarm.slice/tswarm-n-t.service");
@@ -44,7 +44,7 @@ test("options of a unit are single words", (t) => {
   );
 });
 
-test("with version 2 what sets a task up leaves the unit's own cgroup first, and controllers come on after that", (t) => {
+test("with cgroup v2 the set-up leaves the unit's cgroup before controllers are enabled", (t) => {
   const limits = { nanoCpus: 5e8, memoryBytes: 1 << 20, pids: 3 };
   const plan = planCgroups([unified], "tswarm.slice/u.service/task", limits, never);
   t.deepEqual(cgroupLines(plan), [
@@ -74,7 +74,7 @@ test("with version 2 what sets a task up leaves the unit's own cgroup first, and
   t.true(lines.includes(`cd -- '/run/it'\\''s'`));
 });
 
-test("a task stays where it was started, a new one goes where the agent starts tasks", async (t) => {
+test("a running task keeps its cgroup placement, and a new one gets that of the current agent", async (t) => {
   const bed = makeTaskBed(t);
   const files = (id: string) => new TaskFiles({ run: `${bed.stateDir}/run`, state: `${bed.stateDir}/state` }, id);
   const init = "0::/init.scope\n";
@@ -97,7 +97,7 @@ test("a task stays where it was started, a new one goes where the agent starts t
   t.deepEqual(beside("t", files("t")), unit);
 });
 
-test("the script that puts mounts back names each task with each file, whatever is in a path", (t) => {
+test("the mount repair script covers each task and file, and quotes any path", (t) => {
   const task = { taskId: "t1", supervisor: { pid: 12, startTicks: 345 } };
   const script = repairScript([task], [{ name: "hosts", target: "/etc/my hosts" }]);
   t.true(script.includes("(put_back t1 12 345 hosts '/etc/my hosts' '/etc/my\\040hosts')"), script);

@@ -9,7 +9,7 @@ import { readHierarchies } from "../../../src/agent/runtime/process/task-cgroup.
 import { cpuNanos, droppableBytes, ioBytes } from "../../../src/agent/runtime/process/task-usage.js";
 import { makeTaskBed } from "./task-bed.js";
 
-test("the kernel's words for what cgroups use", (t) => {
+test("usage counters are parsed from cgroup files", (t) => {
   t.is(cpuNanos("usage_usec 1500\nuser_usec 1000\n"), 1_500_000);
   t.is(cpuNanos("nr_periods 0\nnr_throttled 0\n"), undefined, "version 1");
   t.is(droppableBytes("cache 9\ninactive_file 3\ntotal_inactive_file 5\n"), 5, "version 1");
@@ -21,7 +21,7 @@ test("the kernel's words for what cgroups use", (t) => {
   t.deepEqual(ioBytes(""), { readBytes: 0, writtenBytes: 0 });
 });
 
-test("a row of the list of processes has the words of ps -ef", (t) => {
+test("a row of the process list has the format of ps -ef", (t) => {
   const fields = "S 7 7 7 34818 7 0 1 2 3 4 25000 1000 9 9 20 0 1 0 360000 1 1".split(" ");
   const found = parseProcess(`42 (odd) name) ${fields.join(" ")}`, 33)!;
   t.like(found, { pid: 42, parentPid: 7, program: "odd) name", cpuTicks: 26_000, childrenCpuTicks: 18 });
@@ -31,7 +31,7 @@ test("a row of the list of processes has the words of ps -ef", (t) => {
   t.is(processRow(found, "", { ...facts, nowMs: noon + 3 * 86_400_000 })[4], "Jan31");
 });
 
-test("what a task uses and has: its own processes, with those of commands in it, and nothing of the agent's", async (t) => {
+test("usage and the process list include exec commands and exclude the agent's helpers", async (t) => {
   const bed = makeTaskBed(t);
   const file = join(bed.stateDir, "blob");
   const work = `head -c 30000000 /dev/urandom >${file}; sync ${file}; i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; echo done`;

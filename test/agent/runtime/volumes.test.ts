@@ -43,7 +43,7 @@ test("what a task writes to a volume is there for the next one, and can be kept 
   t.regex(next.stderr, /Read-only file system/);
 });
 
-test("a new volume takes the owner and mode of the folder that it is mounted on, unless it is not to", async (t) => {
+test("a new volume takes the owner and mode of its mount point, unless nocopy is set", async (t) => {
   const bed = makeTaskBed(t);
   const target = hostFolder(t);
   chownSync(target, 65534, 65534);
@@ -67,7 +67,7 @@ test("a new volume takes the owner and mode of the folder that it is mounted on,
   t.is(statSync(dataOf(bed, "plain")).mode & 0o777, 0o755);
 });
 
-test("a part of a volume can be mounted, and never what is outside of it", async (t) => {
+test("a subpath of a volume can be mounted, but cannot escape the volume", async (t) => {
   const bed = makeTaskBed(t);
   const target = hostFolder(t);
   const outside = hostFolder(t);
@@ -106,7 +106,7 @@ test("a program can come from a volume; one without a name goes when its task ha
   t.true(existsSync(join(programs, "run")));
 });
 
-test("the traces of a task that nobody knows include what it held", async (t) => {
+test("purging an orphaned task releases its volumes", async (t) => {
   const bed = makeTaskBed(t);
   const target = hostFolder(t);
   const task = await bed.started(["sleep", "1000000"], { mounts: [{ type: VOLUME, target }] });

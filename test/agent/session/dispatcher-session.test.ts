@@ -143,7 +143,7 @@ function until(condition: () => boolean): Promise<void> {
   return untilSo(String(condition), condition, { lookMs: 2 });
 }
 
-test("a session registers the node with all that it is, beats and takes assignments", async (t) => {
+test("a session registers the node with its description, sends heartbeats and receives assignments", async (t) => {
   const { session, dispatcher, nodes, applied } = await makeBed(t);
   session.start();
   await until(() => nodes.length > 0 && applied.length > 0 && dispatcher.heartbeats >= 3);
@@ -162,7 +162,7 @@ test("a session registers the node with all that it is, beats and takes assignme
   t.true(session.registered);
 });
 
-test("changes of the node come through while the session stands", async (t) => {
+test("node updates are delivered while the session is established", async (t) => {
   const { session, dispatcher, nodes } = await makeBed(t);
   session.start();
   await until(() => nodes.length === 1);
@@ -212,7 +212,7 @@ test("a broken stream leads to a new session under the old id, an invalid one to
   t.true(dispatcher.nextId > 2);
 });
 
-test("an assignment that does not fit opens the stream anew within the same session", async (t) => {
+test("an assignment out of sequence reopens the stream within the same session", async (t) => {
   const { session, dispatcher, bed } = await makeBed(t);
   session.start();
   await until(() => bed.applied.length === 1);
@@ -227,7 +227,7 @@ test("an assignment that does not fit opens the stream anew within the same sess
   await until(() => dispatcher.assignments[0]!.cancelled);
 });
 
-test("a node that changes opens a new session with what it is now", async (t) => {
+test("a changed node description opens a new session", async (t) => {
   const { session, dispatcher, bed } = await makeBed(t);
   session.start();
   await until(() => session.registered);
@@ -237,7 +237,7 @@ test("a node that changes opens a new session with what it is now", async (t) =>
   t.is(dispatcher.sessions[1]!.request.sessionId, "session1");
 });
 
-test("no manager in reach: the session keeps trying and stands as soon as there is one", async (t) => {
+test("without a reachable manager the session retries, and is established once there is one", async (t) => {
   const { session, dispatcher } = await makeBed(t);
   dispatcher.stop();
   const late = new FakeDispatcher();
@@ -256,7 +256,7 @@ const NOW = new Date("2021-03-01T10:20:30Z");
 const wrapped = (reason: string) =>
   `stream: UNAVAILABLE: No connection established. Last error: Error: ${reason}. Resolution note: `;
 
-test("what grpc-js puts around a reason goes; where the clock decides it is told", (t) => {
+test("connection errors lose the grpc-js wrapping, and certificate validity errors show the host's time", (t) => {
   t.is(
     connectionTrouble(wrapped("connect ECONNREFUSED 10.0.0.1:2377"), NOW),
     "stream: UNAVAILABLE: connect ECONNREFUSED 10.0.0.1:2377",

@@ -8,7 +8,7 @@ function choice(local: string | undefined, known: readonly string[], told: reado
   return { list, choice: new ManagerChoice(list, random) };
 }
 
-test("the local manager first, then those that the cluster names, then those that were told", (t) => {
+test("the local manager is preferred, then those that the cluster names, then the join addresses", (t) => {
   const { choice: way } = choice("/socket", ["a:1"], ["told:1", "a:1"]);
   const order = [0, 1, 2].map((nowMs) => {
     const address = way.pick(nowMs);
@@ -19,7 +19,7 @@ test("the local manager first, then those that the cluster names, then those tha
   t.is(way.pick(3), "/socket", "all failed: the one that did so longest ago");
 });
 
-test("one that was silent comes after all that answered", (t) => {
+test("an unreachable manager is tried after all that answered", (t) => {
   const { choice: way } = choice(undefined, ["dead:1", "b:1", "c:1"], []);
   way.failed("dead:1", "silent", 0);
   const picks: string[] = [];
@@ -32,7 +32,7 @@ test("one that was silent comes after all that answered", (t) => {
   t.deepEqual(new Set(picks), new Set(["b:1", "c:1"]));
 });
 
-test("failures are forgiven, so that a manager that came back is found", (t) => {
+test("failures expire, so that a recovered manager is used again", (t) => {
   const { choice: way } = choice("/socket", ["a:1"], []);
   way.failed("/socket", "silent", 0);
   t.is(way.pick(1000), "a:1");
@@ -48,7 +48,7 @@ test("managers of one rank are drawn by chance, so that nodes spread", (t) => {
   );
 });
 
-test("changes of the list count at once; without any manager that is said", (t) => {
+test("changes of the list apply at once, and an empty list is an error", (t) => {
   const { list, choice: way } = choice("/socket", [], []);
   list.setLocal(undefined);
   t.throws(() => way.pick(0), { message: "no manager of the cluster is known" });

@@ -25,7 +25,7 @@ function registered() {
   return bed;
 }
 
-test("registration: open, learn the id, hear of tasks, beat at once", (t) => {
+test("registration opens the session, learns its id, requests assignments and sends a heartbeat at once", (t) => {
   const { at, core } = machine();
   t.deepEqual(at(0, { kind: "start" }), [{ kind: "open", epoch: 1, sessionId: "" }]);
   t.deepEqual(at(1, { kind: "start" }), []);
@@ -72,12 +72,12 @@ function pausesAfterLoss(tries: number, random: number): readonly number[] {
   return pauses;
 }
 
-test("pauses double from 100 ms; for ten seconds none is longer than one, then they go to 8 s", (t) => {
+test("the backoff doubles from 100 ms, capped at 1 s for the first ten seconds and at 8 s afterwards", (t) => {
   t.deepEqual(pausesAfterLoss(18, 1), [100, 200, 400, 800, ...Array(9).fill(1000), ...Array(5).fill(8000)]);
   t.deepEqual(pausesAfterLoss(6, 0), [50, 100, 200, 400, 500, 500]);
 });
 
-test("after a break the session's id is offered again, and the next try is told how the last one went", (t) => {
+test("a reconnection offers the old session id, and the kind of failure is passed on", (t) => {
   const { at, core } = registered();
   for (const [epoch, silent] of [
     [1, true],
@@ -89,7 +89,7 @@ test("after a break the session's id is offered again, and the next try is told 
   }
 });
 
-test("a session that stood well begins anew with short pauses, one that broke soon does not", (t) => {
+test("a stable session resets the backoff, and a short-lived one does not", (t) => {
   const { at, core } = registered();
   const breakAndReturn = (nowMs: number, epoch: number) => {
     at(nowMs, { kind: "broken", epoch, reason: "gone", sessionInvalid: false });
@@ -125,7 +125,7 @@ test("a dispatcher that does not answer, or answers without an id, is left", (t)
   t.deepEqual(nameless.kinds(1, { kind: "message", epoch: 1, message: message("") }), ["close", "log"]);
 });
 
-test("statuses are gathered, the newest of a task counts, one batch is under way at a time", (t) => {
+test("statuses are batched, the newest of a task wins, and one batch is in flight at a time", (t) => {
   const { at, kinds, core } = registered();
   at(90, { kind: "status", taskId: "b", status: status(TaskState.NEW) });
   t.is(core.wakeAtMs, 90, "what comes alone is sent at once");
@@ -198,7 +198,7 @@ test("a node that changed says so in a new session, without a pause and under th
   t.deepEqual(kinds(11, { kind: "descriptionChanged" }), []);
 });
 
-test("changes of a node that follow each other closely are told together: a dispatcher takes few sessions of a node", (t) => {
+test("description changes in quick succession share one session, because the dispatcher rate-limits registrations", (t) => {
   const { at, kinds, core } = registered();
   at(10, { kind: "descriptionChanged" });
   at(20, { kind: "message", epoch: 2, message: message("s") });

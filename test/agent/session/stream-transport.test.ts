@@ -133,7 +133,7 @@ test("session, heartbeats, statuses and assignments travel on one stream", async
   t.deepEqual(bed.calls, []);
 });
 
-test("after all assignments are asked for anew, nothing of the chain before counts", async (t) => {
+test("after a resync request, incremental messages of the old sequence are ignored", async (t) => {
   const bed = await makeBed(t, true);
   await until(() => bed.heard.length === 1);
   bed.say(sessionOrder);
@@ -156,7 +156,7 @@ test("after all assignments are asked for anew, nothing of the chain before coun
   t.deepEqual(got, ["1", "2", "again 1"]);
 });
 
-test("a stream that ends takes everything with it that waits for an answer", async (t) => {
+test("the end of the stream rejects all pending calls", async (t) => {
   const bed = await makeBed(t, true);
   await until(() => bed.heard.length === 1);
   bed.say(sessionOrder);
@@ -170,7 +170,7 @@ test("a stream that ends takes everything with it that waits for an answer", asy
   t.true(bed.ends[0]!.sessionInvalid);
 });
 
-test("a manager that does not know the stream is spoken with by SwarmKit's calls", async (t) => {
+test("the transport falls back to SwarmKit's calls when the manager does not implement the stream", async (t) => {
   const bed = await makeBed(t, false);
   await until(() => bed.sessions.length === 1);
   t.is(bed.sessions[0]!.sessionId, "by-calls");

@@ -36,7 +36,7 @@ for (const [what, volume, place, { engine = true, isForTask = false } = {}] of T
   });
 }
 
-test("a container has a volume of the node's own folder as a folder of the host, and nothing else changes", (t) => {
+test("a volume in the node's own folder becomes a bind mount of the container, and other mounts are unchanged", (t) => {
   const { VOLUME, BIND, TMPFS } = MountType;
   const own = new Map([["data", "/state/volumes/data/_data"]]);
   const others = [

@@ -52,7 +52,7 @@ test.serial("a volume with options is mounted for a task, and spared by docker v
   t.not(fileSystemAt(memory), "tmpfs");
 });
 
-test.serial("what no driver can do is refused in the engine's words", async (t) => {
+test.serial("a volume that no driver supports is rejected with the engine's message", async (t) => {
   const volumes = bed.volumes();
   const user = { taskId: "refused", name: "db.1" };
   t.teardown(() => volumes.release(user.taskId));
@@ -61,7 +61,7 @@ test.serial("what no driver can do is refused in the engine's words", async (t) 
   await refused(t, volumes.hold(user, [draft("lost", { options })]), "refused", /no such file or directory/);
 });
 
-test.serial("one name space: a volume is found wherever it is, and a container has it too", async (t) => {
+test.serial("both stores share one set of names, and containers can mount volumes of either", async (t) => {
   const name = uniqueName();
   const folder = new NodeVolumes({ stateDir: bed.folder, nodeId: bed.nodeId });
   const own = await folder.create(draft(name));
@@ -87,7 +87,7 @@ test.serial("one name space: a volume is found wherever it is, and a container h
   t.false(existsSync(own.mountpoint));
 });
 
-test.serial("an engine that is away has its volumes still: none of the same name is made meanwhile", async (t) => {
+test.serial("no volume is created in the folder while the engine that may have it is unavailable", async (t) => {
   const volumes = bed.volumes();
   const name = uniqueName();
   await volumes.create(draft(name));

@@ -29,7 +29,7 @@ test("volumes are there for the next agent, and so is what tasks hold", async (t
   t.deepEqual(await next.hold({ taskId: "t1", name: "web.1" }, [draft("data"), draft("")]), paths);
 });
 
-test("what a crash left half made or half removed is no volume, and goes", async (t) => {
+test("volumes that a crash left half created or half removed are ignored and cleaned up", async (t) => {
   const { volumes, tasks } = makeFolders(t);
   const store = new FolderVolumes(volumes, tasks);
   mkdirSync(join(volumes, ".new", "_data"), { recursive: true });
@@ -41,7 +41,7 @@ test("what a crash left half made or half removed is no volume, and goes", async
   t.deepEqual(readdirSync(volumes), ["data"]);
 });
 
-test("the data counts, whatever became of the file beside it", async (t) => {
+test("a volume stays usable when its metadata file is damaged", async (t) => {
   const { volumes, tasks } = makeFolders(t);
   const store = new FolderVolumes(volumes, tasks);
   const { mountpoint } = await store.create(draft("data", { labels: { a: "b" } }));

@@ -119,7 +119,7 @@ test("a running task that gets unhealthy is taken out of rotation, stopped, and 
   t.is(statuses.get("one")!.runtimeStatus!.value.exitCode, 143);
 });
 
-test("while a task is not healthy it says why; once it is, no more", async (t) => {
+test("a starting task reports why it is not healthy, and the reason is cleared once it is", async (t) => {
   const { worker, journal, check, statuses } = await makeBed(t);
   worker.apply(complete([assignedTask("one")]));
   await check(1, "warming up");
@@ -130,7 +130,7 @@ test("while a task is not healthy it says why; once it is, no more", async (t) =
   t.is(statuses.get("one")!.err, "");
 });
 
-test("a task that ends before it is healthy has failed as it ended", async (t) => {
+test("a task that exits before it is healthy fails with its exit status", async (t) => {
   const { worker, journal, executor, statuses } = await makeBed(t);
   worker.apply(complete([assignedTask("one")]));
   await journal.seen("start one");

@@ -28,7 +28,7 @@ test("from assignment to removal with a real process", async (t) => {
   t.deepEqual(bed.pids("one"), []);
 });
 
-test("a running task survives the agent and is the same process afterwards; one that ended is told", async (t) => {
+test("a running task survives an agent restart as the same process, and one that ended is reported", async (t) => {
   const bed = makeTaskBed(t);
   const first = await startWorker(t, bed);
   first.worker.apply(complete([wanted("stays", ["sleep", "600"]), wanted("ends", ["sh", "-c", "sleep 0.2; exit 3"])]));
@@ -45,7 +45,7 @@ test("a running task survives the agent and is the same process afterwards; one 
   t.is(pidOf(second.worker.statuses().get("stays")), pid);
 });
 
-test("a program that is not there is rejected in words for people", async (t) => {
+test("a missing program rejects the task with a readable message", async (t) => {
   const bed = makeTaskBed(t);
   const { worker, journal, statuses } = await startWorker(t, bed);
   worker.apply(complete([wanted("one", ["nodee"])]));

@@ -83,7 +83,7 @@ async function paused({ clock }: Bed): Promise<void> {
 
 const wanting = (task: Task, desiredState: TaskState): Task => ({ ...task, desiredState });
 
-test("a task comes up step by step, and is told to run only when it is in rotation", async (t) => {
+test("a task advances through its states, and is reported as running only when it is in rotation", async (t) => {
   const { worker, journal, statuses } = await makeBed(t);
   worker.apply(complete([assignedTask("one")]));
   await journal.seen("RUNNING one");
@@ -115,7 +115,7 @@ test("a task that is to stop leaves the rotation first, and its sandbox goes las
   t.deepEqual(journal.of("one").slice(9), ["drain", "shutdown", "withdraw", "release", "SHUTDOWN"]);
 });
 
-test("a task that ends by itself is withdrawn before its end is told, and its sandbox stays a while", async (t) => {
+test("a task that exits is withdrawn before its exit is reported, and its sandbox lingers", async (t) => {
   const bed = await makeBed(t);
   const { worker, journal, executor, clock, statuses } = bed;
   const task = assignedTask("one");
@@ -145,7 +145,7 @@ test("status 0 is COMPLETE", async (t) => {
   t.is(statuses.get("one")!.err, "");
 });
 
-test("a task that is taken back is stopped and removed, and nothing of it stays on disk", async (t) => {
+test("an unassigned task is stopped and removed, and nothing of it stays on disk", async (t) => {
   const { worker, journal, stateDir } = await makeBed(t);
   const task = assignedTask("one");
   worker.apply(complete([task]));
@@ -157,7 +157,7 @@ test("a task that is taken back is stopped and removed, and nothing of it stays 
   t.deepEqual(worker.tasks(), []);
 });
 
-test("a task that a complete message does not name any more is taken back", async (t) => {
+test("a task that is missing from a complete assignment message is removed", async (t) => {
   const { worker, journal } = await makeBed(t);
   worker.apply(complete([assignedTask("one"), assignedTask("two")]));
   await journal.seen("RUNNING one");
@@ -202,7 +202,7 @@ test("a fatal error rejects before the start and fails from the start on; others
   t.is(statuses.get("three")!.err, "");
 });
 
-test("what stays in the way for a minute is a failure: another node may have room", async (t) => {
+test("a temporary error that lasts for a minute becomes fatal", async (t) => {
   const { worker, journal, executor, statuses, clock } = await makeBed(t);
   const full = () => new TaskError("ENOSPC: no space left on device", false);
   executor.faults.start = [full(), full(), full()];
@@ -216,7 +216,7 @@ test("what stays in the way for a minute is a failure: another node may have roo
   t.is(statuses.get("one")!.err, "ENOSPC: no space left on device");
 });
 
-test("a pause between tries ends at once when the task is taken back", async (t) => {
+test("the backoff ends at once when the task is unassigned", async (t) => {
   const { worker, journal, network } = await makeBed(t);
   network.faults.connect = [new TaskError("no address yet", false)];
   const task = assignedTask("one");
@@ -247,7 +247,7 @@ test("the agent goes on after a restart with no manager in reach: what runs is a
   await second.journal.seen("FAILED one");
 });
 
-test("a task that ended while no agent ran is told, and never put into rotation again", async (t) => {
+test("a task that ended while no agent ran is reported, and never put into rotation again", async (t) => {
   const first = await makeBed(t);
   first.worker.apply(complete([assignedTask("one")]));
   await first.journal.seen("RUNNING one");
@@ -286,7 +286,7 @@ test("an adopted task that ends while its network is not up yet stays out of rot
   t.false(second.journal.of("one").includes("activate"));
 });
 
-test("traces of tasks that nobody knows are removed at the start", async (t) => {
+test("resources of orphaned tasks are removed at start-up", async (t) => {
   const first = await makeBed(t);
   first.executor.traces.add("stray");
   const second = await first.again();
@@ -311,7 +311,7 @@ test("a state file that holds no task is removed, the others count", async (t) =
   t.deepEqual(readdirSync(folder), ["one.task"]);
 });
 
-test("a message that does not follow the one before asks for all, and changes nothing", async (t) => {
+test("an assignment message out of sequence requests a resync and changes nothing", async (t) => {
   const { worker, journal } = await makeBed(t);
   const task = assignedTask("one");
   t.is(worker.apply(incremental("0", "1", [task])), "resync");
@@ -328,7 +328,7 @@ test("a message that does not follow the one before asks for all, and changes no
   await journal.seen("SHUTDOWN one");
 });
 
-test("no more than so many tasks start at once", async (t) => {
+test("the number of concurrent starts is limited", async (t) => {
   const { worker, journal, executor } = await makeBed(t, undefined, 4);
   const tasks = Array.from({ length: 30 }, (_, index) => assignedTask(`t${index}`));
   worker.apply(complete(tasks));
@@ -349,7 +349,7 @@ test("a task that cannot be drained or whose sandbox cannot be removed is stoppe
   t.is(clock.pauses.length, 0);
 });
 
-test("a task that was taken back and is given again lives anew when the old traces are gone", async (t) => {
+test("a task that is unassigned and assigned again restarts once its old resources are removed", async (t) => {
   const { worker, journal } = await makeBed(t);
   const task = assignedTask("one");
   worker.apply(complete([task]));
@@ -361,7 +361,7 @@ test("a task that was taken back and is given again lives anew when the old trac
   t.true(lines.indexOf("remove") < lines.lastIndexOf("ACCEPTED"));
 });
 
-test("whoever stops the worker lets the tasks run on", async (t) => {
+test("stopping the worker leaves its tasks running", async (t) => {
   const { worker, journal, executor } = await makeBed(t);
   worker.apply(complete([assignedTask("one")]));
   await journal.seen("RUNNING one");

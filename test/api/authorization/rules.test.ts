@@ -33,13 +33,13 @@ test("every RPC of the protocol files says who may call it, and the table holds 
   t.deepEqual(Object.keys(AUTHORIZATION_RULES).sort(), declared.map(({ path }) => path).sort());
 });
 
-test("a path without a rule is nobody's, also one that every object answers to", (t) => {
+test("a path without a rule is denied to all, even one named like a property of Object.prototype", (t) => {
   for (const path of ["", "/x.Y/Z", "constructor", "__proto__", "/docker.swarmkit.v1.Control/listnodes"]) {
     t.is(allowedRoles(path), AllowedRoles.ROLES_UNSPECIFIED, path);
   }
 });
 
-test("those that need no certificate are known by name", (t) => {
+test("only the listed RPCs can be called without a certificate", (t) => {
   t.deepEqual(
     declared.filter(({ roles }) => roles === AllowedRoles.ANYONE).map(({ path }) => path),
     [
@@ -80,7 +80,7 @@ function offered(
   return paths;
 }
 
-test("a manager offers nothing that has no rule, and to nodes nothing that is for this host alone", (t) => {
+test("every RPC that a manager serves has a rule, and local RPCs are not served to nodes", (t) => {
   const raft = new RaftServices({ resolveAddress: () => undefined, log });
   const remote = [
     ...offered((services, host) => services.addToRemotePort(host)),

@@ -25,7 +25,7 @@ test("for the journal a line has its priority, and no time; for a file time and 
   file.end();
 });
 
-test("a state that lasts is one line, and a count when it is over", (t) => {
+test("a repeated warning is logged once, and its count when it stops", (t) => {
   const { log, lines, clock, end } = sink(true);
   const step = (ms: number) => {
     clock.now += ms;
@@ -46,7 +46,7 @@ test("a state that lasts is one line, and a count when it is over", (t) => {
   t.is(lines.length, 5, "nothing was held back");
 });
 
-test("attempts that end the same way are one state, each task of another service its own", (t) => {
+test("warnings that differ only in the task id are deduplicated; those of another service are not", (t) => {
   const { log, lines, end } = sink(true);
   const task = (letter: string) => `task ${letter.repeat(25)}: prepare failed`;
   for (const letter of "abc") log(`${task(letter)}: web.1: no such command`, "warning");
@@ -59,7 +59,7 @@ test("attempts that end the same way are one state, each task of another service
   ]);
 });
 
-test("what is no trouble is always told, and ends the trouble of what it speaks of", (t) => {
+test("an informational line is always logged, and resets the warnings with the same subject", (t) => {
   const { log, lines, end } = sink(true);
   for (let time = 0; time < 2; time++) {
     log("containers: no engine", "warning");
@@ -79,7 +79,7 @@ test("what is no trouble is always told, and ends the trouble of what it speaks 
   end();
 });
 
-test("what goes on for hours is called to mind each hour; what is held back is told at the end", (t) => {
+test("a lasting warning is repeated hourly, and suppressed counts are flushed at the end", (t) => {
   const { log, lines, clock, end } = sink(true);
   for (let second = 0; second <= 7500; second += 30, clock.now += 30_000) log("no disk", "warning");
   t.deepEqual(lines, [
@@ -99,7 +99,7 @@ test("no more lines are remembered than a thousand", (t) => {
   t.is(lines.length, 3000);
 });
 
-test("the journal reads what systemd says it reads", (t) => {
+test("the journal is detected by JOURNAL_STREAM", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-log-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const fd = openSync(join(folder, "log"), "w");

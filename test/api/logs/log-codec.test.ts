@@ -25,7 +25,7 @@ const line = fc
   .map((fields) => LogMessage.fromPartial(fields));
 const lines = fc.array(line, { maxLength: 20 });
 
-test("what is published is the same on the wire, byte by byte, and is read the same", (t) => {
+test("published log messages are encoded and decoded exactly as by the generated codec", (t) => {
   const [ours, theirs] = [LOG_SERVICES.broker.publishLogs, LogBrokerService.publishLogs];
   fc.assert(
     fc.property(id, lines, fc.boolean(), (subscriptionId, messages, close) => {
@@ -37,7 +37,7 @@ test("what is published is the same on the wire, byte by byte, and is read the s
   );
 });
 
-test("so is what readers get", (t) => {
+test("subscribed log messages are encoded and decoded exactly as by the generated codec", (t) => {
   const [ours, theirs] = [LOG_SERVICES.reader.subscribeLogs, LogsService.subscribeLogs];
   fc.assert(
     fc.property(lines, (messages) => {

@@ -4,7 +4,7 @@ import { type MergeLane, OrderedMerge } from "../../../src/api/logs/ordered-merg
 
 const numbers = () => new OrderedMerge<number>((a, b) => a - b);
 
-test("nothing is taken while a source is awaited; what rests or is closed holds up nobody", (t) => {
+test("an awaited source blocks the merge; an idle or closed one does not", (t) => {
   const merge = numbers();
   const a = merge.open(() => {});
   const b = merge.open(() => {});
@@ -24,7 +24,7 @@ test("nothing is taken while a source is awaited; what rests or is closed holds 
   t.true(a.isClosed && b.isClosed && merge.isEmpty);
 });
 
-test("what is said of a source that still holds items counts once they are used up", (t) => {
+test("a source's change of state takes effect once its buffered items are consumed", (t) => {
   const merge = numbers();
   const usedUp: string[] = [];
   const a = merge.open(() => usedUp.push("a"));
@@ -40,7 +40,7 @@ test("what is said of a source that still holds items counts once they are used 
   t.throws(() => a.offer([3]), { message: /after its end/ });
 });
 
-test("of equals the source that was opened first comes first", (t) => {
+test("equal items come out in the order in which their sources were opened", (t) => {
   const merge = new OrderedMerge<readonly [number, string]>(([a], [b]) => a - b);
   for (const name of ["a", "b", "c"]) {
     const lane = merge.open(() => {});

@@ -47,7 +47,7 @@ test("a clock that was set back loses no line", (t) => {
   t.true(point.take(line("a", 40)), "new ground was reached");
 });
 
-test("what is asked for again begins a little before the newest line; notices count for nothing", (t) => {
+test("reading resumes shortly before the newest line, ignoring notices", (t) => {
   const point = new ResumePoint();
   t.is(point.since, undefined);
   t.true(point.take(notice({ nodeId: "n", serviceId: "", taskId: "" }, "down", 7000)));
@@ -58,7 +58,7 @@ test("what is asked for again begins a little before the newest line; notices co
   t.true(point.take(line("a", 60e9, "", LogStream.LOG_STREAM_STDERR)));
 });
 
-test("tail is SwarmKit's number", (t) => {
+test("line counts convert to and from SwarmKit's tail value", (t) => {
   t.is(tailOf(0), -1);
   t.is(tailOf(10), -11);
   t.deepEqual([0, -1, -11].map(linesOfTail), [undefined, 0, 10]);

@@ -186,7 +186,7 @@ async function seenBy(
   return seen;
 }
 
-test("the other server learns who called, and the caller cannot say it", async (t) => {
+test("the caller's identity is forwarded and cannot be forged", async (t) => {
   const seen = await seenBy(
     t,
     metadataOf({
@@ -219,7 +219,7 @@ test("a caller without a certificate is not taken for the forwarder; a call of t
   t.deepEqual([own.get("forwarded_cert"), own.get("forwarded_cert_cn"), own.get("remote_addr")], [[], [], []]);
 });
 
-test("a caller that is refused does not reach the other server; a fault here is told", async (t) => {
+test("a rejected caller does not reach the upstream server, and an internal error is reported", async (t) => {
   const bed = await startBed(t, echo(), {
     caller: ({ metadata }) => {
       if (metadata.get("x-fault").length > 0) throw new TypeError("oops");
@@ -257,7 +257,7 @@ test("two managers that take each other for the leader do not pass a call back a
   }
 });
 
-test("a stream that its caller breaks off is not ended for the other server, but broken off too", async (t) => {
+test("a stream that its caller cancels is cancelled upstream, not half-closed", async (t) => {
   const [started, noteStarted] = gate();
   const [cancelled, noteCancelled] = gate();
   const bed = await startBed(t, {

@@ -2,7 +2,7 @@ import test from "ava";
 import fc from "fast-check";
 import { TimerQueue } from "../../../src/api/timers/timer-queue.js";
 
-test("timers ring in order, and the last word on a name counts", (t) => {
+test("timers fire in order, and setting a key again replaces its timer", (t) => {
   const timers = new TimerQueue<string, string>();
   timers.set("a", 30, "a");
   timers.set("b", 10, "b");
@@ -15,7 +15,7 @@ test("timers ring in order, and the last word on a name counts", (t) => {
   t.is(timers.nextMs, undefined);
 });
 
-test("a timer that was deleted does not ring, and can be set anew", (t) => {
+test("a deleted timer does not fire, and can be set again", (t) => {
   const timers = new TimerQueue<number, string>();
   timers.set(1, 10, "a");
   timers.set(2, 20, "b");

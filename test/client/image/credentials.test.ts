@@ -28,7 +28,7 @@ async function found(
 
 const ann = (serverAddress: string) => ({ ...NONE, username: "ann", password: "open: sesame", serverAddress });
 
-test("what docker login has written is found by the registry's name", async (t) => {
+test("credentials stored by docker login are found by the registry's name", async (t) => {
   const auths = { "https://index.docker.io/v1/": { auth }, "ghcr.io": { auth }, "https://old.example/v1/": { auth } };
   t.deepEqual(await found("docker.io", { auths }), ann("https://index.docker.io/v1/"));
   t.deepEqual(await found("ghcr.io", { auths }), ann("ghcr.io"));
@@ -67,14 +67,14 @@ test("a credential helper is asked, the registry's own before the general one", 
   await t.throwsAsync(found("x", { credsStore: "../x" }), { message: /no valid credential helper/ });
 });
 
-test("the environment goes before the file; what cannot be read is said without its text", async (t) => {
+test("the environment takes precedence over the file; parse errors do not quote the content", async (t) => {
   const env = { DOCKER_AUTH_CONFIG: JSON.stringify({ auths: { "ghcr.io": { auth } } }) };
   t.deepEqual(await found("ghcr.io", { credsStore: "missing" }, {}, env), ann("ghcr.io"));
   const error = await t.throwsAsync(found("ghcr.io", `{"auths": "${auth}`));
   t.regex(error!.message, /config\.json is no JSON object$/);
 });
 
-test("for a node it is what Docker's engine reads: base64 for URLs, padded", (t) => {
+test("credentials for nodes are encoded as padded URL-safe base64, as Docker Engine expects", (t) => {
   const text = registryAuth({ ...ann("ghcr.io"), password: "ÿ?>~~~" });
   t.regex(text, /^[\w-]+=*$/);
   t.is(text.length % 4, 0);

@@ -74,7 +74,7 @@ test("the engine of the host is asked, with the credentials in its own form", as
   }
 });
 
-test("a registry that is away is told in one line", async (t) => {
+test("an unreachable registry is reported in one line", async (t) => {
   await t.throwsAsync(lookUp("127.0.0.1:1/app"), { message: "connect ECONNREFUSED 127.0.0.1:1" });
 });
 

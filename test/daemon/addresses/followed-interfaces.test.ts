@@ -6,7 +6,7 @@ import { hostInterfaces } from "../../../src/daemon/addresses/interfaces.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 
 kernelTest(
-  "what changes at a link with an address is seen, and other links are not listed again",
+  "a change of a link with an address refreshes the cache; changes of other links do not",
   { needs: [] },
   (t) => {
     inNewNetworkNamespace(() => {

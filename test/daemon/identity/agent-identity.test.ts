@@ -117,7 +117,7 @@ const signing =
     rootCa: root.certificatePem,
   });
 
-test("it is renewed in its time, by any manager that answers, and shown from then on", async (t) => {
+test("the certificate is renewed when due by any reachable manager, and presented from then on", async (t) => {
   const authority = new Authority();
   const busy = await serve(
     t,
@@ -139,7 +139,7 @@ test("it is renewed in its time, by any manager that answers, and shown from the
   t.is(file(), identity.certificate.certificatePem);
 });
 
-test("the cluster asks for another one: once, however often it says so", async (t) => {
+test("a rotation request causes one renewal, however often it is repeated", async (t) => {
   const authority = new Authority();
   let asked = 0;
   const address = await serve(
@@ -165,7 +165,7 @@ test("the cluster asks for another one: once, however often it says so", async (
   t.is(asked, 1);
 });
 
-test("other roots are trusted as the cluster trusts them; where its own certificate is none of theirs it asks for another", async (t) => {
+test("new trust roots are adopted, and a certificate that none of them signed is renewed", async (t) => {
   const authority = new Authority();
   const next = makeRootCa(Date.now());
   const address = await serve(t, "127.0.0.1:0", signing(authority, next), authority);
@@ -180,7 +180,7 @@ test("other roots are trusted as the cluster trusts them; where its own certific
   t.is(identity.certificate.rootPem, next.certificatePem);
 });
 
-test("one that has expired says so and what to do, and is refused by managers", async (t) => {
+test("an expired certificate is reported with a remedy, and is rejected by managers", async (t) => {
   const authority = new Authority();
   const { identity, lines, until } = await agent(t, authority, { leftMs: -1000, managers: ["127.0.0.1:1"] });
   identity.start();
@@ -192,7 +192,7 @@ test("one that has expired says so and what to do, and is refused by managers", 
   t.is(lines[0], identity.problem);
 });
 
-test("one that has expired is renewed by the node's own manager, where it has one", async (t) => {
+test("an expired certificate is renewed by the local manager, if there is one", async (t) => {
   const authority = new Authority();
   const folder = mkdtempSync(join(tmpdir(), "tswarm-agent-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
@@ -203,7 +203,7 @@ test("one that has expired is renewed by the node's own manager, where it has on
   t.is(identity.problem, undefined);
 });
 
-test("for its manager it asks with its own certificate, and passes on what it is told", async (t) => {
+test("the manager's certificate is requested with the agent's identity, and a rejection is passed on", async (t) => {
   const authority = new Authority();
   const { identity } = await agent(t, authority, {
     managers: [

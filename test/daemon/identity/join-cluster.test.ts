@@ -109,7 +109,7 @@ test("a node that has a token gets an id, a certificate of its own key, roots an
   t.deepEqual(tokens, [token]);
 });
 
-test("a manager with a root of its own never sees the token", async (t) => {
+test("the token is not sent to a manager with a different root", async (t) => {
   const [authority, fake] = [new Authority(), new Authority()];
   const token = joinToken(authority.root.certificatePem);
   const { address, tokens } = await manager(t, honest(fake));
@@ -121,7 +121,7 @@ test("a manager with a root of its own never sees the token", async (t) => {
   t.deepEqual(tokens, []);
 });
 
-test("nor does one that shows the right root, which anybody can have, without a key of it", async (t) => {
+test("the token is not sent to a server that presents the right root without a key certified by it", async (t) => {
   const [authority, fake] = [new Authority(), new Authority()];
   const { certificatePem: rootPem } = authority.root;
   const token = joinToken(rootPem);
@@ -133,7 +133,7 @@ test("nor does one that shows the right root, which anybody can have, without a 
   t.deepEqual(real.tokens, [token]);
 });
 
-test("nor a worker of the cluster that plays a manager", async (t) => {
+test("the token is not sent to a worker that impersonates a manager", async (t) => {
   const authority = new Authority();
   const token = joinToken(authority.root.certificatePem);
   const worker = await manager(t, { ...honest(authority), identity: authority.worker(NODE) });
@@ -159,7 +159,7 @@ for (const [title, certificate, message] of answers) {
   });
 }
 
-test("what the cluster says of the token is said as it is, at once", async (t) => {
+test("a rejection of the token is reported verbatim, without retries", async (t) => {
   const authority = new Authority();
   const token = joinToken(authority.root.certificatePem);
   const words = "A valid join token is necessary to join this cluster";
@@ -171,7 +171,7 @@ test("what the cluster says of the token is said as it is, at once", async (t) =
   t.is(tokens.length, 1);
 });
 
-test("who is asked to wait asks again, with the same key", async (t) => {
+test("a throttled join is retried with the same key", async (t) => {
   const authority = new Authority();
   const keys = new Set<string>();
   let left = 2;
@@ -186,7 +186,7 @@ test("who is asked to wait asks again, with the same key", async (t) => {
   t.is(keys.size, 1);
 });
 
-test("a SwarmKit manager is spoken to in its own words", async (t) => {
+test("joining a SwarmKit manager falls back to SwarmKit's RPCs", async (t) => {
   const authority = new Authority();
   const { certificatePem: rootPem } = authority.root;
   const behaviour = { identity: authority.manager(MANAGER), rootPem, issue: (csr: string) => signed(authority, csr) };
@@ -196,7 +196,7 @@ test("a SwarmKit manager is spoken to in its own words", async (t) => {
   t.is(tokens.length, 1);
 });
 
-test("what is no token is not shown, and nobody is asked", async (t) => {
+test("a malformed token is neither echoed nor sent", async (t) => {
   const error = await t.throwsAsync(joinCluster(options(t, "SWMTKN-1-secret", "127.0.0.1:1")), {
     name: "JoinTokenError",
   });

@@ -18,7 +18,7 @@ test("requests go to the engine as they are, bodies of any length included, and 
   t.is(text, "PUT /v1.41/containers/a/archive?path=/ e30= 20000000");
 });
 
-test("an answer of the engine is read no faster than its client reads, and is given up with it", async (t) => {
+test("the engine's response is streamed with backpressure, and cancelled when the client disconnects", async (t) => {
   let sent = 0;
   let isClosed = false;
   const { open } = await serve(t, [], async (_request, response) => {
@@ -41,7 +41,7 @@ test("an answer of the engine is read no faster than its client reads, and is gi
   t.pass();
 });
 
-test("a connection that leaves HTTP is the engine's, and each side may end its half first", async (t) => {
+test("an upgraded connection is piped to the engine, and either side may half-close it", async (t) => {
   const engine = createServer();
   engine.on("upgrade", (request, socket, head) => {
     socket.write(`HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: ${request.headers.upgrade}\r\n\r\n`);

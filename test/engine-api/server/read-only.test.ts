@@ -2,7 +2,7 @@
 import test from "ava";
 import { mayRead } from "../../../src/engine-api/server/read-only.js";
 
-test("a client that may look gets no further by any path", (t) => {
+test("no path lets a read-only client exceed its access", (t) => {
   const open = [
     "/info",
     "/services",

@@ -78,7 +78,7 @@ test("a first line may have a megabyte, since some clients copy the body into it
   t.regex(await send(`GET /?${"x".repeat(1_200_000)}`), /^HTTP\/1\.1 431 [\s\S]*application\/json[\s\S]*"message"/);
 });
 
-test("a body that is too long is refused, by the length it announces and by what comes", async (t) => {
+test("an oversized body is rejected, by its Content-Length or by its actual size", async (t) => {
   const { ask, send } = await serve(t, [echo]);
   t.is((await ask("POST", "/services/a/update", Buffer.alloc(5_000_000, " "))).status, 413);
   const head = "POST /services/a/update HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n";
@@ -107,7 +107,7 @@ test("a body that does not come in time is refused, and so are many large ones a
   t.is(budget.used, 0);
 });
 
-test("of a thousand clients at once those that ask are answered, while the others stall", async (t) => {
+test("among a thousand concurrent clients, stalled ones do not block the others", async (t) => {
   t.timeout(60_000);
   const { ask, open } = await serve(t, [echo]);
   const stalling = await Promise.all(Array.from({ length: 700 }, open));
@@ -120,7 +120,7 @@ test("of a thousand clients at once those that ask are answered, while the other
   for (const socket of stalling) socket.destroy();
 });
 
-test("too many connections are told so, until there are fewer", async (t) => {
+test("connections beyond the limit are rejected until others close", async (t) => {
   t.timeout(60_000);
   const { ask, open, api } = await serve(t, [echo]);
   const silent = await Promise.all(Array.from({ length: 2000 }, open));
@@ -161,7 +161,7 @@ test("a stream is sent in chunks as it comes, no faster than it is read, and end
   t.true(made < 500);
 });
 
-test("events of two streams come as they are, whole lines each, until one that has no end breaks off", async (t) => {
+test("two event streams are merged line by line, until an endless one is interrupted", async (t) => {
   async function* parts(...texts: readonly string[]) {
     for (const text of texts) {
       await wait(1);

@@ -10,7 +10,7 @@ const nobody = () => {
 };
 const AMD64 = { architecture: "amd64", os: "linux" };
 
-test("the answer has the digest and the platforms, for whoever may know them", async (t) => {
+test("an authorized client gets the image's digest and platforms", async (t) => {
   const bed = await RegistryBed.start("password");
   t.teardown(() => bed.stop());
   const digest = await bed.push("team/app", "1", [AMD64]);

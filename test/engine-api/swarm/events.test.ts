@@ -43,7 +43,7 @@ test("an event has Docker's shape", (t) => {
   );
 });
 
-test("a stream tells of a new service, and ends at its time", async (t) => {
+test("the stream reports a new service, and ends at its until time", async (t) => {
   const { cluster, user } = await startApi(t);
   const until = String(Math.ceil(Date.now() / 1000) + 3);
   const stream = user.ask("GET /events", { query: { until, filters: '{"type":["service"]}' } });
@@ -72,7 +72,7 @@ test("a listener who is too far behind has all events up to a point, and then an
   await t.throwsAsync(parts.next(), { message: /reads too slowly/ });
 });
 
-test("a listener hears what comes while it waits, until the end", async (t) => {
+test("a waiting listener receives new events until the queue is closed", async (t) => {
   const backlog = new Backlog(2);
   const parts = backlog.read();
   const first = parts.next();

@@ -7,7 +7,7 @@ import { startApi } from "./api-user.js";
 
 const MEMBER = { state: LocalNodeState.NODE_ACTIVE, nodeId: "n1", role: 1, controlAvailable: true } as const;
 
-test("a swarm begins with what the client has said, and defaults for the rest", async (t) => {
+test("init uses the client's settings, and defaults for the rest", async (t) => {
   const { node, user } = await startApi(t);
   node.answers.set("init", () => InitClusterResponse.fromPartial({ nodeId: "n1" }));
   const body = {
@@ -26,7 +26,7 @@ test("a swarm begins with what the client has said, and defaults for the rest", 
   });
 });
 
-test("whoever is in a swarm does not enter another", async (t) => {
+test("a member of a swarm cannot enter another", async (t) => {
   const { node, user } = await startApi(t);
   const refuse = () => {
     throw new Refusal(status.FAILED_PRECONDITION, "no");
@@ -52,7 +52,7 @@ test("managers may be named without their port", async (t) => {
   });
 });
 
-test("leaving needs a swarm, and is refused in the daemon's words", async (t) => {
+test("leave fails outside a swarm, and a refusal carries the daemon's message", async (t) => {
   const { node, user } = await startApi(t);
   t.deepEqual(await user.ask("POST /swarm/leave"), { status: 503, body: "This node is not part of a swarm" as never });
   node.info = MEMBER;

@@ -103,7 +103,7 @@ test("a service without a name gets one", async (t) => {
   t.regex(((await user.ask(`GET /services/${ID}`)).body as { Spec: { Name: string } }).Spec.Name, /^[a-z]+_[a-z]+$/);
 });
 
-test("services are counted for those who ask", async (t) => {
+test("the list of services includes task counts on request", async (t) => {
   const { cluster, user } = await startApi(t, 1);
   const web = await cluster.createService(processService("web", 2));
   await cluster.untilRunning(web.id, 2);
@@ -166,7 +166,7 @@ test("a process is shown as a container, and stays a process when it comes back"
   t.not(cluster.service(web.id)?.updateStatus?.state, UpdateState.UPDATING, "its tasks are as before");
 });
 
-test("secrets keep their data to themselves, configs do not", async (t) => {
+test("the data of configs is returned, and that of secrets is not", async (t) => {
   const { user } = await startApi(t);
   const Data = Buffer.from("grüße").toString("base64");
   for (const [kind, shown] of [
@@ -188,7 +188,7 @@ test("secrets keep their data to themselves, configs do not", async (t) => {
   t.deepEqual((await user.ask("GET /secrets", { query: { name: "x" } })).body, [], "an unknown parameter is ignored");
 });
 
-test("networks are encrypted as docker asks for it, and values that say nothing are refused", async (t) => {
+test("docker's encryption options are applied to networks, and invalid values are rejected", async (t) => {
   const { user } = await startApi(t);
   const create = (Name: string, Options: Json) =>
     user.ask("POST /networks/create", { body: { Name, Driver: "overlay", Options } });
@@ -199,7 +199,7 @@ test("networks are encrypted as docker asks for it, and values that say nothing 
   t.regex(String(refused.body), /option encrypted: "maybe" is neither true nor false$/);
 });
 
-test("networks: names are unique, and those of the nodes themselves are not the cluster's", async (t) => {
+test("network names are unique, and node-local networks are not treated as the cluster's", async (t) => {
   const { user } = await startApi(t);
   const body = { Name: "shop", Driver: "overlay", Labels: { a: "b" }, IPAM: { Config: [{ Subnet: "10.9.0.0/24" }] } };
   const created = await user.ask("POST /networks/create", { body });
@@ -221,7 +221,7 @@ test("networks: names are unique, and those of the nodes themselves are not the 
   t.is((await user.ask("DELETE /networks/shop")).status, 204);
 });
 
-test("a node keeps what a client does not speak of", async (t) => {
+test("a node update applies availability and labels, and keeps the node accepted", async (t) => {
   const { cluster, user } = await startApi(t, 2);
   const read = async () =>
     (await user.ask("GET /nodes/host2")).body as { ID: string; Version: { Index: number }; Spec: Json };

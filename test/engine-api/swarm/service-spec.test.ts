@@ -60,7 +60,7 @@ for (const [what, sent] of SAME) {
   });
 }
 
-test("zeros that mean something stay", (t) => {
+test("zero values that differ from unset are preserved", (t) => {
   const sent = task({ RestartPolicy: { Condition: "any", Delay: 0, Window: 0 } }, { StopGracePeriod: 0, Init: false });
   const { TaskTemplate } = shown({ ...sent, Mode: { Replicated: { Replicas: 0 } } }) as { TaskTemplate: Json };
   t.deepEqual(TaskTemplate.RestartPolicy, { Condition: "any", Delay: 0, MaxAttempts: 0, Window: 0 });

@@ -127,7 +127,7 @@ test("a network is shown as it was created", (t) => {
   t.pass();
 });
 
-test("what a swarm's specification does not say has the values of a new swarm", (t) => {
+test("omitted fields of a swarm's specification get their defaults", (t) => {
   t.deepEqual(shown(clusterSpec, ClusterSpec, { AcceptancePolicy: {}, Raft: { SnapshotInterval: null } }), {
     Labels: {},
     Orchestration: { TaskHistoryRetentionLimit: 5 },

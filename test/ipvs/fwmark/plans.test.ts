@@ -148,7 +148,7 @@ function saved(input: string) {
   return rulesOfSave(parseIptablesSave(text), "ip");
 }
 
-test("rules from nothing: one input, refusal before marks", (t) => {
+test("the initial rules are one iptables-restore input, with reject rules before mark rules", (t) => {
   t.is(rebuildInput(NO_RULES, wantedWays(services), "ip"), FULL);
 });
 
@@ -247,7 +247,7 @@ test("rules of IPv6 that nobody wants are seen, and taken away", (t) => {
   t.is(rulesRebuilt(found, [SIX])[1]?.input, "");
 });
 
-test("rules say what ways they are", (t) => {
+test("frontends can be read back from their iptables rules", (t) => {
   const ways = wantedWays(services);
   t.deepEqual(waysOfRules(chainRules(ways, "ip")), ways);
   const ways6 = wantedWays([web6(300, { [A6]: 1 }), web6(301, {})]);

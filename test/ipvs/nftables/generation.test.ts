@@ -36,7 +36,7 @@ kernelTest("apply alone mends the table after somebody wrote to the ruleset", { 
   });
 });
 
-kernelTest("a change of somebody else's table is looked at and costs no write", { needs: ["nftables"] }, (t) => {
+kernelTest("a change to another program's table causes a resync without writes", { needs: ["nftables"] }, (t) => {
   inBox(() => {
     const balancer = new NftablesLoadBalancer({ balancesIpv6: true });
     const wanted = [web(300, { [A]: 1 })];
@@ -50,7 +50,7 @@ kernelTest("a change of somebody else's table is looked at and costs no write", 
 });
 
 kernelTest(
-  "an unchanged generation is believed, a list that was never applied is not",
+  "observe reports drift for services that were never applied, although the generation is unchanged",
   { needs: ["nftables"] },
   (t) => {
     inBox(() => {

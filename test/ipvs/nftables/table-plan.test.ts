@@ -27,7 +27,7 @@ const SHARD = 300 & 63;
 const FIRST = firstSlotOf(300);
 const row = slotsOf(web(300, { [A]: 1, [B]: 1 }));
 
-test("a new service: its map, its chain, its rule, its slots, and the way to it", (t) => {
+test("adding a service creates its map, chain, rule, slots and frontend", (t) => {
   t.deepEqual(plan([], [web(300, { [A]: 1, [B]: 1 }, { published: TCP80 })], []), [
     `add-shard ${SHARD}`,
     "add-chain 300",
@@ -39,7 +39,7 @@ test("a new service: its map, its chain, its rule, its slots, and the way to it"
   ]);
 });
 
-test("a service that goes: the way to it, its slots, its chain", (t) => {
+test("removing a service deletes its frontend, slots and chain", (t) => {
   t.deepEqual(plan([web(300, { [A]: 1 })], []), [
     "delete-elements virtual-services: 10.99.0.0 = 300",
     "delete-elements virtual-addresses: 10.99.0.0",
@@ -49,21 +49,21 @@ test("a service that goes: the way to it, its slots, its chain", (t) => {
   ]);
 });
 
-test("a destination replaced: one slot", (t) => {
+test("replacing a destination rewrites one slot", (t) => {
   t.deepEqual(plan([web(300, { [A]: 1 })], [web(300, { [B]: 1 })]), [
     `delete-elements ${SHARD}: ${FIRST} = ${A}`,
     `add-elements ${SHARD}: ${FIRST} = ${B}`,
   ]);
 });
 
-test("a destination more: the rule counts further", (t) => {
+test("adding a destination raises the rule's modulus", (t) => {
   const operations = plan([web(300, { [A]: 1 })], [web(300, { [A]: 1, [B]: 1 })]);
   t.true(operations.includes("empty-chain 300"));
   t.true(operations.includes("add-rule 300 web300 2"));
   t.true(operations.indexOf("empty-chain 300") < operations.indexOf("add-rule 300 web300 2"));
 });
 
-test("the last destination drains: no chain, no way, the port refused, the virtual address still guarded", (t) => {
+test("when the last destination drains, the chain is deleted and the port and the virtual address reject connections", (t) => {
   t.deepEqual(plan([web(300, { [A]: 1 }, { published: TCP80 })], [web(300, { [A]: 0 }, { published: TCP80 })]), [
     "delete-elements virtual-services: 10.99.0.0 = 300",
     "delete-elements published-services: tcp/80 = 300",
@@ -94,7 +94,7 @@ test("a damaged service: a chain without our rule, a slot missing, a chain missi
   t.deepEqual(mend(damaged({ chain: false, modulus: 0 })), ["add-chain 300", "add-rule 300 web300 2"]);
 });
 
-test("a new table begins with what always stands; one in its place goes in the same transaction", (t) => {
+test("a new table starts with its static objects, and replaces an existing one in the same transaction", (t) => {
   t.deepEqual(planNewTable(EMPTY_TABLE, false).map(text), ["add-table"]);
   t.deepEqual(planNewTable(EMPTY_TABLE, true).map(text), ["delete-table", "add-table"]);
 });
@@ -160,7 +160,7 @@ for (const { title, before, after, ip6 } of families) {
   });
 }
 
-test("a table of IPv6 that nobody wants goes; one that is missing comes", (t) => {
+test("an unwanted IPv6 table is deleted, and a missing one is created", (t) => {
   const table = (exists: boolean) => ({ exists, intact: exists, shards: new Set<number>(), state: EMPTY_TABLE });
   const look = (exists: boolean, wanted: readonly VirtualService[]) =>
     planLook({ ip: table(true), ip6: table(exists) }, wanted)[1]!.operations.map(text);
@@ -170,7 +170,7 @@ test("a table of IPv6 that nobody wants goes; one that is missing comes", (t) =>
   t.deepEqual(look(true, [SEVEN]), ["add-elements virtual-addresses: fd00:99::3"]);
 });
 
-test("nothing to do is nothing, and objects are counted one by one", (t) => {
+test("equal states need no operations, and each written object is counted", (t) => {
   const services = [web(300, { [A]: 1, [B]: 2 }, { published: TCP80 }), web(301, {})];
   t.deepEqual(plan(services, services), []);
   t.is(countObjects(planTable(EMPTY_TABLE, wantedTable([web(300, { [A]: 1, [B]: 1 })]), new Set(ALL))), 6);

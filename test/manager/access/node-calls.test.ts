@@ -139,7 +139,7 @@ async function refusal(work: Promise<unknown>): Promise<readonly [number, string
   return [code, details];
 }
 
-test("any manager takes a call to any node: both sides are passed on whole, also much of them", async (t) => {
+test("any manager proxies a call to any node, and large streams arrive complete in both directions", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one, two] = await group.followers();
   const { id, task } = await node(t, group, 9, one!);
@@ -164,7 +164,7 @@ test("any manager takes a call to any node: both sides are passed on whole, also
   );
 });
 
-test("who goes away is missed: the command ends with its caller, the call with its node or its leader", async (t) => {
+test("a command ends when its caller disconnects, and a call ends when its node or the leader is lost", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one, two] = await group.followers();
   const { id, task, stop } = await node(t, group, 9, one!);
@@ -184,7 +184,7 @@ test("who goes away is missed: the command ends with its caller, the call with i
   await group.until("the command is closed", () => other.task.closed === 1);
 });
 
-test("a reader who does not read stops the writer, and nobody keeps much for him", async (t) => {
+test("a slow reader applies backpressure to the writer, and little is buffered", async (t) => {
   const group = await ManagerGroup.start(t, 1);
   const { id, task } = await node(t, group, 9, group.hosts[0]!);
   const call = exec(t, group.hosts[0]!, id, ["endless"]);

@@ -21,7 +21,7 @@ test("addresses come in order, without the network's, the broadcast and the excl
   t.deepEqual(taken, ["10.0.1.2/29", "10.0.1.3/29", "10.0.1.4/29", "10.0.1.5/29", "10.0.1.6/29", undefined]);
 });
 
-test("a freed address rests for a minute, and is then the one that is found", (t) => {
+test("a released address is quarantined for a minute, and then reused", (t) => {
   const pool = poolOf("10.0.1.0/29", undefined, ["10.0.1.1"]);
   for (let i = 0; i < 5; i++) pool.take(0);
   pool.release("10.0.1.4", 1000);
@@ -42,7 +42,7 @@ test("only the asked-for part of a subnet is given out, others may be claimed", 
   t.throws(() => pool.claim("10.1.0.1"), { message: "the address lies outside of the subnet" });
 });
 
-test("an address that is asked for is had when it is free and has rested, within the given part or not", (t) => {
+test("a requested address is allocated when it is free and out of quarantine, inside the range or not", (t) => {
   for (const wanted of ["10.0.5.2", "10.0.9.9"]) {
     const pool = poolOf("10.0.0.0/16", "10.0.5.0/29");
     t.is(pool.takeChosen(wanted, 0), `${wanted}/16`);
@@ -60,7 +60,7 @@ test("an address that is asked for is had when it is free and has rested, within
   });
 });
 
-test("an IPv6 subnet is given out from its beginning, in small steps of a space that is never listed", (t) => {
+test("an IPv6 subnet is allocated from its beginning without enumerating its addresses", (t) => {
   const pool = poolOf("fd00:1::/64", undefined, ["fd00:1::1"]);
   t.deepEqual([pool.take(0), pool.take(0)], ["fd00:1::2/64", "fd00:1::3/64"]);
   pool.claim("fd00:1::abcd:0:0:7");
@@ -70,7 +70,7 @@ test("an IPv6 subnet is given out from its beginning, in small steps of a space 
   t.is(pool.take(0), "fd00:1::4/64");
 });
 
-test("a pool of the next leader gives out what was spare, and the rest after a minute", (t) => {
+test("a new leader's pool allocates spare addresses at once, and the others after a minute", (t) => {
   const before = poolOf("10.0.1.0/24", undefined, ["10.0.1.1"]);
   const held = before.take(0)!;
   t.is(before.spare, "121-127,136-254", "half of them, from the end on");
@@ -86,7 +86,7 @@ test("a pool of the next leader gives out what was spare, and the rest after a m
   t.is(after.takeChosen("10.0.1.9", 5000 + ADDRESS_QUARANTINE_MS), "10.0.1.9/24");
 });
 
-test("addresses outside of the given part that were asked for are free again after their rest, however many they were", (t) => {
+test("any number of requested addresses outside the range are free again after their quarantine", (t) => {
   const pool = poolOf("10.0.0.0/16", "10.0.5.0/29");
   const some = Array.from({ length: 3000 }, (_, i) => `10.0.${100 + (i >> 8)}.${i & 255}`);
   for (const address of some) {
@@ -100,7 +100,7 @@ test("addresses outside of the given part that were asked for are free again aft
   t.throws(() => pool.takeChosen("10.0.0.0", 0), { message: "the address is in use" }, "the network's own");
 });
 
-test("a written list that makes no sense counts as none: all rests", (t) => {
+test("an invalid spare list is ignored, and all free addresses are quarantined", (t) => {
   for (const spare of ["", "x", "5-4", "250-300", "0-16384"]) {
     const pool = new AddressPool(range("10.0.1.0/24"), range("10.0.1.0/24"), []);
     pool.restore(spare, 0);

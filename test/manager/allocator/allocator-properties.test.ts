@@ -36,7 +36,7 @@ const step = fc.record({
 
 type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
 
-test("nothing is held twice, what came back rests, nodes have what they wait for, and in the end all is free", async (t) => {
+test("nothing is allocated twice, released addresses are quarantined, nodes get their attachments, and nothing leaks", async (t) => {
   const run = fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
       const world = new World(t);

@@ -97,7 +97,7 @@ test("a service keeps its virtual IPs over changes, and gives back those of netw
   t.is(world.service("other").endpoint?.ports[0]?.publishedPort, 8080);
 });
 
-test("no address left: the task says so, and goes on when one has come back and rested", async (t) => {
+test("a task reports an exhausted network, and continues when an address leaves quarantine", async (t) => {
   const world = new World(t);
   world.start();
   await world.change((tx) => {
@@ -152,7 +152,7 @@ test("a network that waits for a subnet gets the one of a network that goes", as
   t.is(world.task("t1").status?.state, TaskState.PENDING);
 });
 
-test("a task that was called off gets nothing", async (t) => {
+test("a cancelled task gets no address", async (t) => {
   const world = new World(t);
   world.start();
   await world.change((tx) => {
@@ -164,7 +164,7 @@ test("a task that was called off gets nothing", async (t) => {
   t.deepEqual(world.addresses("t1"), []);
 });
 
-test("after a change of the leader, what was freed just before rests; other addresses are given out at once", async (t) => {
+test("after a leader change, recently released addresses stay quarantined and others are allocated at once", async (t) => {
   const world = new World(t);
   await world.change((tx) => {
     tx.create("network", network("shop", { ipam: { configs: [{ subnet: "10.9.0.0/28" }] } }));
@@ -192,7 +192,7 @@ test("after a change of the leader, what was freed just before rests; other addr
   t.is(world.task("t11").status?.state, TaskState.PENDING);
 });
 
-test("of many that wait for an address as many are looked at again as there are addresses", async (t) => {
+test("only as many blocked objects are retried as there are free addresses", async (t) => {
   const world = new World(t);
   world.start();
   await world.change((tx) => {
@@ -214,7 +214,7 @@ test("of many that wait for an address as many are looked at again as there are 
   t.true(world.store.version <= told + 3, "nobody else was touched");
 });
 
-test("what two objects hold is given back by the first of them alone, and the log names the other", async (t) => {
+test("an address that two objects hold is released only by the first, and the conflict is logged", async (t) => {
   const world = new World(t);
   await world.change((tx) => {
     tx.create("network", network("shop"));

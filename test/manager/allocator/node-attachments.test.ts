@@ -11,7 +11,7 @@ const run = (tx: Transaction, id: string, nodeId: string) => {
   tx.update("task", { ...current, nodeId, status: { ...current.status!, state: TaskState.ASSIGNED } });
 };
 
-test("who waits for addresses on the networks of its tasks", (t) => {
+test("only Docker's nodes need an address on the networks of their tasks", (t) => {
   t.true(waitsForAttachments(Node.fromPartial({ description: DOCKER }).description));
   t.false(waitsForAttachments(Node.fromPartial({ description: TSWARM }).description));
   t.false(waitsForAttachments(undefined), "nothing was heard of it yet");
@@ -46,7 +46,7 @@ test("a Docker node has an address on each network of its tasks while one of the
   t.deepEqual(world.attachments("docker"), ["ingress 10.0.0.2/24"]);
 });
 
-test("a node of which it is learnt later that it is Docker's gets what its tasks need", async (t) => {
+test("a node that is later recognized as Docker's gets attachments for its tasks", async (t) => {
   const world = new World(t);
   world.start();
   await world.change((tx) => {

@@ -38,7 +38,7 @@ test("a task on the node's own network gets no address there, and its service no
   t.deepEqual(world.attachments("docker"), ["ingress 10.0.0.2/24"], "an engine balances no load there");
 });
 
-test("a leader that knew of no such networks has made overlays of them: the next one takes that back", async (t) => {
+test("a new leader undoes the overlay allocation that an older version made for node-local networks", async (t) => {
   const world = new World(t);
   await addNodeLocalNetworks(world.store, seededBytes(1), () => t.fail());
   await world.store.update((tx) => {
@@ -54,7 +54,7 @@ test("a leader that knew of no such networks has made overlays of them: the next
   t.is(world.network("shop").ipam?.configs[0]?.subnet, "10.0.0.0/24", "nobody holds the subnet any more");
 });
 
-test("networks that somebody has named so stay what they are, and that is told", async (t) => {
+test("a user's network with a predefined name is kept, with a warning", async (t) => {
   const world = new World(t);
   world.start();
   const told: string[] = [];

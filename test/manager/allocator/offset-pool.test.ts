@@ -78,7 +78,7 @@ const step = fc.record({
   pauseMs: fc.constantFrom(0, 0, 0, 1000, 20_000, ADDRESS_QUARANTINE_MS),
 });
 
-test("no number is held twice, and none comes back before it has rested, whenever leaders change", (t) => {
+test("no offset is allocated twice or reused during its quarantine, across leader changes", (t) => {
   t.notThrows(() =>
     fc.assert(
       fc.property(fc.constantFrom(7, 20, 64), fc.array(step, { maxLength: 150 }), (size, steps) => {
@@ -102,7 +102,7 @@ test("no number is held twice, and none comes back before it has rested, wheneve
   );
 });
 
-test("a leader who follows at once has half of what is free, the one after him half of that", (t) => {
+test("each leader in quick succession can allocate half as many offsets as the one before", (t) => {
   const pool = new OffsetPool(1024, []);
   pool.begin();
   for (let i = 0; i < 24; i++) pool.take(0);

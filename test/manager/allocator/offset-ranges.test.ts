@@ -2,7 +2,7 @@ import test from "ava";
 import fc from "fast-check";
 import { OffsetRanges } from "../../../src/manager/allocator/offset-ranges.js";
 
-test("ranges say what a set of numbers says, and their text says it again", (t) => {
+test("offset ranges behave like a set of numbers, and round-trip through text", (t) => {
   const step = fc.record({
     kind: fc.constantFrom("add", "delete", "shift"),
     first: fc.nat({ max: 60 }),
@@ -39,7 +39,7 @@ test("ranges say what a set of numbers says, and their text says it again", (t) 
   );
 });
 
-test("text of another form is not read", (t) => {
+test("malformed range text is rejected", (t) => {
   for (const text of ["5-4", "7,3", "3,3", "1-", "-1", "a", "1,,2", "100", "3-100", "12345678901"]) {
     t.is(OffsetRanges.parse(text, 100), undefined, text);
   }

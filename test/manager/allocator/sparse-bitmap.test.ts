@@ -2,7 +2,7 @@ import test from "ava";
 import fc from "fast-check";
 import { SparseBitmap } from "../../../src/manager/allocator/sparse-bitmap.js";
 
-test("a bitmap says what a set of numbers says", (t) => {
+test("a bitmap behaves like a set of numbers", (t) => {
   const SIZE = 40_000;
   const index = fc.oneof(fc.integer({ min: 0, max: SIZE - 1 }), fc.integer({ min: 0, max: 70 }));
   const run = fc.tuple(index, fc.integer({ min: 1, max: 3000 }), fc.boolean());

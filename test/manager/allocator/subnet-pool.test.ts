@@ -16,7 +16,7 @@ test("subnets come in order, around chosen ones, and a freed one is found after 
   t.is(formatRange(pool.take("d", 4)), "10.0.1.0/24");
 });
 
-test("subnets that nodes have another way to are given out last", (t) => {
+test("subnets that overlap the nodes' routes are allocated last", (t) => {
   const pool = new SubnetPool([{ pool: range("10.0.0.0/22"), subnetLength: 24 }]);
   const avoided = ["10.0.0.0/23", "192.168.0.0/16", "10.0.3.7/32"].map((text) => rangeOf(text)!);
   const taken = ["a", "b", "c", "d"].map((owner) => formatRange(pool.take(owner, 4, avoided)));

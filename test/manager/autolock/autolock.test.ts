@@ -46,7 +46,7 @@ const services = async (host: ManagerHost) =>
 
 const unlock = (host: ManagerHost, unlockKey: string) => host.call(LocalManagerService.unlock, { unlockKey });
 
-test("a life with autolock: on, locked after a restart, unlocked, another key, off", async (t) => {
+test("autolock lifecycle: enable, lock on restart, unlock, rotate the key, disable", async (t) => {
   const group = await ManagerGroup.start(t, 1);
   const [host] = group.hosts as [ManagerHost];
   await host.call(ControlService.createService, { spec: processService("web", 0) });

@@ -2,7 +2,7 @@ import test from "ava";
 import { CsrQueue } from "../../../src/manager/ca/csr-queue.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 
-test("a thousand requests at once are looked at a few in each turn; what is none is refused, and so is who is too many", async (t) => {
+test("a thousand CSRs are checked a few per event loop turn; invalid and excess ones are refused", async (t) => {
   const desk = new CsrQueue();
   const { csrPem } = makeCsr();
   let isOver = false;

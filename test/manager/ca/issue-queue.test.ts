@@ -93,7 +93,7 @@ test("a thousand nodes come at once: all get in, with few entries of the log, se
   t.is(queue.size, 0);
 });
 
-test("beyond what may wait callers are sent away at once, and may come again later", async (t) => {
+test("requests beyond the queue's limit are rejected at once, and can be retried", async (t) => {
   const bed = await begun();
   let sign: () => void = () => {};
   const held = new Promise<void>((resolve) => {
@@ -111,7 +111,7 @@ test("beyond what may wait callers are sent away at once, and may come again lat
   t.truthy((await late).chainPem);
 });
 
-test("who is refused in the transaction gets nothing, and those beside him all the same", async (t) => {
+test("a request that is refused in the transaction does not affect the rest of its batch", async (t) => {
   const bed = await begun();
   const queue = new IssueQueue(bed.store, bed.signer);
   const refused = queue.issue({ ...coming(1), record: () => permissionDenied("not you") });
@@ -126,7 +126,7 @@ test("who is refused in the transaction gets nothing, and those beside him all t
   );
 });
 
-test("when the cluster turns to another root in the midst of it, nobody gets a certificate of the one before", async (t) => {
+test("no certificate of the old root is issued when a root rotation begins during signing", async (t) => {
   const bed = await begun();
   const next = makeRootCa(bed.clock.now());
   let isFirst = true;
@@ -153,7 +153,7 @@ test("when the cluster turns to another root in the midst of it, nobody gets a c
   t.notThrows(() => checkChain({ certificatePem: chainPem, rootPem: next.certificatePem, nowMs: bed.clock.now() }));
 });
 
-test("a manager that ceases to lead answers all: those that wait at once, those being written with what is known", async (t) => {
+test("on loss of leadership, queued requests are rejected at once and those in flight get their outcome", async (t) => {
   const bed = await begun();
   const queue = new IssueQueue(bed.store, bed.signer);
   const written = queue.issue(coming(1));

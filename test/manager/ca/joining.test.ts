@@ -86,7 +86,7 @@ test("a node begins with the availability that it asks for, and certificates las
   t.true(Math.abs(notAfterMs - bed.clock.now() - 7_200_000) < 1000);
 });
 
-test("who has no token of the cluster, or no proper request, does not get in and leaves nothing", async (t) => {
+test("a join with an invalid token or CSR is refused and stores nothing", async (t) => {
   const bed = await AuthorityBed.start(t);
   const { worker } = bed.tokens;
   const { csrPem } = makeCsr();
@@ -119,7 +119,7 @@ test("a token that was rotated away counts no more, the other one does", async (
   t.is((await bed.join(old.manager)).role, MANAGER);
 });
 
-test("after many wrong tokens an address is not listened to for a while, right or wrong", async (t) => {
+test("after many wrong tokens an address is blocked for a while, even with a valid token", async (t) => {
   const bed = await AuthorityBed.start(t);
   const wrong = () => outcomeOf(bed.join("SWMTKN-1-wrong"));
   let outcome = await wrong();
@@ -141,7 +141,7 @@ test("a node gets another certificate of its role, and the old key is not needed
   t.is(await outcomeOf(bed.renew(renewed.identity, WORKER)), "OK");
 });
 
-test("a manager's certificate is for nodes alone that are to be managers at this moment", async (t) => {
+test("only a node whose desired role is manager gets a manager certificate", async (t) => {
   const bed = await AuthorityBed.start(t);
   const { nodeId, identity } = await bed.join(bed.tokens.worker);
   const refusal = `PERMISSION_DENIED: Permission denied: the cluster does not want node ${nodeId} to be a manager`;
@@ -160,12 +160,12 @@ test("a manager's certificate is for nodes alone that are to be managers at this
   t.is(await outcomeOf(bed.renew(asManager.identity, WORKER)), "OK");
 });
 
-test("who asks for a role that there is not is told so", async (t) => {
+test("a request for an unknown role is refused", async (t) => {
   const bed = await AuthorityBed.start(t);
   t.regex(await outcomeOf(bed.renew(bed.manager, 7 as NodeRole)), /^INVALID_ARGUMENT: .*no such role/);
 });
 
-test("removed, unknown and foreign nodes get nothing, nor does who shows no certificate", async (t) => {
+test("removed, unknown, foreign and anonymous callers cannot renew a certificate", async (t) => {
   const bed = await AuthorityBed.start(t);
   const removed = await bed.join(bed.tokens.worker);
   const unknown = await bed.join(bed.tokens.worker);

@@ -39,7 +39,7 @@ test("with nothing asked for: a root of its own, tokens with its digest, and Swa
   t.is(availability, 0);
 });
 
-test("what is asked for holds, and the rest is as always", (t) => {
+test("requested settings apply, and the others have their defaults", (t) => {
   const { cluster, availability } = begin({
     defaultAddrPool: ["10.20.0.0/16", "10.30.0.0/16"],
     defaultAddrPoolMaskLength: 26,

@@ -109,7 +109,7 @@ test("the end of a term ends the calls that wait", async (t) => {
   t.is(bed.clock.pending, 0);
 });
 
-test("what cannot be read is refused; found in the store it is failed, and the rest goes on", async (t) => {
+test("an unparsable CSR is refused, or marked as failed when already stored, without blocking others", async (t) => {
   const bed = await AuthorityBed.start(t);
   t.regex(
     await outcomeOf(bed.call(bed.nobody, issueNodeCertificate, asked(bed.tokens.worker, "nonsense"))),
@@ -134,7 +134,7 @@ test("what cannot be read is refused; found in the store it is failed, and the r
   t.regex(bad.status?.err ?? "", /certificate request/);
 });
 
-test("what cannot be signed now is signed ten seconds later, and one line says why", async (t) => {
+test("failed signing is retried after ten seconds and logged once", async (t) => {
   let isDown = true;
   const inner: { sign?: ExternalSigner["sign"] } = {};
   const external: ExternalSigner = {

@@ -51,7 +51,7 @@ function shownBy(host: ManagerHost) {
   return { certificatePem: read("swarm-node.crt"), rootPem: read("swarm-root-ca.crt") };
 }
 
-test("any manager is asked, the leader signs, and each caller stays who he is", async (t) => {
+test("any manager forwards certificate requests to the leader with the caller's identity", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [follower, other] = await group.followers();
   const rootPem = follower!.cluster!.rootCa!.caCert.toString();
@@ -95,7 +95,7 @@ test("any manager is asked, the leader signs, and each caller stays who he is", 
   }
 });
 
-test("three managers and their nodes turn to another root, with their leader changing on the way", async (t) => {
+test("three managers and their nodes complete a root rotation across a leader change", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const agents = await Promise.all(group.hosts.map(ownAgent));
   t.teardown(() => {

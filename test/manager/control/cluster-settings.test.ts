@@ -20,7 +20,7 @@ async function refused(t: ExecutionContext, [what, call, code, text]: Row): Prom
   t.regex(error?.details ?? "", text, what);
 }
 
-test("the cluster's settings: what is refused, and what holds", async (t) => {
+test("invalid cluster settings are refused, and valid ones apply", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const get = async () => (await cluster.call(ControlService.listClusters, { filters: undefined })).clusters[0]!;
   const before = await get();
@@ -116,7 +116,7 @@ test("the cluster's settings: what is refused, and what holds", async (t) => {
   await cluster.until("a snapshot was made", () => (log?.status().log.snapshotIndex ?? 0) > 0);
 });
 
-test("join tokens: each is made anew by itself, the other stays", async (t) => {
+test("each join token is rotated independently", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const get = async () => (await cluster.call(ControlService.listClusters, { filters: undefined })).clusters[0]!;
   const rotate = async (rotation: Partial<KeyRotation>) => {

@@ -279,13 +279,13 @@ test("objects that are not there, and ids that are missing", async (t) => {
   await refusedAs(t, call(ControlService.getCluster, { clusterId: "x" }), NOT_FOUND, "cluster x not found");
 });
 
-test("what is not built says so", async (t) => {
+test("unimplemented calls are reported as such", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const text = "docker.swarmkit.v1.Control/ListVolumes is not available in this version of tswarm";
   await refusedAs(t, cluster.call(ControlService.listVolumes, { filters: undefined }), UNIMPLEMENTED, text);
 });
 
-test("filters: any value of a list, all lists", async (t) => {
+test("list filters are ORed within a list and ANDed between lists", async (t) => {
   const cluster = await TestCluster.start(t, 2);
   const make = (name: string, labels: Record<string, string>) =>
     cluster.createService(processService(name, 1, { annotations: { name, labels } }));

@@ -46,7 +46,7 @@ test("services on host and bridge", async (t) => {
   }
 });
 
-test("they are there from the start, cannot be removed, and nobody makes more of them", async (t) => {
+test("predefined networks exist from the start, and cannot be removed or created", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { networks } = await cluster.call(ControlService.listNetworks, { filters: undefined, appdata: undefined });
   const names = networks.map(({ spec }) => `${spec?.annotations?.name} ${spec?.driverConfig?.name}`).sort();

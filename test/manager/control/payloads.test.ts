@@ -49,7 +49,7 @@ const NAME_RULE =
 const SECRET_SIZE = "secret data must be larger than 0 and less than 512000 bytes";
 const CONFIG_SIZE = "config data must be larger than 0 and less than 1024000 bytes";
 
-test("what no secret or config may be is refused with SwarmKit's words", async (t) => {
+test("invalid secrets and configs are refused with SwarmKit's messages", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const bytes = (length: number) => ({ data: Buffer.alloc(length, 1) });
   const secret = (spec: SecretSpec | undefined) => cluster.call(ControlService.createSecret, { spec });
@@ -95,7 +95,7 @@ test("templates that would fail in a task are refused, where they are made or wh
   await t.notThrowsAsync(cluster.createService(withProcess(labelled, { configs, secrets, env: ["N={{.Task.Slot}}"] })));
 });
 
-test("the largest ones are taken, with names as long as may be; a name is taken once, in any case", async (t) => {
+test("secrets and configs of maximum size and name length are accepted, and names are unique regardless of case", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const name = `a${".-_b".repeat(15)}xyz`;
   t.is(name.length, 64);
@@ -137,7 +137,7 @@ test("a secret's data never comes back, a config's does; labels alone can be cha
   t.deepEqual([...kept.spec!.data], [...SECRET], "the cluster still has it");
 });
 
-test("what is not there is not found", async (t) => {
+test("a missing secret or config is reported as not found", async (t) => {
   const { call } = await TestCluster.start(t, 0).then((cluster) => ({ call: cluster.call.bind(cluster) }));
   await refused(t, call(ControlService.getSecret, { secretId: "x" }), status.NOT_FOUND, "secret x not found");
   await refused(t, call(ControlService.removeSecret, { secretId: "x" }), status.NOT_FOUND, "secret x not found");
@@ -146,7 +146,7 @@ test("what is not there is not found", async (t) => {
   await refused(t, call(ControlService.getSecret, { secretId: "" }), status.INVALID_ARGUMENT, /missing/);
 });
 
-test("in use it stays, and who uses it is named; a service may not name what is not there", async (t) => {
+test("a secret or config in use cannot be removed, and a service cannot refer to a missing one", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const secret = await makeSecret(cluster, "password");
   const config = await makeConfig(cluster, "site");
@@ -181,7 +181,7 @@ test("in use it stays, and who uses it is named; a service may not name what is 
   );
 });
 
-test("what a process names becomes its references, whatever a client says of them", async (t) => {
+test("resource references are derived from the process specification, whatever the client sends", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const [one, two] = [await makeSecret(cluster, "one"), await makeSecret(cluster, "two")];
   const spec = withProcess(processService("web", 0), { secrets: [one, { ...one, target: file("again") }] });

@@ -19,7 +19,7 @@ const image = (name: string, registryAuth?: string): ServiceSpec =>
 const containerOf = (spec: ServiceSpec | undefined) =>
   (spec?.task?.runtime as { readonly value: ContainerSpec } | undefined)?.value;
 
-test("who asks for a service or a task sees none; a change that says nothing of them leaves them", async (t) => {
+test("registry credentials are redacted from services and tasks, and kept by an update that omits them", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const created = await cluster.createService(image("r.example/web:1", SECRET));
   const [task] = await cluster.untilRunning(created.id, 1);
@@ -43,7 +43,7 @@ test("who asks for a service or a task sees none; a change that says nothing of 
   t.like(plan, { replaced: 0, kept: 2 });
 });
 
-test("they stay with their registry, and an empty one takes them away", (t) => {
+test("credentials are kept only for the same registry, and an empty value removes them", (t) => {
   const kept = (asked: ServiceSpec) =>
     containerOf(withKnownCredentials(asked, image("r.example/web:1", SECRET)))?.pullOptions?.registryAuth;
   t.is(kept(image("r.example/other:2")), SECRET);
@@ -53,7 +53,7 @@ test("they stay with their registry, and an empty one takes them away", (t) => {
   t.is(kept(processService("web", 1)), undefined);
 });
 
-test("what has none is shown as it is, without a copy", async (t) => {
+test("an object without credentials is returned without a copy", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { id } = await cluster.createService(image("nginx"));
   await cluster.manager.idle();

@@ -6,7 +6,7 @@ const port = (publishedPort: number, more: object = {}) => ({ targetPort: 80, pu
 const HOST = { publishMode: 1 };
 const UDP = { protocol: 1 };
 
-test("the port at which nodes are logged in to is published on request alone, and stays where it is", async (t) => {
+test("the nodes' SSH port can be published only with the label, or when it is published already", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const { store } = cluster.manager;
   const ssh = (ports: string) =>

@@ -55,7 +55,7 @@ function bed(t: { teardown(action: () => void): void }) {
   return { dispatcher, leader, begin };
 }
 
-test("what the leader says of a node before it has taken it in here concerns an earlier session", async (t) => {
+test("a superseded notice that precedes a node's registration applies to its earlier session", async (t) => {
   const { dispatcher, leader, begin } = bed(t);
   const begun = begin();
   dispatcher.superseded([NODE]);

@@ -46,7 +46,7 @@ function text(message: FeedMessage | undefined): string {
   return `${Type[message.type]} ${message.appliesTo}→${message.resultsIn} ${changes.join(" ")}`;
 }
 
-test("first all that is assigned, then what changes, each on top of the one before", (t) => {
+test("a complete assignment message is followed by a chain of incremental ones", (t) => {
   const feed = new AssignmentFeed("n1");
   const other = { ...task("other"), nodeId: "n2" };
   t.is(text(feed.complete([task("a"), task("b"), task("c", TaskState.PENDING), other], read)), "COMPLETE →1 +a +b");
@@ -141,7 +141,7 @@ test("references of other runtimes count; what is gone, or only a driver knows, 
   t.is(text(feed.complete([one], read)), "COMPLETE →1 +s1 +c1 +a");
 });
 
-test("what goes out is what the generated code would write, by itself and as an order", (t) => {
+test("assignments are encoded as the generated code would, both plain and wrapped in a NodeOrder", (t) => {
   const feed = new AssignmentFeed("n1");
   const writer = new AssignmentWriter();
   const [a, b] = [needing("a", ["s1"], ["c1"]), needing("b", ["s2"])];

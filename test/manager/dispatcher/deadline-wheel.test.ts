@@ -10,7 +10,7 @@ const command = fc.oneof(
   fc.record({ kind: fc.constant("pass" as const), ms: fc.nat(800) }),
 );
 
-test("whatever is set, put off, drawn near and deleted: each comes once, not early, and not a slot late", (t) => {
+test("each deadline expires once, never early and less than a slot late, however it is moved", (t) => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 200 }), (commands) => {
       const wheel = new DeadlineWheel<number>(SLOT_MS);
@@ -47,7 +47,7 @@ test("whatever is set, put off, drawn near and deleted: each comes once, not ear
   t.pass();
 });
 
-test("putting off is no work: the next look stays where it was, and moves on then", (t) => {
+test("postponing a deadline does not move the next wake-up until that is due", (t) => {
   const wheel = new DeadlineWheel<string>(SLOT_MS);
   wheel.set("a", 1000);
   wheel.set("a", 9000);
@@ -59,7 +59,7 @@ test("putting off is no work: the next look stays where it was, and moves on the
   t.is(wheel.nextMs, undefined);
 });
 
-test("what flaps leaves nothing behind", (t) => {
+test("repeatedly setting and deleting deadlines leaks nothing", (t) => {
   const wheel = new DeadlineWheel<string>(SLOT_MS);
   for (let i = 0; i < 1000; i++) {
     wheel.set("a", 50_000);

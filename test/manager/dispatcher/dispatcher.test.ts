@@ -20,7 +20,7 @@ test("a state never goes back, and nobody reports on another's task", async (t) 
   t.true((applied?.appliedAt?.seconds ?? 0) > 0);
 });
 
-test("after a day of silence nobody counts on a node's tasks", async (t) => {
+test("the tasks of a node that is silent for a day are orphaned", async (t) => {
   const cluster = await TestCluster.start(t, 2);
   const web = await cluster.createService(processService("web", 2));
   await cluster.untilRunning(web.id, 2);

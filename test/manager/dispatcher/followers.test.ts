@@ -42,7 +42,7 @@ function beating(agents: readonly StreamAgent[], t: { teardown(action: () => voi
   });
 }
 
-test("a follower holds sessions: what its nodes say is written by the leader, what they are told comes from its own store", async (t) => {
+test("a follower serves sessions from its own store, and relays their reports to the leader", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one] = await group.followers();
   const leader = await group.leader();
@@ -145,7 +145,7 @@ test("a manager dies: its nodes go elsewhere and keep their tasks; a session tha
   t.is(twin.ended, undefined);
 });
 
-test("a manager that is alone lets its nodes go, and takes none", async (t) => {
+test("a manager without a leader ends its sessions and accepts no new ones", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one, two] = await group.followers();
   const leader = await group.leader();

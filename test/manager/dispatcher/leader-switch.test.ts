@@ -50,7 +50,7 @@ class Leader implements LeaderLink {
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test("what waits for a leader is asked once there is one, behind the sessions that stand", async (t) => {
+test("queued requests are sent to a new leader after the existing sessions are claimed", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
   const done = way.arrive(ARRIVAL);
   way.left("n2", 5);
@@ -63,7 +63,7 @@ test("what waits for a leader is asked once there is one, behind the sessions th
   t.is(leader.heard.at(-1), "left n3 7");
 });
 
-test("what was under way when the leader went is asked of the next one; a refusal is a refusal", async (t) => {
+test("requests in flight are repeated with the next leader, but refused ones are not", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
   const [first, second] = [new Leader(), new Leader()];
   way.attach(first, []);
@@ -79,7 +79,7 @@ test("what was under way when the leader went is asked of the next one; a refusa
   t.deepEqual(await report, [{ taskId: "a", reason: "b" }]);
 });
 
-test("a node that the leader before has taken in is claimed at the next one, which was not told of it", async (t) => {
+test("a node that the previous leader registered is claimed at the next one", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
   const [first, second] = [new Leader(), new Leader()];
   way.attach(first, []);
@@ -91,7 +91,7 @@ test("a node that the leader before has taken in is claimed at the next one, whi
   t.deepEqual(second.heard, ["claim ", "claim n1"]);
 });
 
-test("an answer of the leader before that comes after the next one is there does not get lost", async (t) => {
+test("a late response of the previous leader is not lost", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
   const [first, second] = [new Leader(), new Leader()];
   way.attach(first, []);
@@ -104,7 +104,7 @@ test("an answer of the leader before that comes after the next one is there does
   t.deepEqual(await report, []);
 });
 
-test("patience ends, for each question at its own time", async (t) => {
+test("each request times out at its own deadline", async (t) => {
   const clock = new ManualClock();
   const way = new LeaderSwitch(clock, () => PATIENCE_MS);
   const outcomes: string[] = [];

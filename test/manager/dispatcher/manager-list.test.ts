@@ -6,7 +6,7 @@ import { managerPeers, samePeers } from "../../../src/manager/dispatcher/manager
 const manager = (id: string, addr: string, leader = false, reachability = Reachability.REACHABLE) =>
   Node.fromPartial({ id, managerStatus: { raftId: "1", addr, leader, reachability } });
 
-test("all managers by id; rather not the leader, and hardly one that is out of reach", (t) => {
+test("managers are sorted by id, with lower weights for the leader and unreachable ones", (t) => {
   const peers = managerPeers([
     manager("c", "10.0.0.3:4242", false, Reachability.UNREACHABLE),
     manager("a", "10.0.0.1:4242"),

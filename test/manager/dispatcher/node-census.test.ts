@@ -50,7 +50,7 @@ test("a node that has moved is not lost with the manager that it was with", (t) 
   t.is(census.nextMs, undefined);
 });
 
-test("who stood still himself gives everybody time again", (t) => {
+test("a manager that was suspended gives all nodes a new grace period", (t) => {
   const census = new NodeCensus(() => settings);
   census.begin(before("n1"), START);
   t.deepEqual(text(census.look(START + 60_000, true)), []);
@@ -58,7 +58,7 @@ test("who stood still himself gives everybody time again", (t) => {
   t.deepEqual(text(census.look(START + 63_000, false)), ["n1 DOWN"]);
 });
 
-test("no more than the guard allows are down at once; the others show that they are silent, and are looked at again", (t) => {
+test("nodes beyond the partition guard's limit become unknown instead of down, and are checked again", (t) => {
   const census = new NodeCensus(() => settings);
   const ids = Array.from({ length: 10 }, (_, i) => `n${i}`);
   census.begin(before(...ids), START);
@@ -85,7 +85,7 @@ const event = fc.record({
   ms: fc.nat(2500),
 });
 
-test("whatever happens: a node that is held is never given up, one that is not is seen within its time, and losses are bounded", (t) => {
+test("a node with a session is never declared down, one without is detected in time, and losses are bounded", (t) => {
   fc.assert(
     fc.property(fc.array(event, { maxLength: 150 }), (events) => {
       const census = new NodeCensus(() => settings);

@@ -96,7 +96,7 @@ test("assignments can be asked for anew on the same stream: all of them, then a 
   t.is(agent.messages[before + 1]?.appliesTo, again.resultsIn);
 });
 
-test("who does not keep to the protocol is told so and let go", async (t) => {
+test("a protocol violation ends the stream with an error", async (t) => {
   const disk = new StallingDisk();
   const cluster = await TestCluster.start(t, 0, { disk });
   const flooding = await join(t, cluster, 2);

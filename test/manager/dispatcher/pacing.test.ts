@@ -4,7 +4,7 @@ import { Debounce, FlushRounds } from "../../../src/manager/dispatcher/flush-rou
 import { RegistrationLimit } from "../../../src/manager/dispatcher/registration-limit.js";
 import { Turns } from "../../../src/store/turns.js";
 
-test("what is quiet for a moment goes out, and nothing waits longer than the limit", (t) => {
+test("changes are flushed after the debounce interval, and never later than the maximum delay", (t) => {
   const debounce = new Debounce<string>();
   debounce.note("before", -1);
   debounce.delete("before");
@@ -51,7 +51,7 @@ test("at any pace of changes the wait has its bound", (t) => {
   t.pass();
 });
 
-test("rounds send each that is noted once, whatever the others do", async (t) => {
+test("the flusher sends each pending key once, independently of the others", async (t) => {
   const sent: string[] = [];
   let done = () => {};
   const all = new Promise<void>((resolve) => {

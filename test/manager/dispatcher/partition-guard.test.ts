@@ -33,14 +33,14 @@ test("a small cluster goes on working: all but one of its nodes may be lost", (t
 const lostAt = (id: string, downSinceMs: number): KnownNode => ({ id, isDown: true, downSinceMs });
 const there = (id: string): KnownNode => ({ id, isDown: false, downSinceMs: 0 });
 
-test("what was lost long ago is no part of the question, and losses leave the window one by one", (t) => {
+test("old losses do not count, and losses leave the window one by one", (t) => {
   const now = 10 * LOSS_WINDOW_MS;
   const nodes = [lostAt("a", 5), lostAt("b", now - LOSS_WINDOW_MS), lostAt("c", now - 1000), there("d"), there("e")];
   t.deepEqual(countLosses(nodes, now), { nodes: 3, lost: 1 });
   t.is(askAgainMs(nodes, now), now - 1000 + LOSS_WINDOW_MS);
 });
 
-test("whoever falls silent, in whatever order: never more than the share is lost in one window, and all are in the end", (t) => {
+test("silent nodes are all declared down eventually, but never more than the allowed share per window", (t) => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 60 }),

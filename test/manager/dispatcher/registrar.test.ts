@@ -43,7 +43,7 @@ const held = (nodeIds: readonly string[]) => nodeIds.map((nodeId) => ({ nodeId, 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 const report = (taskId: string, state: TaskState) => ({ taskId, status: TaskStatus.fromPartial({ state }) });
 
-test("nodes of the store that nobody claims show it, then are down; claimed ones are ready again", async (t) => {
+test("unclaimed nodes become unknown and then down; claimed ones become ready again", async (t) => {
   const { clock, open, stateOf, over } = await bed(t, {
     n1: NodeState.READY,
     n2: NodeState.READY,
@@ -63,7 +63,7 @@ test("nodes of the store that nobody claims show it, then are down; claimed ones
   t.deepEqual(["n1", "n2", "n3", "n4"].map(stateOf), ["READY", "DOWN", "READY", "DOWN"]);
 });
 
-test("a node whose manager goes while it is registered is not held by nobody", async (t) => {
+test("a node whose manager disconnects during its registration still times out", async (t) => {
   const { clock, registrar, open, stateOf, arrival } = await bed(t);
   const hold = open("m2");
   const arrived = hold.arrive(arrival("n1"));
@@ -78,7 +78,7 @@ test("a node whose manager goes while it is registered is not held by nobody", a
   t.is(stateOf("n1"), "DOWN");
 });
 
-test("a state that was on its way when the node came is taken back", async (t) => {
+test("a stale node state that is written during a registration is corrected", async (t) => {
   const { store, open, stateOf, arrival } = await bed(t);
   const hold = open("m2");
   await hold.arrive(arrival("n1"));
@@ -90,7 +90,7 @@ test("a state that was on its way when the node came is taken back", async (t) =
   t.is(stateOf("n1"), "READY");
 });
 
-test("whoever begins again and again is sent away, whatever the manager; one that moves ends where it was", async (t) => {
+test("registrations are rate-limited across managers, and moving to another manager ends the old session", async (t) => {
   const { clock, open, over, arrival } = await bed(t);
   const [one, two] = [open("m2"), open("m3")];
   await one.arrive(arrival("n1"));
@@ -131,7 +131,7 @@ test("reports: states only grow, other nodes' tasks are refused, what is gone or
   t.deepEqual([taskState("a"), taskState("b")], [TaskState.SHUTDOWN, TaskState.FAILED]);
 });
 
-test("when more fall silent than could have died, half are given up and the others are not; whoever comes again is ready", async (t) => {
+test("when most nodes fall silent only half are declared down, and those that reconnect become ready", async (t) => {
   const ids = Array.from({ length: 10 }, (_, i) => `n${i}`);
   const { clock, registrar, open, stateOf, store, arrival } = await bed(t);
   await store.update((tx) => {
@@ -167,7 +167,7 @@ test("when more fall silent than could have died, half are given up and the othe
   t.is(stateOf(withheld[0]!), "DOWN");
 });
 
-test("a term that is over takes nothing in any more", async (t) => {
+test("a stopped registrar accepts nothing", async (t) => {
   const { registrar, open, arrival, clock, stateOf } = await bed(t, { n1: NodeState.READY });
   const hold = open("m2");
   registrar.stop();
@@ -181,7 +181,7 @@ test("a term that is over takes nothing in any more", async (t) => {
   t.is(clock.pending, 0);
 });
 
-test("a copy of a machine is refused while the first one is there, and both are named; what was started again or has moved is not", async (t) => {
+test("a cloned machine is refused while the original is connected; a restarted or readdressed agent is not", async (t) => {
   const { clock, registrar, open, arrival, store, over, logged } = await bed(t);
   const [one, two] = [open("m2"), open("m3")];
   const message = () => store.view((read) => read.get("node", "n1"))?.status?.message ?? "";

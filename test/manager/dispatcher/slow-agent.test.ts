@@ -22,7 +22,7 @@ class SlowOutlet implements Outlet {
   }
 }
 
-test("an agent that reads nothing holds no messages: when it reads again it gets one, with the last of each task", async (t) => {
+test("no messages queue up for a blocked agent: it later gets one with the latest version of each task", async (t) => {
   const store = new Store(new MemoryProposer(), new ManualClock());
   await store.update((tx) => tx.create("node", Node.fromPartial({ id: "n1" })));
   const updates = new SessionUpdates(() => ({ peer: { nodeId: "m1", addr: "10.0.0.1:2377" }, weight: 1 }));

@@ -16,7 +16,7 @@ async function bed() {
   return { clock, store, newest };
 }
 
-test("keys are turned every 12 hours, also when leaders change more often than that", async (t) => {
+test("keys are rotated every 12 hours, even when leaders change more often", async (t) => {
   const { clock, store, newest } = await bed();
   const startMs = clock.now();
   let turns = 0;
@@ -35,7 +35,7 @@ test("keys are turned every 12 hours, also when leaders change more often than t
   t.is(Math.round((clock.now() - startMs) / 3_600_000), 50);
 });
 
-test("a leader looks again when the ring is due, and does nothing before", async (t) => {
+test("the key manager does nothing until the next rotation is due", async (t) => {
   const { clock, store, newest } = await bed();
   const leader = new KeyManager(store, clock, randomBytes);
   const dueMs = (await leader.reconcile())!;
@@ -48,7 +48,7 @@ test("a leader looks again when the ring is due, and does nothing before", async
   t.is(newest(), dueMs / 1000);
 });
 
-test("keys that do not say when they were made are turned 12 hours into this leader's term", async (t) => {
+test("keys without a creation time are rotated 12 hours into the leader's term", async (t) => {
   const { clock, store, newest } = await bed();
   await new KeyManager(store, clock, randomBytes).reconcile();
   await store.update((tx) => {

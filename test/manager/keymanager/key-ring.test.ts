@@ -27,7 +27,7 @@ test("a new cluster has three keys for each subsystem, all different, each newer
   t.is(cluster.encryptionKeyLamportClock, NOW_MS / 1000 + 2);
 });
 
-test("turned: the newest two stay, the oldest goes, and it is known when that was", (t) => {
+test("a rotation keeps the newest two keys, drops the oldest and records its time", (t) => {
   const before = fresh();
   const laterMs = NOW_MS + ROTATION_MS;
   const after = turned(before, randomBytes, laterMs);
@@ -37,7 +37,7 @@ test("turned: the newest two stay, the oldest goes, and it is known when that wa
   t.is(turnedAtMs(after, laterMs), laterMs);
 });
 
-test("keys of other subsystems, and a ring that is not whole, are left or made whole", (t) => {
+test("keys of other subsystems are kept, and an incomplete ring is filled", (t) => {
   const other = { subsystem: "storage:raft", algorithm: 0, key: Buffer.alloc(16, 1), lamportTime: 7 };
   const [first] = fresh().networkBootstrapKeys;
   const damaged = Cluster.fromPartial({ id: "c", networkBootstrapKeys: [other, first!] });
@@ -47,7 +47,7 @@ test("keys of other subsystems, and a ring that is not whole, are left or made w
   t.deepEqual(ring(whole, SUBSYSTEMS[0])[0], first);
 });
 
-test("Lamport times grow whatever the clocks say; SwarmKit's do not say when the ring was turned", (t) => {
+test("Lamport times increase regardless of the clock; SwarmKit's do not encode the rotation time", (t) => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 4_000_000_000_000 }), { maxLength: 8 }), (times) => {
       let cluster = fresh();

@@ -58,7 +58,7 @@ test("a term runs while this manager leads", async (t) => {
   t.deepEqual(take(), ["changed 2", "stop 2", "changed none"]);
 });
 
-test("who ceases to lead in the middle of the beginning ends it, and is never current", async (t) => {
+test("a term that loses leadership while starting is stopped and never becomes current", async (t) => {
   const { lead, follow, open, settle, take, terms } = world();
   lead(2);
   await settle();

@@ -159,7 +159,7 @@ test("a link that says that it is another node's is refused, a second link of a 
   t.regex(left.ended!.message, /INVALID_ARGUMENT/);
 });
 
-test("what kernels hold: each node answers, or it is said why not", async (t) => {
+test("the inspector returns each node's kernel state, or the reason why it is missing", async (t) => {
   const cluster = await TestCluster.start(t, 4);
   const net = await cluster.createNetwork("net");
   const tasks = await everywhere(cluster, "all", net.id);

@@ -124,7 +124,7 @@ test("a subscription that comes before its task is known takes effect with the t
   t.deepEqual(bed.rowsOf("n2"), ["t2/vault"], "the row of a task that has ended is gone");
 });
 
-test("who hears that its row is everywhere has heard of the others' rows first", async (t) => {
+test("a node receives the others' rows before its own row is acknowledged", async (t) => {
   const bed = await Bed.start();
   bed.publish("n2", row("t2", "n2", "vault", "10.0.2.6"));
   bed.machine.flush();
@@ -170,7 +170,7 @@ test("a worker publishes rows of its own tasks alone, with the addresses and ser
   t.deepEqual(bed.rowsOf("n2"), ["n1/ingress", "t1/shop"]);
 });
 
-test("of IPv6 a row says the address that the cluster gave, in one way to write it, or nothing", async (t) => {
+test("a row's IPv6 address must be the allocated one in canonical form, or empty", async (t) => {
   const bed = await Bed.start();
   bed.gate.subscribe("n2", ["shop", "vault"]);
   await bed.put(task("t3", "n1", { networks: [on("shop", "10.0.1.8", "fd00:1:0::0008/64"), on("vault", "10.0.2.8")] }));
@@ -188,7 +188,7 @@ test("of IPv6 a row says the address that the cluster gave, in one way to write 
   t.deepEqual(bed.rowsOf("n2"), []);
 });
 
-test("what one node asks for and says over its link is bounded", async (t) => {
+test("the subscriptions and rows of one node are limited", async (t) => {
   const bed = await Bed.start();
   const networks = Array.from({ length: MAX_NETWORKS + 1 }, (_, at) => `net${at}`);
   t.throws(() => bed.gate.subscribe("n1", networks), { message: /^at most \d+ networks/ });

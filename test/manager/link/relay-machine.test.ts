@@ -18,7 +18,7 @@ test("a row reaches those who take part in its network, and nobody else", (t) =>
   t.deepEqual(ids(world.agent(3).endpoints), []);
 });
 
-test("who subscribes later gets all rows at once, who leaves a network loses its rows", (t) => {
+test("a late subscriber gets all rows at once, and a node that leaves a network loses its rows", (t) => {
   const world = new RelayWorld(2);
   world.link(1);
   world.subscribe(1, "shop");
@@ -76,7 +76,7 @@ test("an older revision that a node has applied says nothing of a newer row", (t
   t.true(world.agent(1).acknowledged.has("n1.web@2"));
 });
 
-test("nobody waits for a node that has no link, but for one that joins the network meanwhile", (t) => {
+test("acknowledgements do not wait for unlinked nodes, but do wait for new subscribers", (t) => {
   const world = new RelayWorld(3);
   for (const number of [1, 2]) {
     world.link(number);
@@ -99,7 +99,7 @@ test("nobody waits for a node that has no link, but for one that joins the netwo
   t.true(world.agent(1).acknowledged.has("n1.web@1"));
 });
 
-test("with nobody else in the network a row is applied at once; said again after a break, it is answered again", (t) => {
+test("a row without other subscribers is acknowledged at once, and again when republished after a reconnect", (t) => {
   const world = new RelayWorld(1);
   world.link(1);
   world.subscribe(1, "shop");
@@ -130,7 +130,7 @@ test("an owner whose link broke while its row is on the way is not told before t
   t.true(world.agent(1).acknowledged.has("n1.web@1"));
 });
 
-test("an owner that takes no messages hears of its applied rows later, of each once", (t) => {
+test("a blocked owner gets each acknowledgement once, later", (t) => {
   const machine = new ManagerRelayMachine();
   machine.linkUp("n1");
   machine.subscribe("n1", []);
@@ -149,7 +149,7 @@ test("an owner that takes no messages hears of its applied rows later, of each o
   t.deepEqual(applied, { $case: "applied", value: { rows: [{ endpointId: "e", revision: 2 }] } });
 });
 
-test("rows outlive a broken link and go with the node; a node that comes again has to say them again", (t) => {
+test("rows outlive a broken link, are removed with their node, and must be republished when it returns", (t) => {
   const world = new RelayWorld(2);
   for (const number of [1, 2]) {
     world.link(number);
@@ -168,7 +168,7 @@ test("rows outlive a broken link and go with the node; a node that comes again h
   t.deepEqual(ids(world.agent(2).endpoints), ["n1.web"]);
 });
 
-test("rows of others are not taken from a node, nor removed by it", (t) => {
+test("a node cannot publish or remove another node's rows", (t) => {
   const world = new RelayWorld(2);
   for (const number of [1, 2]) {
     world.link(number);
@@ -200,7 +200,7 @@ test("a link that takes nothing gets one complete update instead of a growing qu
   t.is(rows?.endpoints.length, 5000);
 });
 
-test("links with the same to learn share one message", (t) => {
+test("links with the same pending changes share one message", (t) => {
   const machine = new ManagerRelayMachine();
   for (const nodeId of ["n1", "n2", "n3"]) {
     machine.linkUp(nodeId);

@@ -83,7 +83,7 @@ test("lines of all nodes come in the order of their times, and the stream ends w
   t.is(await one.ended, undefined);
 });
 
-test("a node speaks for itself, for its own tasks, and where it was asked", async (t) => {
+test("a node may publish only its own tasks' logs, and only to subscriptions that it was sent", async (t) => {
   const world = await bed(t);
   const { agents, cluster } = world;
   read(t, world, { follow: true });
@@ -111,7 +111,7 @@ test("a node speaks for itself, for its own tasks, and where it was asked", asyn
   other.call.cancel();
 });
 
-test("a reader may not ask for nothing", async (t) => {
+test("an empty log selector is refused", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const reading = new Reading(cluster.client, { selector: {} });
   await cluster.until("it is refused", () => reading.isOver);
@@ -155,7 +155,7 @@ test("a node that does not listen, or does not answer, is named after a while", 
   t.regex(reading.error!.details, /host3 .* its agent takes no log subscriptions/);
 });
 
-test("a task that no node has is named", async (t) => {
+test("an unscheduled task is reported", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const { id } = await cluster.createService(
     processService("far", 1, { task: { placement: { constraints: ["node.labels.moon==yes"] } } }),
@@ -188,7 +188,7 @@ test("a node that breaks off is asked again from where it was, and nothing comes
   t.is(reading.lines.join(""), "abcd");
 });
 
-test("who follows hears of new tasks on further nodes, of a node that goes and comes back, and ends it by going", async (t) => {
+test("a following reader gets new tasks and node outages, and disconnecting ends its subscription", async (t) => {
   const world = await bed(t);
   const { agents, cluster, serviceId } = world;
   const third = listener(t, cluster, 1).listen();
@@ -230,7 +230,7 @@ test("who follows hears of new tasks on further nodes, of a node that goes and c
   t.regex((await two.ended)!.details, /has ended/);
 });
 
-test("nodes that never say that they have nothing, as Docker's, hold up others only once", async (t) => {
+test("nodes that never signal idleness, such as Docker's, delay the others only once", async (t) => {
   const world = await bed(t);
   const { agents, cluster } = world;
   const reading = read(t, world, { follow: true });

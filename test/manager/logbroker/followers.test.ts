@@ -16,7 +16,7 @@ function reader(t: ExecutionContext, host: ManagerHost, serviceId: string): Read
   return new Reading(client, { selector: { serviceIds: [serviceId] }, options: { follow: true } });
 }
 
-test("readers and nodes meet at the leader, whichever managers they have come to; when it goes all are told to come anew", async (t) => {
+test("log streams are forwarded to the leader by any manager, and end when the leader is lost", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const leader = await group.leader();
   const [one, other] = await group.followers();

@@ -30,7 +30,7 @@ test("a selector names something, and not too much", (t) => {
   t.notThrows(() => validSelector(selector({ nodeIds: ["n1"] })));
 });
 
-test("what a selector means", (t) => {
+test("a log selector matches tasks by service, node or id", (t) => {
   const table: readonly [selector: Parameters<typeof selector>[0], task: Task, is: boolean][] = [
     [{ serviceIds: ["web"] }, task("t1"), true],
     [{ serviceIds: ["api"] }, task("t1"), false],
@@ -93,7 +93,7 @@ test("what is selected of a store, and when nothing more can come", async (t) =>
   }
 });
 
-test("words for what is missing", (t) => {
+test("messages describe which logs are missing", (t) => {
   t.is(missingText("host1 (n1)", "is down", ["web.1"]), "node host1 (n1) is down: logs of web.1 are missing");
   const many = Array.from({ length: 8 }, (_, at) => `web.${at}`);
   t.is(

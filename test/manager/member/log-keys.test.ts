@@ -19,7 +19,7 @@ test("keys are made once", async (t) => {
   t.deepEqual(found.ids, made.ids);
 });
 
-test("no keys are made beside a log that others have sealed", async (t) => {
+test("no new keys are created beside an existing encrypted log", async (t) => {
   const folder = stateDir(t);
   const segments = join(logFolder(folder), "wal");
   mkdirSync(segments, { recursive: true });

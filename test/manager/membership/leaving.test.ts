@@ -28,7 +28,7 @@ test("a transfer that takes too long is tried again, but not for ever", async (t
   t.true(never.calls.length < 10);
 });
 
-test("another reason ends it at once", async (t) => {
+test("a leadership transfer is not retried after an error other than a timeout", async (t) => {
   const { raft, calls } = leaderWith([new RaftError("busy", "nobody can take over")]);
   await t.throwsAsync(giveUpLeadership(raft), { message: "nobody can take over" });
   t.is(calls.length, 1);

@@ -9,7 +9,7 @@ test("a manager that listens everywhere is reached where its call came from", (t
   t.is(peerAddress("[::]:4242", "[fd00::9]:5000"), "[fd00::9]:4242");
 });
 
-test("what is no address is refused", (t) => {
+test("an invalid address is refused", (t) => {
   for (const [asked, peer] of [
     ["", "10.0.0.9:1"],
     ["host", "10.0.0.9:1"],

@@ -67,7 +67,7 @@ for (const [what, nodes, steps, { strangers, immovable, blocked = 0 } = {}] of R
   });
 }
 
-test("from every state in which a leader may stop, the next one comes to the same end", (t) => {
+test("a role change converges from every state in which a leader may stop", (t) => {
   // A leader stops before each of its steps; what it has done stands.
   for (const wanted of ["M", "w"]) {
     for (const role of ["M", "w"]) {

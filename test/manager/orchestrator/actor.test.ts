@@ -74,7 +74,7 @@ test("a rollback brings back what was there before, once", async (t) => {
   t.is(service().updateStatus?.state, UpdateState.ROLLBACK_STARTED);
 });
 
-test("a desired state only rises; marks and words are written with it", async (t) => {
+test("a desired state only advances, and labels and message are written with it", async (t) => {
   const { act, task } = await world([
     { id: "t1", desiredState: TaskState.SHUTDOWN, status: { state: TaskState.FAILED } },
   ]);
@@ -87,7 +87,7 @@ test("a desired state only rises; marks and words are written with it", async (t
   await act({ kind: "desire", taskId: "gone", desiredState: TaskState.REMOVE });
 });
 
-test("what is to be removed and runs is told to stop; what does not run is gone at once", async (t) => {
+test("removing a running task stops it first; one that does not run is deleted at once", async (t) => {
   const { act, task } = await world([
     { id: "runs", desiredState: TaskState.RUNNING, status: { state: TaskState.RUNNING } },
     { id: "assigned", desiredState: TaskState.RUNNING, status: { state: TaskState.ASSIGNED } },
@@ -101,7 +101,7 @@ test("what is to be removed and runs is told to stop; what does not run is gone 
   t.is(task("ended"), undefined);
 });
 
-test("why a task waits is said while it waits", async (t) => {
+test("the reason for a wait is written only while the task still waits", async (t) => {
   const { act, task } = await world([
     { id: "waits", desiredState: TaskState.READY, status: { state: TaskState.READY } },
     { id: "goes on", desiredState: TaskState.RUNNING, status: { state: TaskState.READY, message: "prepared" } },

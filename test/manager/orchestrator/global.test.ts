@@ -47,7 +47,7 @@ test("a node whose tasks were orphaned meanwhile gets another when it comes back
   ]);
 });
 
-test("a node that fits again waits for what still stops there", (t) => {
+test("a new task on a node that is eligible again waits for the old one to stop", (t) => {
   t.deepEqual(reconcile({ a: "ready" }, [run("t1", "a", { wanted: "REMOVE" })]), ["create a READY"]);
 });
 
@@ -81,7 +81,7 @@ test("constraints say which nodes", (t) => {
 const reap = (limit: number, ...rows: readonly TaskRow[]) =>
   slotsOf(tasksOf(rows)).flatMap((slot) => reapableTasks(slot, limit, undefined));
 
-test("reaper: what is to be removed and is over goes at once, what runs stays", (t) => {
+test("reaper: tasks marked for removal are deleted once they have terminated", (t) => {
   const ids = reap(
     5,
     { id: "ended", state: "SHUTDOWN", wanted: "REMOVE" },
@@ -102,7 +102,7 @@ const history = (count: number, more: Partial<TaskRow> = {}): readonly TaskRow[]
   }));
 const current: TaskRow = { id: "current", state: "RUNNING", at: 99 };
 
-test("reaper: a slot keeps so many tasks, the newest", (t) => {
+test("reaper: a slot keeps its newest tasks, up to the history limit", (t) => {
   t.deepEqual(reap(5, ...history(4), current), []);
   t.deepEqual(reap(5, ...history(6), current), ["h0", "h1"]);
   t.deepEqual(reap(1, ...history(3), current), ["h0", "h1", "h2"]);
@@ -110,18 +110,18 @@ test("reaper: a slot keeps so many tasks, the newest", (t) => {
   t.deepEqual(reap(-1, ...history(50), current), []);
 });
 
-test("reaper: what is still stopping stays, and whom a waiting task follows", (t) => {
+test("reaper: stopping tasks and the predecessor of a waiting task are kept", (t) => {
   t.deepEqual(reap(1, { ...history(1)[0]!, state: "RUNNING" }, current), []);
   t.deepEqual(reap(1, ...history(3), { ...current, wanted: "READY", state: "READY" }), ["h0", "h1"]);
 });
 
-test("reaper: a limit on restarts is counted in what is kept", (t) => {
+test("reaper: enough history is kept to count restart attempts", (t) => {
   const spec = taskSpec("one", { restart: { condition: Condition.ANY, maxAttempts: 7 } });
   t.deepEqual(reap(5, ...history(7, { spec }), { ...current, spec }), []);
   t.deepEqual(reap(5, ...history(8, { spec }), { ...current, spec }), ["h0"]);
 });
 
-test("reaper: what an update counts stays until it is over", (t) => {
+test("reaper: the tasks of an update are kept until it ends", (t) => {
   const [slot] = slotsOf(tasksOf([...history(1, { update: 7 }), ...history(1, { id: "f", failed: 7 }), current]));
   t.deepEqual(reapableTasks(slot!, 1, `${new Date(7000).toISOString()} 1`), []);
   t.deepEqual(reapableTasks(slot!, 1, undefined), ["h0", "f"]);

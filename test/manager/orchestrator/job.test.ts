@@ -78,12 +78,12 @@ test("a slot that may not be tried again is given up, and the others go on", (t)
   t.deepEqual(run(job(1, { task: never }), [row("t1", 1, "FAILED", { spec: never, wanted: "SHUTDOWN" })]), []);
 });
 
-test("for a job any is on failure: what is done is done", (t) => {
+test("a completed job task is not restarted, even with restart condition any", (t) => {
   const any = taskSpec("one", { restart: { condition: Condition.ANY } });
   t.deepEqual(run(job(1, { task: any }), [row("t1", 1, "COMPLETE", { spec: any })]), []);
 });
 
-test("another iteration ends what the one before has not finished, and runs anew; what is finished is history", (t) => {
+test("a new iteration removes unfinished tasks, keeps finished ones as history, and runs the job again", (t) => {
   const rows = [row("t1", 1, "COMPLETE"), row("t2", 2, "RUNNING"), row("t3", 3, "FAILED", { wanted: "SHUTDOWN" })];
   t.deepEqual(run(job(3, { iteration: 1 }), rows), [
     "create 1 COMPLETE",
@@ -93,7 +93,7 @@ test("another iteration ends what the one before has not finished, and runs anew
   ]);
 });
 
-test("what begins anew in a slot waits for what of the past still stops there", (t) => {
+test("a task of a new iteration waits for the slot's previous task to stop", (t) => {
   const rows = [
     row("t1", 1, "RUNNING", { wanted: "REMOVE" }),
     row("t2", 1, "READY", { wanted: "READY", iteration: 1, version: 2, at: 1000 }),
@@ -105,18 +105,18 @@ test("what begins anew in a slot waits for what of the past still stops there", 
   ]);
 });
 
-test("slots of the past that the job does not have any more are forgotten, what is done in them too", (t) => {
+test("surplus slots of earlier iterations are removed, with their completed tasks", (t) => {
   const rows = [row("t1", 1, "RUNNING", { iteration: 1 }), row("t2", 2, "COMPLETE"), row("t3", 3, "RUNNING")];
   t.deepEqual(run(job(1, { iteration: 1 }), rows), ["t2 → REMOVE", "t3 → REMOVE"]);
 });
 
-test("values that are lower than what runs stop nothing that counts, and start nothing", (t) => {
+test("lowering a job's concurrency stops no task; lowering its completions removes only surplus slots", (t) => {
   const rows = [1, 2, 3, 4].map((slot) => row(`t${slot}`, slot, "RUNNING"));
   t.deepEqual(run(job(4, { concurrent: 1 }), rows), []);
   t.deepEqual(run(job(3, { concurrent: 1 }), rows), ["t4 → REMOVE"]);
 });
 
-test("history of a job is kept so long as of a service", (t) => {
+test("a job has the same history limit as a service", (t) => {
   const past = [1, 2, 3].map((n) => row(`p${n}`, 1, "COMPLETE", { iteration: n, at: n }));
   const now = row("now", 1, "COMPLETE", { iteration: 4, at: 9 });
   t.deepEqual(lines(reconcile(job(1, { iteration: 4 }), [...past, now], { nodes: A, history: 2 })), [

@@ -28,7 +28,7 @@ test("durations as people write them", (t) => {
   for (const [text, ms] of table) t.is(parseProgressDeadline(text), ms, JSON.stringify(text));
 });
 
-test("they are told as they are written", (t) => {
+test("deadlines are formatted as users write them", (t) => {
   for (const text of ["10m", "90s", "1h30m", "250ms", "1h", "45s"]) {
     const ms = parseProgressDeadline(text)!;
     t.is(parseProgressDeadline(deadlineText(ms)), ms, deadlineText(ms));
@@ -37,7 +37,7 @@ test("they are told as they are written", (t) => {
   t.is(deadlineText(90_000), "1m30s");
 });
 
-test("ten minutes, unless the service says something else that can be read", (t) => {
+test("the deadline is ten minutes unless the service has a valid label", (t) => {
   const labelled = (text: string) =>
     replicated(1, { annotations: { name: "web", labels: { "tswarm.update.progress-deadline": text } } });
   t.is(progressDeadlineMs(replicated(1)), 600_000);

@@ -14,7 +14,7 @@ import { around, outcome, slotsOf, type TaskRow, taskSpec, tasksOf } from "./ser
 
 const NODES = { a: "ready", b: "ready", c: "ready", d: "down" } as const;
 
-test("slots: a table that is kept up to date is one that is made anew", (t) => {
+test("an incrementally updated slot table equals one built from scratch", (t) => {
   const change = fc.record({
     id: fc.nat(12),
     slot: fc.integer({ min: 1, max: 6 }),
@@ -79,7 +79,7 @@ test("restart windows: an attempt counts while it lies in the window that ends w
   t.pass();
 });
 
-test("scaling down: so many go, none that runs while one that does not stays, and the nodes are as even as they can be", (t) => {
+test("scaling down removes the right number of slots, idle ones first, and keeps nodes balanced", (t) => {
   const row = fc.record({
     node: fc.constantFrom("a", "b", "c", "d", ""),
     state: fc.constantFrom<TaskRow["state"][]>("RUNNING", "STARTING", "FAILED", "PENDING"),

@@ -41,11 +41,11 @@ function reconciler(service: Service, rows: readonly TaskRow[]) {
 const running = (count: number): readonly TaskRow[] =>
   Array.from({ length: count }, (_, i) => ({ id: `t${i + 1}`, slot: i + 1, node: "a", state: "RUNNING" }));
 
-test("a reconciler that has looked at everything is at rest", (t) => {
+test("a reconciler is idle after a full pass", (t) => {
   t.false(reconciler(replicated(3), running(3)).one.isDirty);
 });
 
-test("a task on its way up concerns nobody; its end, and what it is meant to be, do", (t) => {
+test("a task's startup does not trigger reconciliation; its end or a new desired state does", (t) => {
   const starting = running(2).map((row) => ({ ...row, state: "PREPARING" }) as const);
   const { one, change } = reconciler(replicated(2), starting);
   t.false(change("t1", { state: TaskState.STARTING }));
@@ -56,7 +56,7 @@ test("a task on its way up concerns nobody; its end, and what it is meant to be,
   t.true(other.change("t2", { desiredState: TaskState.SHUTDOWN }));
 });
 
-test("while an update is in progress it matters who comes up", (t) => {
+test("a task that starts running during an update triggers reconciliation", (t) => {
   const updateStatus = {
     state: UpdateState.UPDATING,
     startedAt: { seconds: 9, nanos: 0 },
@@ -73,7 +73,7 @@ test("while an update is in progress it matters who comes up", (t) => {
   t.deepEqual(pass(), ["t2 → SHUTDOWN, create 2 READY"]);
 });
 
-test("one change among a thousand slots is a look at one", (t) => {
+test("one change among a thousand slots reconciles one slot", (t) => {
   const { change, pass, looks } = reconciler(replicated(1000), running(1000));
   looks.nodes = 0;
   change("t500", { state: TaskState.FAILED });
@@ -81,7 +81,7 @@ test("one change among a thousand slots is a look at one", (t) => {
   t.true(looks.nodes < 10, `${looks.nodes} looks at nodes`);
 });
 
-test("what the allocator writes on a service is no reason to look at its slots; a specification is", (t) => {
+test("a new specification resyncs all slots; an allocator's write does not", (t) => {
   const service = replicated(1000);
   const { one, pass, view, looks } = reconciler(service, running(1000));
   looks.nodes = 0;
@@ -99,7 +99,7 @@ test("what the allocator writes on a service is no reason to look at its slots; 
   t.true(looks.nodes > 500);
 });
 
-test("thousands of slots are made in parts, and looked at with pauses", (t) => {
+test("thousands of slots are created in several passes, which yield regularly", (t) => {
   const one = new ServiceReconciler("web", replicated(5000));
   const view: ServiceStoreView = {
     ...around(1000, NODES),

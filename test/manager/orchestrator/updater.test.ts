@@ -77,7 +77,7 @@ const reconcile = (
 
 const { UPDATING, PAUSED, COMPLETED, ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateState;
 
-test("what is not what the service asks for is the beginning of an update", (t) => {
+test("an outdated task starts an update", (t) => {
   t.deepEqual(lines(reconcile(service(), [old(1), old(2), old(3)])), ["update in progress"]);
   t.deepEqual(lines(reconcile(service({}, COMPLETED), [old(1), old(2), old(3)])), ["update in progress"]);
 });
@@ -132,7 +132,7 @@ test("slots that do not run are replaced first", (t) => {
   t.deepEqual(lines(reconcile(service({}, UPDATING), lost, 200, nodes)), ["old2 → SHUTDOWN, create 2 READY"]);
 });
 
-test("when all are new and were watched for long enough, the update is done, and said to be once", (t) => {
+test("an update completes once, after all tasks are replaced and the monitor period has passed", (t) => {
   const tasks = [stopped(1), young(1), stopped(2), young(2), stopped(3), young(3, { since: 196 })];
   const watched = reconcile(service({}, UPDATING), tasks);
   t.deepEqual(lines(watched), []);
@@ -142,7 +142,7 @@ test("when all are new and were watched for long enough, the update is done, and
   t.deepEqual(lines(reconcile(service({}, ROLLBACK_STARTED), tasks, 201)), ["rollback completed"]);
 });
 
-test("who does not look at failures does not watch", (t) => {
+test("an update that ignores failures skips the monitor period", (t) => {
   const tasks = [young(1), young(2), young(3, { since: 199 })];
   t.deepEqual(lines(reconcile(service({ failureAction: FailureAction.CONTINUE }, UPDATING), tasks)), [
     "update completed",
@@ -157,7 +157,7 @@ test("a delay longer than the monitor's time lets the monitor wait for a second 
   t.deepEqual(lines(reconcile(slow, tasks, 201)), ["update completed"]);
 });
 
-test("a new task that fails pauses the update; its slot is cared for all the same", (t) => {
+test("a failing new task pauses the update, and its slot is still reconciled", (t) => {
   const tasks = [stopped(1), young(1, { state: "FAILED" }), old(2), old(3)];
   t.deepEqual(lines(reconcile(service({}, UPDATING), tasks)), [
     "new1 → SHUTDOWN, create 1 READY",
@@ -220,7 +220,7 @@ test("a rollback goes by its own settings", (t) => {
   t.is(lines(reconcile(going, [old(1), old(2), old(3)])).length, 3);
 });
 
-test("what a rollback wants and finds running is kept; what was to replace it is called off", (t) => {
+test("a rollback keeps a running task of the old specification, and cancels its replacement", (t) => {
   const back = service({}, ROLLBACK_STARTED);
   const kept = young(1, { id: "kept", at: 1, update: 7 });
   const called = old(1, { id: "called off", at: 100, update: 80 });
@@ -230,7 +230,7 @@ test("what a rollback wants and finds running is kept; what was to replace it is
   ]);
 });
 
-test("a paused update rests, and its slots are cared for", (t) => {
+test("a paused update makes no progress, but its slots are still reconciled", (t) => {
   t.deepEqual(lines(reconcile(service({}, PAUSED), [old(1), old(2), old(3)])), []);
   t.deepEqual(lines(reconcile(service({}, ROLLBACK_PAUSED), [old(1), old(2), old(3, { state: "FAILED" })])), [
     "old3 → SHUTDOWN, create 3 READY",
@@ -244,14 +244,14 @@ test("start-first: the old task stops when the new one runs, not before", (t) =>
   t.deepEqual(lines(reconcile(first, [old(1), young(1), young(2), young(3)])), ["old1 → SHUTDOWN", "update completed"]);
 });
 
-test("start-first where nothing is up is stop-first: nobody has to be kept", (t) => {
+test("start-first behaves like stop-first when no task is running", (t) => {
   const first = service({ order: Order.START_FIRST }, UPDATING);
   t.deepEqual(lines(reconcile(first, [old(1, { state: "STARTING" }), young(2), young(3)])), [
     "old1 → SHUTDOWN, create 1 READY",
   ]);
 });
 
-test("start-first: a newer update calls off what the one before has not brought up", (t) => {
+test("start-first: a newer update cancels the previous one's tasks that are not running yet", (t) => {
   const first = service({ order: Order.START_FIRST }, UPDATING);
   const between = young(1, { id: "between", spec: taskSpec("between"), version: 1, state: "STARTING", update: 5 });
   t.deepEqual(lines(reconcile(first, [old(1), between, young(2), young(3)])), ["between → SHUTDOWN, create 1 RUNNING"]);
@@ -321,7 +321,7 @@ test("the deadline is the service's, counts from the last progress, and can be s
   t.deepEqual(timers(reconcile(labelled(both, "soon"), tasks)), [790], "what cannot be read counts for nothing");
 });
 
-test("an image that comes in is progress, however long it takes; one that cannot be had is none", (t) => {
+test("an advancing image pull counts as progress, however long it takes; a failing one does not", (t) => {
   const pulling = (since: number, err?: string) =>
     [
       stopped(1),
@@ -358,7 +358,7 @@ test("another password for the registry replaces only what is not pulled yet", (
   t.deepEqual(lines(reconcile(one, [old(1), old(2, { state: "PREPARING" })])), ["update in progress"]);
 });
 
-test("a forced update replaces what is the same", (t) => {
+test("a forced update replaces unchanged tasks", (t) => {
   const forced = replicated(1, { task: taskSpec("one", { forceUpdate: 1 }) }, 9);
   t.deepEqual(lines(reconcile(forced, [old(1)])), ["update in progress"]);
 });

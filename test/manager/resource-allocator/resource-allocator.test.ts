@@ -122,7 +122,7 @@ test("containers on a node that is drained are attached, too", async (t) => {
   t.pass();
 });
 
-test("what is refused, and why", async (t) => {
+test("invalid attachment requests are refused with a reason", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const node = await dockerNode(t, cluster, 2);
   const other = await dockerNode(t, cluster, 3);

@@ -63,7 +63,7 @@ test("tasks leave a node that has less than they reserve, and a lost generic res
   t.deepEqual(holders(), { G2: "a", G9: "b" });
 });
 
-test("a new leader looks at every node once", async (t) => {
+test("a new leader checks every node once", async (t) => {
   const world = new World(t);
   await world.create([ready("a"), ready("b")], service("web", 2, reserves(3e9)));
   t.deepEqual(world.counts(), { a: 1, b: 1 });

@@ -22,12 +22,12 @@ test("a task whose node does not meet its constraints any more leaves, and hears
   t.deepEqual(plan(labelled("a", {}), on(bound, {}), serviceWith(["node.labels.disk==ssd"])), [reason]);
 });
 
-test("what the service has dropped does not bind; what it has added is the update's to do", (t) => {
+test("constraints that the service has dropped or added cause no eviction", (t) => {
   t.deepEqual(plan(labelled("a", {}), on(bound), serviceWith([])), []);
   t.deepEqual(plan(labelled("a", {}), on({}), serviceWith(["node.labels.disk==ssd"])), []);
 });
 
-test("a constraint that nobody can read stops nothing", (t) => {
+test("an unparsable constraint evicts nothing", (t) => {
   t.deepEqual(plan(ready("a"), on({ spec: { placement: { constraints: ["fast disks"] } } })), []);
 });
 
@@ -45,7 +45,7 @@ test("when a node has less, the oldest tasks stay as far as they fit", (t) => {
   t.deepEqual(plan(ready("a", { description: { resources: undefined } }), tasks), [], "it has not said");
 });
 
-test("a lost generic resource takes its holder, and every other one that is concerned", (t) => {
+test("losing a generic resource evicts all tasks that depend on it", (t) => {
   const has = (...generic: Parameters<typeof reserves>[2] & {}) =>
     ready("a", { description: { resources: { nanoCpus: 4e9, memoryBytes: 2 ** 30, generic } } });
   const holds = (...generic: Parameters<typeof reserves>[2] & {}) => ({ assignedGenericResources: generic });

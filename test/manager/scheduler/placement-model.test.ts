@@ -117,7 +117,7 @@ function placeSimply(state: ClusterState, nodes: readonly Node[], group: readonl
 const answers = (decisions: ReturnType<typeof placeAll>) =>
   decisions.map((one) => (one.entry ? one.entry.id : one.reason));
 
-test("the same nodes, and the same reasons, as a look at every node for every task", (t) => {
+test("placements and reasons match a brute-force check of every node for every task", (t) => {
   const scene = anyNodes.chain((nodes) =>
     fc.record({
       nodes: fc.constant(nodes),
@@ -246,7 +246,7 @@ type Event =
   | { readonly kind: "place"; readonly service: number; readonly count: number }
   | { readonly kind: "end"; readonly pick: number; readonly isFailure: boolean };
 
-test("after any history, the same as from scratch", (t) => {
+test("incrementally updated state gives the same result as state built from scratch", (t) => {
   const event: fc.Arbitrary<Event> = fc.oneof(
     fc.constantFrom(...IDS).chain((id) => anyNode(id).map((node): Event => ({ kind: "node", node }))),
     fc.constantFrom(...IDS).map((id): Event => ({ kind: "gone", id })),

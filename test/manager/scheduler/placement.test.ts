@@ -156,7 +156,7 @@ test("generic resources: the first values that are free, and a number where noth
   t.is(state.entry("b")!.claims, undefined);
 });
 
-test("what a task says that it was given is taken, also by a new leader", (t) => {
+test("generic resources assigned to a task count as used, also under a new leader", (t) => {
   const nodes = [ready("a", { description: { resources: { generic: [named("gpu", "G1"), named("gpu", "G2")] } } })];
   const holder = runs("x", "a", { assignedGenericResources: [named("gpu", "G1")] });
   const state = stateOf(nodes, [holder]);
@@ -244,7 +244,7 @@ test("plugins: volume, network and log drivers, and what runs the task", (t) => 
   }
 });
 
-test("containers that no node can run say what to do, in the words of the node that lacks least", (t) => {
+test("an unschedulable container gets advice from the node that is closest to running it", (t) => {
   const engine = (labels: Readonly<Record<string, string>>, ...plugins: readonly (readonly [string, string])[]) => ({
     description: {
       engine: { labels, plugins: [["Runtime", "process"], ...plugins].map(([type, name]) => ({ type, name })) },
@@ -292,7 +292,7 @@ test("containers that no node can run say what to do, in the words of the node t
   t.regex(decision.entry ? "" : decision.reason, /no node runs containers: there is no engine/, "a global service's");
 });
 
-test("a task with IPv6 goes where it is carried: not to kernels without it, nor to agents that know none", (t) => {
+test("an IPv6 task is placed only on nodes whose kernel and agent support IPv6", (t) => {
   const engine = (labels: Readonly<Record<string, string>>) => ({ description: { engine: { labels, plugins: [] } } });
   const agent = { "tswarm.load-balancer": "ipvs" };
   const nodes = [
@@ -392,7 +392,7 @@ test("preferences spread over labels first, then over nodes; a node without the 
   t.deepEqual(place(t, tasks(9, { spec }), nodes).counts, { a1: 1, a2: 1, a3: 1, b1: 3, none: 3 });
 });
 
-test("an uneven start is filled up like water, where SwarmKit overshoots", (t) => {
+test("an uneven spread is levelled from the emptiest branch, where SwarmKit overshoots", (t) => {
   const zones = ["a", "b", "c"].map((zone) => labelled(zone, { zone }));
   const spec = spreadOver("node.labels.zone");
   const start = [1, 2, 3, 4].map((i) => runs(`w${i}`, "a", { spec }));

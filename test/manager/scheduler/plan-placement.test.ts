@@ -34,7 +34,7 @@ test("where tasks would go, the fullest first, and why not all of them", (t) => 
   t.is(looked.state.entry("b")!.nanoCpus, 0);
 });
 
-test("what the service has counts, unless it is to be replaced", (t) => {
+test("a plan counts the service's existing tasks unless they are replaced", (t) => {
   const looked = view([named("a"), named("b")], [runs("1", "a"), runs("2", "a"), runs("3", "b")]);
   const nodes = (options: Parameters<typeof planPlacement>[3]) =>
     Object.fromEntries(planPlacement(looked, spec(), 3, options).nodes.map(({ nodeId, tasks }) => [nodeId, tasks]));
@@ -43,7 +43,7 @@ test("what the service has counts, unless it is to be replaced", (t) => {
   t.is(looked.state.entry("a")!.tasks, 2);
 });
 
-test("where successors come first, what is replaced holds its place until they run", (t) => {
+test("with start-first, replaced tasks keep their resources until their successors run", (t) => {
   const port = { endpoint: { ports: [{ publishedPort: 80, targetPort: 80, publishMode: 1 }] } };
   const half = reserves(2e9);
   const looked = view([named("a"), named("b")], [runs("1", "a", { spec: half }), runs("2", "b", { spec: half })]);

@@ -70,7 +70,7 @@ test("between moves the update's delay passes", async (t) => {
   t.is(world.counts().c, 2, "3, 3 and 2 is as even as it can be");
 });
 
-test("who does not ask for it is left alone, and can be evened out once by hand", async (t) => {
+test("a service without the label is rebalanced only on request", async (t) => {
   const world = await start(t, 6, {}, 6);
   await world.create([ready("c")]);
   await world.pass(10_000);
@@ -87,7 +87,7 @@ test("who does not ask for it is left alone, and can be evened out once by hand"
   t.deepEqual((await world.rebalancer.plan("web")).moves, []);
 });
 
-test("a node that opens again is one that comes", async (t) => {
+test("a node that becomes available again triggers rebalancing", async (t) => {
   const world = await start(t, 6, undefined, 2);
   const setAvailability = (availability: Availability) =>
     world.change((tx) => {
@@ -102,7 +102,7 @@ test("a node that opens again is one that comes", async (t) => {
   t.deepEqual(world.counts(), { a: 3, b: 3 });
 });
 
-test("what was moved says why; a move that does not come up ends it", async (t) => {
+test("a moved task records the reason, and a failed move ends the rebalancing", async (t) => {
   const world = await start(t, 8);
   world.outcome = (task) => (task.nodeId === "c" ? TaskState.FAILED : TaskState.RUNNING);
   await world.create([ready("c")]);
@@ -115,7 +115,7 @@ test("what was moved says why; a move that does not come up ends it", async (t) 
   t.is(evicted().length, 1, "no second one is sent after it");
 });
 
-test("what cannot be moved says so", async (t) => {
+test("a service that cannot be rebalanced reports why", async (t) => {
   const world = new World(t);
   await world.create(
     [ready("a")],

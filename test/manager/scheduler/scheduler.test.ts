@@ -92,7 +92,7 @@ test("a task that fits nowhere says why, once, and is placed when a task ends", 
   t.is(task("t2").status?.err, "");
 });
 
-test("it is placed when a task is removed, when a node comes, and when a node opens", async (t) => {
+test("a pending task is placed when a task is removed, or a node joins or becomes available", async (t) => {
   const { change, task } = start(t);
   await change((tx) => tx.create("task", pending("t1", { spec: RESERVED })));
   t.is(task("t1").status?.err, "no suitable node");
@@ -149,7 +149,7 @@ test("hundreds of tasks in one go are spread evenly over the parts in which they
   t.deepEqual(["a", "b", "c"].map(count), [400, 400, 400]);
 });
 
-test("a decision is looked at again where it is written: a node that went away meanwhile gets no task", async (t) => {
+test("a decision is checked again at commit, so a node that was lost meanwhile gets no task", async (t) => {
   const proposer = new HeldProposer();
   const { store, change, task, loop } = start(t, proposer);
   await change((tx) => {
@@ -176,7 +176,7 @@ test("a decision is looked at again where it is written: a node that went away m
   );
 });
 
-test("what the log refuses is decided anew, and told anew", async (t) => {
+test("decisions and reasons that fail to commit are retried", async (t) => {
   const proposer = new HeldProposer();
   const { store, change, task, loop, clock, logged } = start(t, proposer);
   await change((tx) => tx.create("node", node("a", 2)));
@@ -198,7 +198,7 @@ test("what the log refuses is decided anew, and told anew", async (t) => {
   t.is(task("t3").status?.err, "no suitable node (its node is gone)");
 });
 
-test("a reason that differs is told at once to few tasks, and after a while to many", async (t) => {
+test("a changed pending reason is written at once to a few tasks, and after a delay to many", async (t) => {
   const { store, change, task, clock, loop } = start(t);
   await store.batch(
     Array.from({ length: 300 }, (_, i) => `t${i}`),

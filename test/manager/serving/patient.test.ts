@@ -40,7 +40,7 @@ test("a call that never reached the leader is made again once another leads", as
   t.is(calls(), 2);
 });
 
-test("it is answered with the refusal when no other comes to lead in time", async (t) => {
+test("a call fails with its original error when no new leader is elected in time", async (t) => {
   const { answered } = waiting([UNSENT, UNSENT, UNSENT, UNSENT], 30);
   const [error] = await answered;
   t.is(error, UNSENT);

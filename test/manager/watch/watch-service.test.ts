@@ -256,7 +256,7 @@ for (const { kind, by, taken, other } of FILTERS) {
   });
 }
 
-test("filters of one entry all hold, entries add up, and an event is told once", async (t) => {
+test("filters within an entry are ANDed, entries are ORed, and each event is sent once", async (t) => {
   const { store, watch } = await newBed(t);
   const watching = watch({
     entries: [
@@ -278,7 +278,7 @@ test("filters of one entry all hold, entries add up, and an event is told once",
   t.deepEqual(await watching.got(2), ["1: 1 task b, 1 task xc, 1 task xd"]);
 });
 
-test("a kind that users made up is a kind of resources", async (t) => {
+test("a user-defined kind is watched as a resource kind", async (t) => {
   const { store, watch } = await newBed(t);
   const watching = watch({ entries: [{ kind: "gpu", action: ALL }] });
   await watching.got(1);

@@ -142,7 +142,7 @@ for (const [text, reason] of REFUSED) {
   });
 }
 
-test("a check finds what other data would lead to, and takes nothing amiss that data may mend", (t) => {
+test("a check finds errors in branches that are not taken, and ignores those that depend on the data", (t) => {
   const check = (text: string, kind?: "sample") => new Template(text).check(DATA, kind);
   for (const text of [
     "{{if .None}}{{.Nope}}{{end}}",
@@ -168,7 +168,7 @@ test("a check finds what other data would lead to, and takes nothing amiss that 
   t.throws(() => check("{{.Labels.nope}}{{.Nope}}", "sample"), { message: /no \.Nope/ });
 });
 
-test("white space without an end costs no time", (t) => {
+test("a very long run of white space is processed quickly", (t) => {
   const text = `${" ".repeat(300_000)}x`.repeat(3);
   t.is(new Template(`${text}{{- .Name}}`).fill(DATA), `${text}default`);
 });

@@ -63,7 +63,7 @@ function payloadOf(write: (writer: MessageWriter) => void): Buffer {
   return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
 }
 
-test("entry: object, bytes, object; and bytes, object, bytes", (t) => {
+test("conntrack entries round-trip in both directions", (t) => {
   fc.assert(
     fc.property(entry, (value) => {
       const bytes = payloadOf((writer) => writeConntrackEntry(writer, value));
@@ -108,7 +108,7 @@ test("a flush says its family, which needs version 1", (t) => {
   t.is(payloadOf((writer) => writeConntrackFlush(writer, AF_INET6)).toString("hex"), "0a010000");
 });
 
-test("tuples in words", (t) => {
+test("a tuple is formatted as text", (t) => {
   t.is(describeTuple(udp), "udp 10.0.0.2:40000 → 10.9.9.9:53");
   t.is(describeTuple({ source: "10.0.0.2", destination: "10.0.0.3", protocol: 47 }), "protocol 47 10.0.0.2 → 10.0.0.3");
 });

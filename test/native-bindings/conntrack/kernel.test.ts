@@ -143,7 +143,7 @@ kernelTest("a flush by mark, by family, of all", NEEDS, (t) => {
   );
 });
 
-test("looking for entries that keep coming is bounded, and says what was left", (t) => {
+test("deleting entries that keep reappearing is bounded, and reports how many are left", (t) => {
   const looks: number[] = [];
   class Endless extends ConntrackSocket {
     override entries(): ConntrackEntry[] {

@@ -40,7 +40,7 @@ test("probes have distinct names", (t) => {
   t.is(new Set(features.FEATURES.map((feature) => feature.name)).size, features.FEATURES.length);
 });
 
-test("probes leave nothing behind: no link, no namespace, no open descriptor, the thread at home", (t) => {
+test("probes leak no link, namespace or descriptor, and restore the thread's namespace", (t) => {
   features.bridgeFeature.probe();
   const state = () => {
     using socket = RouteSocket.open();
@@ -56,7 +56,7 @@ test("probes leave nothing behind: no link, no namespace, no open descriptor, th
   t.deepEqual(state(), before);
 });
 
-test("what stands in the way is the reason", (t) => {
+test("a failed probe reports the error's message as its reason", (t) => {
   const broken = scratchProbe("x", "1.0", "x", () => {
     throw new Error("add flux capacitor: unknown device type");
   });

@@ -47,7 +47,7 @@ kernelTest("services and destinations are made, set, read back and deleted", { n
   });
 });
 
-kernelTest("each operation is refused on its own, in words", { needs: ["ipvs"] }, (t) => {
+kernelTest("each operation of a batch fails separately, with an error that describes it", { needs: ["ipvs"] }, (t) => {
   inNamespaceWithIpvs((socket) => {
     const destination = masqueradedDestination("10.0.0.5", 1);
     const refused = socket.write([

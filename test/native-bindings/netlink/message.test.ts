@@ -140,7 +140,7 @@ test("a payload that is too short for its type is refused", (t) => {
   }
 });
 
-test("an error's text and place are those of the kernel, whether the request comes along or not", (t) => {
+test("an extended ack's text and offset are parsed, whether or not it echoes the request", (t) => {
   const request = Buffer.alloc(22, 7);
   request.writeUInt32LE(22, 0);
   const texts = Buffer.from("0a0001006e6f2077617900000800020018000000", "hex");

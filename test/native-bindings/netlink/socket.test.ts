@@ -63,7 +63,7 @@ test("the error of a dump's end is the kernel's", (t) => {
   t.is(error.code, "ENODEV");
 });
 
-test("answers to others are passed over", (t) => {
+test("replies to other requests are ignored", (t) => {
   const kernel = new ScriptedKernel(([request]) => [
     item(request!.sequence - 1, 9),
     done(request!.sequence - 1),
@@ -130,7 +130,7 @@ test("a wait cut short by a signal goes on", (t) => {
   t.is(waits, 3);
 });
 
-test("a datagram larger than the buffer is not read as a part", (t) => {
+test("a datagram larger than the buffer is an error instead of being truncated", (t) => {
   const socket = new NetlinkSocket({
     fd: -1,
     portId: 1,

@@ -164,7 +164,7 @@ kernelTest("an exclusive addition of what is there fails; a plain one does not",
   t.is(error?.code, "EEXIST");
 });
 
-kernelTest("rules go where they are told", (t) => {
+kernelTest("rules are added at the requested position", (t) => {
   const rule = (mark: number, position?: bigint) => ({
     ...T,
     chain: "c",
@@ -248,7 +248,7 @@ kernelTest("a finished batch takes nothing more", (t) => {
   });
 });
 
-kernelTest("sockets that have just removed something close later, and work until then elsewhere", (t) => {
+kernelTest("hundreds of sockets with a deferred close do not disturb another socket", (t) => {
   for (let round = 0; round < 300; round++) {
     using other = inNamespace(namespace, () => NftSocket.open());
     other.commit(new NftBatch().addTable(T).deleteTable(T));

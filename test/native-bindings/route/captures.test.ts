@@ -142,7 +142,7 @@ for (const [name, operation] of Object.entries(OPERATIONS)) {
   });
 }
 
-test("route_get", (t) => {
+test("a route lookup is encoded like the captured request", (t) => {
   const [theirs] = parseMessages(Buffer.from(capture("route_get").request_hex, "hex"));
   const ours = written((writer) => {
     writer.begin(rt.RTM_GETROUTE, 0);
@@ -186,7 +186,7 @@ for (const [name, code, text, offset] of REFUSALS) {
   });
 }
 
-test("answers that the kernel gave", (t) => {
+test("captured replies of the kernel are parsed", (t) => {
   const replies = (name: string) => capture(name).reply_hex.flatMap((hex) => parseMessages(Buffer.from(hex, "hex")));
   t.deepEqual(parseFdbEntry(replies("fdb_dump")[0]!.payload), {
     linkIndex: 6,

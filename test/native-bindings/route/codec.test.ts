@@ -86,7 +86,7 @@ function expectedSpec(spec: LinkSpec): Link {
   return spec.kind === "veth" ? { ...link, vethPeer: expectedLink(spec.peer, "") } : link;
 }
 
-test("a link that is asked for reads as it was meant", (t) => {
+test("a link specification round-trips through its message", (t) => {
   fc.assert(
     fc.property(random.linkSpec, (spec) => {
       t.deepEqual(parseLink(payloadOf((writer) => writeLinkSpec(writer, spec))), expectedSpec(spec));
@@ -95,7 +95,7 @@ test("a link that is asked for reads as it was meant", (t) => {
   );
 });
 
-test("options of a bridge's port, told in either place", (t) => {
+test("bridge port options are parsed from IFLA_LINKINFO and from IFLA_PROTINFO", (t) => {
   fc.assert(
     fc.property(random.bridgePortOptions, (options) => {
       const asked = payloadOf((writer) => writeBridgePortChange(writer, 7, options));
@@ -143,7 +143,7 @@ test("sizes of the fixed headers", (t) => {
   t.is(payloadOf((writer) => writeRouteQuery(writer, { destination: "10.0.0.1" })).length, 12 + 8);
 });
 
-test("the scope of a route follows from what it is, unless said", (t) => {
+test("a route's default scope follows from its type and gateway", (t) => {
   const scope = (route: Parameters<typeof writeRoute>[1]) =>
     parseRoute(payloadOf((writer) => writeRoute(writer, route))).scope;
   t.is(scope({ destination: "10.9.9.9/32", type: "local", linkIndex: 1 }), rt.RT_SCOPE_HOST);
@@ -165,7 +165,7 @@ test("a table above 255 stands in its attribute", (t) => {
   t.is(parseRoute(dump).table, 1000);
 });
 
-test("prefixes", (t) => {
+test("prefixes are split into address and length, and malformed ones are rejected", (t) => {
   t.deepEqual(splitPrefix("10.0.1.0/24"), { address: "10.0.1.0", length: 24 });
   t.deepEqual(splitPrefix("::/0"), { address: "::", length: 0 });
   for (const text of ["10.0.1.0", "10.0.1.0/33", "::/129", "10.0.1.0/", "/24", "10.0.1.0/2 4", "x/24"]) {
@@ -173,7 +173,7 @@ test("prefixes", (t) => {
   }
 });
 
-test("addresses that are none do not reach the kernel", (t) => {
+test("malformed addresses are rejected before they reach the kernel", (t) => {
   const bad = [
     (writer: MessageWriter) =>
       writeNeighbour(writer, { linkIndex: 1, address: "10.0.0.300", mac: "02:42:0a:00:01:04" }),

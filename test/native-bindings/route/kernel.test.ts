@@ -99,7 +99,7 @@ kernelTest(
   },
 );
 
-kernelTest("a link's IPv6 settings are told as their files show them", { needs: ["ipv6"] }, (t) => {
+kernelTest("a link's reported IPv6 settings match its sysctl files", { needs: ["ipv6"] }, (t) => {
   inScratch((socket) => {
     socket.execute(nb.addLink({ kind: "veth", name: "port0", peer: { name: "port1" } }));
     const file = (name: string) => `/proc/sys/net/ipv6/conf/port0/${name}`;
@@ -117,7 +117,7 @@ kernelTest("a link's IPv6 settings are told as their files show them", { needs: 
   });
 });
 
-test("addresses: added, told, replaced, removed, and refused in the kernel's words", (t) => {
+test("addresses are added, listed, replaced and removed, and errors carry the kernel's message", (t) => {
   inScratch((socket) => {
     const address = { linkIndex: 1, address: "10.0.1.4", prefixLength: 24, broadcast: "10.0.1.255" };
     socket.execute(nb.addAddress(address));

@@ -46,7 +46,7 @@ function take(monitor: nb.RouteMonitor): readonly nb.ChangeNotice[] {
   return notices;
 }
 
-test("only what was asked for is told", (t) => {
+test("only subscribed kinds of objects are reported", (t) => {
   inNewNetworkNamespace(() => {
     using socket = nb.RouteSocket.open();
     using monitor = nb.RouteMonitor.open(["rule"]);
@@ -56,7 +56,7 @@ test("only what was asked for is told", (t) => {
   });
 });
 
-test("lost notices are an overrun, and what comes after is told again", (t) => {
+test("lost notifications are reported as an overrun, and later ones arrive again", (t) => {
   let answers: (Buffer | Error)[] = [
     datagram(nb.rt.RTM_NEWLINK, 0, 0, Buffer.alloc(16)),
     new NetlinkOverrunError("full"),
@@ -101,7 +101,7 @@ function hex(byte: number): string {
   return byte.toString(16).padStart(2, "0");
 }
 
-test("a Worker that waits leaves the main thread free, and tells what comes", async (t) => {
+test("a monitor in a Worker reports changes without blocking the main thread", async (t) => {
   const route = new URL("../../../native-bindings/route/index.js", import.meta.url).href;
   const namespace = new URL("../../../native-bindings/thread-namespace.js", import.meta.url).href;
   const worker = new Worker(

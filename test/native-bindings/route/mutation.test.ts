@@ -56,7 +56,7 @@ for (const [name, samples, parse] of PARSERS) {
   });
 }
 
-test("no notice of change upsets the monitor", (t) => {
+test("mutated notifications do not crash the monitor", (t) => {
   const count = parseMutants({
     samples: captured,
     parse: (payload) => {

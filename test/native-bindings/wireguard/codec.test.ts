@@ -84,7 +84,7 @@ test("a dump of several messages gives one device, and a peer that is continued 
   );
 });
 
-test("what is asked for a peer is what a kernel would read", (t) => {
+test("an encoded peer change parses back to the same peer", (t) => {
   fc.assert(
     fc.property(fc.uniqueArray(peer, { selector: ({ publicKey }) => publicKey, minLength: 1 }), (peers) => {
       const bytes = message((writer) => {

@@ -74,7 +74,7 @@ function payloadOf({ write }: XfrmOperation): Buffer {
   return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
 }
 
-test("association: object, bytes, object; and bytes, object, bytes", (t) => {
+test("associations round-trip in both directions", (t) => {
   fc.assert(
     fc.property(association, (value) => {
       const bytes = payloadOf(addAssociation(value));
@@ -87,7 +87,7 @@ test("association: object, bytes, object; and bytes, object, bytes", (t) => {
   );
 });
 
-test("policy: object, bytes, object; and bytes, object, bytes", (t) => {
+test("policies round-trip in both directions", (t) => {
   fc.assert(
     fc.property(policy, (value) => {
       const bytes = payloadOf(addPolicy(value));

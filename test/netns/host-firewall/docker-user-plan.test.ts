@@ -62,7 +62,7 @@ for (const [title, found, inUser, inForward] of STATES) {
   });
 }
 
-test("what is not wanted goes whole; a chain that somebody else's rule leads to stays, empty", (t) => {
+test("unwanted rules and their chain are removed; a chain that a foreign rule refers to is only flushed", (t) => {
   const ours = table(FORWARD, ["-j TSWARM-ACCEPT", "-j RETURN"]);
   t.true(compareDockerUser(ours, undefined).every(({ state }) => state === "extra"));
   const removal = [

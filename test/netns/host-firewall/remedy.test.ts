@@ -32,7 +32,7 @@ for (const [keeper, opening, command] of COMMANDS) {
   });
 }
 
-test("a bridge of guests is told from one that leads out of the host", (t) => {
+test("a bridge with only guests is distinguished from one with an uplink", (t) => {
   const link = (index: number, name: string, kind: string, master = 0) => ({ index, name, kind, master });
   const links = [
     link(1, "lo", "loopback"),

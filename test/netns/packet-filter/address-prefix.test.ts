@@ -46,7 +46,7 @@ test("a prefix without another holds exactly the rest of its addresses", (t) => 
   t.pass();
 });
 
-test("containing agrees with the addresses", (t) => {
+test("containsPrefix agrees with a check of the individual addresses", (t) => {
   fc.assert(
     fc.property(anyPrefix, anyPrefix, (outer, inner) => {
       const first = inner.address.readUInt32BE(0);

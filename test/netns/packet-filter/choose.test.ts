@@ -58,7 +58,7 @@ test.serial("without programs the iptables flavours are refused, and a choice th
   });
 });
 
-test.serial("the plain programs count as the flavour that they say they are", (t) => {
+test.serial("the flavour of unsuffixed iptables programs is read from their version", (t) => {
   const plain = join(folder, "plain");
   mkdirSync(plain);
   script(join(plain, "iptables-restore"), 'echo "iptables-restore v1.8.9 (legacy)"');
@@ -74,7 +74,7 @@ test.serial("the plain programs count as the flavour that they say they are", (t
   });
 });
 
-test.serial("a program that fails is told with what it said and the line that it refused", (t) => {
+test.serial("the error of a failed program contains its message and the rejected line", (t) => {
   const failing = join(folder, "failing");
   mkdirSync(failing);
   script(join(failing, "iptables-legacy-restore"), 'echo "iptables-restore: line 2 failed" >&2; exit 1');

@@ -53,7 +53,7 @@ for (const [title, wanted, found, expected] of CASES) {
   });
 }
 
-test("both notations are told", (t) => {
+test("a differing rule is reported with its wanted and its found text", (t) => {
   t.deepEqual(compareByKey([rule("a", "x")], [rule("a", "y")]), [
     { key: "a", state: "different", wanted: "c: x", found: "c: y" },
   ]);

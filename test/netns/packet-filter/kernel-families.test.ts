@@ -11,7 +11,7 @@ test("a kernel with IPv6 gets every rule", (t) => {
   t.deepEqual(splitByKernel(RULES, true), { effective: RULES, moot: [] });
 });
 
-test("a kernel without IPv6 gets none for ip6, and lacks none", (t) => {
+test("on a kernel without IPv6, ip6 rules are skipped and reported as present", (t) => {
   t.deepEqual(splitByKernel(RULES, false), {
     effective: RULES.slice(0, 1),
     moot: [{ key: "b", state: "present", found: "this kernel has no IPv6" }],

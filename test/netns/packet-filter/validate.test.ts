@@ -67,7 +67,7 @@ for (const [change, reason] of BAD) {
   });
 }
 
-test("a key stands once", (t) => {
+test("a duplicate key is refused", (t) => {
   t.throws(() => validateRules([GOOD, GOOD]), { instanceOf: PacketRuleError, message: /good: the key stands twice/ });
 });
 

@@ -8,7 +8,7 @@ import { Explorer } from "./explorer.js";
 const STEPS = 8_000;
 const [FIRST, LAST] = (process.env.EXPLORE_SEEDS ?? "1-50").split("-").map(Number) as [number, number];
 
-test("whatever happens, the promises of figure 3 hold, and once all is well the group goes on", (t) => {
+test("the safety properties of figure 3 hold under random faults, and the group makes progress once they end", (t) => {
   const seen = { elections: 0, applied: 0, crashes: 0, snapshots: 0, reads: 0 };
   for (let seed = FIRST; seed <= LAST; seed++) {
     const explorer = new Explorer(seed);

@@ -12,7 +12,7 @@ const steps = fc.array(
   { maxLength: 200 },
 );
 
-test("a ring that grows is a list that forgets from its head", (t) => {
+test("the growing ring buffer behaves like a FIFO list", (t) => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 9 }),

@@ -165,7 +165,7 @@ test("a page has at least one entry, and no more bytes than allowed", (t) => {
   );
 });
 
-test("where two logs may agree is found a term at a time", (t) => {
+test("the search for a matching index skips a term at a time", (t) => {
   const log = new RaftLog(snapshotAt(2, 1), entries(3, 1, 2, 2, 2, 5, 5), 0, 2);
   t.deepEqual(log.agreementBefore(8, 5), { index: 8, term: 5 });
   t.deepEqual(log.agreementBefore(8, 4), { index: 6, term: 2 });
@@ -175,7 +175,7 @@ test("where two logs may agree is found a term at a time", (t) => {
   t.deepEqual(log.agreementBefore(20, 9), { index: 20, term: 0 });
 });
 
-test("what the storage gives is taken as far as it holds together", (t) => {
+test("stored entries are reconciled with the snapshot and commit index, and gaps are rejected", (t) => {
   const kept = new RaftLog(snapshotAt(4, 2), entries(3, 1, 2, 2), 5, 4);
   t.like(kept, { first: 3, last: 5, committed: 5, applied: 4, persisted: 5 });
   t.is(kept.term(2), undefined);

@@ -13,13 +13,13 @@ function forgetful() {
   return one;
 }
 
-test("a heartbeat that speaks of entries which are not here tells a member what it has lost", (t) => {
+test("a member detects lost entries from a heartbeat whose commit index is beyond its log", (t) => {
   const one = forgetful();
   t.is(one.core.status().lostUpTo, 5);
   t.is(one.core.commit, 0);
 });
 
-test("it does not campaign", (t) => {
+test("a member that has lost entries does not campaign", (t) => {
   const one = forgetful();
   t.deepEqual(ofType(ticks(one, 100).messages, MsgPreVote), []);
   one.core.campaign();
@@ -46,7 +46,7 @@ for (const { what, isGranted, ...log } of CANDIDATES) {
   });
 }
 
-test("once it has all again it is as any other", (t) => {
+test("a member that has recovered its lost entries is a full member again", (t) => {
   const one = forgetful();
   answer(one, from("2", MsgApp, 2, { index: 2, logTerm: 1, entries: entries(3, 2), commit: 5 }));
   t.is(one.core.status().lostUpTo, 5);
@@ -57,7 +57,7 @@ test("once it has all again it is as any other", (t) => {
   t.not(one.core.role, "follower");
 });
 
-test("a leader looks for agreement anew with a follower that denies what it has acknowledged", (t) => {
+test("a leader probes a follower again that rejects entries it had acknowledged", (t) => {
   const one = settledLeader();
   for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
   settle(one);

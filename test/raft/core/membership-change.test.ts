@@ -134,7 +134,7 @@ for (const [name, attempt, message] of REFUSED) {
   test(`refused: ${name}`, (t) => void t.throws(attempt, { instanceOf: InvalidMembershipError, message }));
 }
 
-test("by its transition and its length a change goes simply or jointly", (t) => {
+test("the transition and the number of changes decide between a simple and a joint change", (t) => {
   const { ConfChangeTransitionAuto, ConfChangeTransitionJointImplicit, ConfChangeTransitionJointExplicit } =
     ConfChangeTransition;
   const by = (transition: ConfChangeTransition, text: string) =>
@@ -174,7 +174,7 @@ function attempt(make: () => Membership): Membership | undefined {
   }
 }
 
-test("what comes of a joint change is what a person would write down, one part after the other", (t) => {
+test("a joint change has the result of applying its parts in order", (t) => {
   fc.assert(
     fc.property(anyMembership, anyChanges, (from, changes) => {
       const roles = new Map<string, "voter" | "learner">();
@@ -218,7 +218,7 @@ test("where a simple change is allowed, the joint one comes to the same", (t) =>
   t.pass();
 });
 
-test("every membership comes back from what a snapshot says of it", (t) => {
+test("every membership round-trips through a snapshot's ConfState", (t) => {
   fc.assert(
     fc.property(anyMembership, anyChanges, fc.boolean(), (from, changes, autoLeave) => {
       const joint = attempt(() => enterJoint(from, autoLeave, changes)) ?? from;
@@ -230,7 +230,7 @@ test("every membership comes back from what a snapshot says of it", (t) => {
   t.deepEqual(restoreMembership({ ...confStateOf(NO_MEMBERSHIP), voters: ["10", "9", "10"] }).voters, ["9", "10"]);
 });
 
-test("a change comes back from its entry; the end of a joint configuration takes no room", (t) => {
+test("a change round-trips through its entry, and leaving a joint configuration is encoded as empty", (t) => {
   const v1 = {
     kind: "v1",
     change: { type: ConfChangeAddNode, nodeId: "7", context: Buffer.from("here"), id: "3" },

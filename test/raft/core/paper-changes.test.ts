@@ -60,7 +60,7 @@ const at = (index: number, term: number, voters = ["1", "2", "3"]): SnapshotMeta
 
 const readsOf = ({ readys }: Settled) => readys.flatMap(({ readStates }) => readStates);
 
-test("7: a snapshot takes the place of the log and of the membership, and is promised when it is durable", (t) => {
+test("7: a snapshot replaces the log and the membership, and is acknowledged once it is durable", (t) => {
   const one = member({ logTerms: [1, 1] });
   one.core.step(from("2", MsgSnap, 3, snap(at(5, 2, ["1", "2", "4"]))));
   const ready = one.take()!;
@@ -92,7 +92,7 @@ test("7: what follows a snapshot is applied after it", (t) => {
   );
 });
 
-test("7: who has a snapshot that is not in its state machine does not campaign", (t) => {
+test("7: a member with an unapplied snapshot does not campaign", (t) => {
   const one = member();
   one.core.step(from("2", MsgSnap, 1, snap(at(5, 1))));
   one.take();
@@ -119,7 +119,7 @@ for (const [name, metadata] of IGNORED) {
   });
 }
 
-test("7: a snapshot that the log leads to already only says what is committed", (t) => {
+test("7: a snapshot whose last entry is already in the log only advances the commit index", (t) => {
   const one = member({ logTerms: [1, 1, 1] });
   const [told] = answer(one, from("2", MsgSnap, 1, snap(at(2, 1))));
   t.like(told, { index: 2, reject: false });
@@ -127,7 +127,7 @@ test("7: a snapshot that the log leads to already only says what is committed", 
   t.is(one.core.commit, 2);
 });
 
-test("7: a new member takes a snapshot that is older than its own coming", (t) => {
+test("7: a new member accepts a snapshot from before it was added", (t) => {
   const one = member({ peers: [] });
   one.disk.snapshot = { index: 0, term: 0, confState: votersState([]) };
   one.restart();
@@ -135,7 +135,7 @@ test("7: a new member takes a snapshot that is older than its own coming", (t) =
   t.deepEqual(ticks(one, 40).messages, []);
 });
 
-test("7: a follower that needs what is gone is sent the newest snapshot's metadata, once, if it lives", (t) => {
+test("7: an active follower that needs compacted entries is sent the newest snapshot's metadata once", (t) => {
   const one = settledLeader();
   for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
   settle(one);
@@ -152,7 +152,7 @@ test("7: a follower that needs what is gone is sent the newest snapshot's metada
   t.true(settle(one).messages.every(({ to }) => to === "2"));
 });
 
-test("7: a snapshot is not sent to one that is silent", (t) => {
+test("7: a snapshot is not sent to an inactive follower", (t) => {
   const one = settledLeader({ config: { checkQuorum: true } });
   for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
   settle(one);
@@ -167,7 +167,7 @@ test("7: a snapshot is not sent to one that is silent", (t) => {
   t.is(ofType(settle(one).messages, MsgSnap).length, 1);
 });
 
-test("7: word that a snapshot has arrived, or has not, lets the leader probe again", (t) => {
+test("7: the leader probes again once a snapshot is reported as delivered or failed", (t) => {
   for (const [delivered, next] of [
     [true, 4],
     [false, 2],
@@ -205,7 +205,7 @@ test("6: a change takes effect when it is applied, and the next one must wait fo
   t.like(one.core.proposeMembershipChange(v1(ConfChangeRemoveNode, "3")), { accepted: true });
 });
 
-test("6: a new leader takes no change before it has applied what it came with", (t) => {
+test("6: a new leader rejects membership changes until it has applied the entries of earlier terms", (t) => {
   const one = leader({ logTerms: [1] });
   t.deepEqual(one.core.proposeMembershipChange(v1(ConfChangeAddNode, "4")), {
     accepted: false,
@@ -216,7 +216,7 @@ test("6: a new leader takes no change before it has applied what it came with", 
   t.like(one.core.proposeMembershipChange(v1(ConfChangeAddNode, "4")), { accepted: true });
 });
 
-test("6: a change that does not fit is refused, and is no change where it is applied nevertheless", (t) => {
+test("6: an invalid change is rejected when proposed, and ignored when applied", (t) => {
   const one = settledLeader({ peers: [] });
   for (const change of [v1(ConfChangeRemoveNode, "1"), v1(ConfChangeAddLearnerNode, "1"), v2(0)]) {
     t.deepEqual(one.core.proposeMembershipChange(change), { accepted: false, reason: "membership-change-invalid" });
@@ -225,7 +225,7 @@ test("6: a change that does not fit is refused, and is no change where it is app
   t.deepEqual(one.core.applyMembershipChange(undefined), votersState(["1"]));
 });
 
-test("6: a leader that is removed leads until that is applied, and goes", (t) => {
+test("6: a removed leader steps down once its removal is applied", (t) => {
   const one = settledLeader();
   one.core.proposeMembershipChange(v1(ConfChangeRemoveNode, "1"));
   settle(one);
@@ -256,7 +256,7 @@ test("6: to remove a member may commit what the others have already", (t) => {
   t.is(one.core.commit, 3);
 });
 
-test("thesis 4.2.1: a learner gets every entry and counts for nothing", (t) => {
+test("thesis 4.2.1: a learner receives every entry and does not count towards the quorum", (t) => {
   const one = settledLeader({ peers: ["2", "3"], learners: ["3"] });
   one.core.propose(Buffer.from("x"));
   t.deepEqual(
@@ -342,7 +342,7 @@ test("thesis 3.10: a leader takes no proposals, brings the target up to date, an
   );
 });
 
-test("thesis 3.10: who is told to campaigns at once, asks nobody first, and says on whose behalf", (t) => {
+test("thesis 3.10: MsgTimeoutNow starts an election at once, without PreVote and marked as a transfer", (t) => {
   const one = member({ config: { preVote: true, checkQuorum: true } });
   answer(one, from("2", MsgHeartbeat, 1));
   const asked = answer(one, from("2", MsgTimeoutNow, 1));
@@ -366,7 +366,7 @@ test("thesis 3.10: a transfer that takes an election timeout is abandoned", (t) 
   t.like(one.core.propose(Buffer.from("x")), { accepted: true });
 });
 
-test("a transfer to somebody else takes the place of the one before; who is removed is no target any more", (t) => {
+test("a new leadership transfer replaces the pending one, and removing the target aborts it", (t) => {
   const one = settledLeader();
   one.core.transferLeadership("2");
   one.core.transferLeadership("3");
@@ -417,7 +417,7 @@ test("thesis 6.4: heartbeats that nobody waits for confirm nothing, and neither 
   t.is(readsOf(settle(one)).length, 1);
 });
 
-test("thesis 6.4: a follower asks its leader, whatever the term, and a leader that is one no more answers nobody", (t) => {
+test("thesis 6.4: a follower forwards reads to its leader in any term, and a deposed leader answers none", (t) => {
   const follower = member();
   t.false(follower.core.readIndex(Buffer.from("a")));
   answer(follower, from("2", MsgHeartbeat, 1));

@@ -70,7 +70,7 @@ test("5.2: a follower that hears of nobody for an election timeout campaigns: ne
   );
 });
 
-test("5.2: to give a vote resets the election timer", (t) => {
+test("5.2: granting a vote resets the election timer", (t) => {
   const one = member();
   ticks(one, 9);
   t.like(answer(one, from("2", MsgVote, 1))[0], { reject: false });
@@ -80,7 +80,7 @@ test("5.2: to give a vote resets the election timer", (t) => {
   t.is(one.core.role, "candidate");
 });
 
-test("5.2: to refuse a vote does not", (t) => {
+test("5.2: rejecting a vote does not reset the election timer", (t) => {
   const one = member({ logTerms: [1], term: 1, vote: "3" });
   ticks(one, 9);
   t.like(answer(one, from("2", MsgVote, 1, { index: 1, logTerm: 1 }))[0], { reject: true });
@@ -235,7 +235,7 @@ for (const [vote, candidate, granted] of VOTES) {
   });
 }
 
-test("5.2: who has a leader in this term votes for nobody else", (t) => {
+test("5.2: a member that knows the leader of its term votes for no other", (t) => {
   const one = member();
   answer(one, from("2", MsgHeartbeat, 1));
   t.like(answer(one, from("3", MsgVote, 1))[0], { reject: true });
@@ -295,7 +295,7 @@ test("figure 2: a candidate's own vote counts when it is durable, and not for an
   t.like(one.core, { role: "leader", term: 2 });
 });
 
-test("thesis 9.6: who asks first keeps its term and its vote", (t) => {
+test("thesis 9.6: a pre-candidate keeps its term and its vote", (t) => {
   const one = member({ term: 4, vote: "2", config: { preVote: true } });
   const { messages, readys } = ticks(one, 10);
   t.like(one.core, { role: "pre-candidate", term: 4 });
@@ -311,21 +311,21 @@ test("thesis 9.6: who asks first keeps its term and its vote", (t) => {
   t.like(one.core, { role: "candidate", term: 5 });
 });
 
-test("thesis 9.6: a promise for an election that did not come does not count", (t) => {
+test("thesis 9.6: a stale pre-vote is not counted", (t) => {
   const one = member({ term: 4, config: { preVote: true } });
   ticks(one, 10);
   one.core.step(from("2", MsgPreVoteResp, 4));
   t.is(one.core.role, "pre-candidate");
 });
 
-test("thesis 9.6: to be asked first changes nothing at who is asked, and binds nobody", (t) => {
+test("thesis 9.6: granting a pre-vote changes no state and does not bind the voter", (t) => {
   const one = member({ term: 4 });
   for (const peer of ["2", "3"])
     t.like(answer(one, from(peer, MsgPreVote, 5))[0], { type: MsgPreVoteResp, term: 5, reject: false });
   t.deepEqual(one.disk.hardState, { term: 4, vote: NOBODY, commit: 0 });
 });
 
-test("thesis 9.6: whoever asks for a term that is over is told the present one", (t) => {
+test("thesis 9.6: a pre-vote request for an old term is answered with the current term", (t) => {
   t.like(answer(member({ term: 4 }), from("2", MsgPreVote, 3))[0], { type: MsgPreVoteResp, term: 4, reject: true });
   const asking = member({ term: 2, config: { preVote: true } });
   ticks(asking, 10);
@@ -363,7 +363,7 @@ test("thesis 6.2: a leader that hears of no majority for an election timeout lea
   t.like(one.core, { role: "follower", leader: NOBODY, term: 1 });
 });
 
-test("a member that does not know of its membership, has been removed, or learns, never campaigns", (t) => {
+test("a member without a membership, a removed member and a learner never campaign", (t) => {
   for (const voters of [[], ["2", "3"]]) {
     const one = member();
     one.disk.snapshot = {

@@ -181,7 +181,7 @@ for (const [own, index, logTerm, sent, result] of FOLLOWERS) {
   });
 }
 
-test("5.3: a follower promises to have an entry when its disk has it", (t) => {
+test("5.3: a follower acknowledges an entry once it is durable", (t) => {
   const one = member();
   one.core.step(from("2", MsgApp, 1, { entries: entries(1, 1) }));
   const ready = one.take()!;
@@ -208,7 +208,7 @@ test("5.3: nothing is committed at a follower beyond what the append covers", (t
   t.is(one.core.commit, 2);
 });
 
-test("5.3: a leader that is refused goes back to where the follower's log may agree, and asks there", (t) => {
+test("5.3: after a rejected append the leader probes where the follower's log may match", (t) => {
   // Terms as in the example of etcd's own comment: by the follower's hint and by its own log each side skips a term at a time.
   const one = leader({ logTerms: [1, 3, 3, 3, 5, 5, 5, 5, 5], term: 5 });
   one.core.step(from("2", MsgAppResp, 6, { reject: true, index: 9, rejectHint: 6, logTerm: 2 }));
@@ -223,7 +223,7 @@ test("5.3: a leader that is refused goes back to where the follower's log may ag
   t.deepEqual(settle(one).messages, []);
 });
 
-test("5.3: a refusal that was overtaken by what has arrived is ignored", (t) => {
+test("5.3: a stale rejection is ignored", (t) => {
   const one = settledLeader();
   for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
   settle(one);
@@ -265,7 +265,7 @@ test("a probed follower gets one append at a time, and a heartbeat's answer lets
   t.deepEqual(settle(one).messages.map(brief), [{ to: "2", after: "0.0", entries: "1.1 2.1", commit: 0 }]);
 });
 
-test("a follower in step gets appends ahead of its answers, up to the limits of what is on its way", (t) => {
+test("appends to a replicating follower are pipelined up to the in-flight limits", (t) => {
   const one = settledLeader({ config: { maxInflightMessages: 3, maxMessageBytes: 20 } });
   for (const data of ["a", "b", "c", "d", "e"]) one.core.propose(Buffer.from(data));
   const sent = (messages: readonly Message[]) =>
@@ -306,7 +306,7 @@ test("a heartbeat commits no more than what the follower is known to have", (t) 
   );
 });
 
-test("no more than the limit is proposed and not committed; one always gets in", (t) => {
+test("uncommitted proposals are limited, but a single one is always accepted", (t) => {
   const one = settledLeader({ config: { maxUncommittedBytes: 10, maxEntryBytes: 30 } });
   t.deepEqual(one.core.propose(Buffer.alloc(31)), { accepted: false, reason: "too-large" });
   t.like(one.core.propose(Buffer.alloc(30)), { accepted: true });

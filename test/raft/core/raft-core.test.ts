@@ -58,7 +58,7 @@ test("Readys are numbered from 1; what one hands out is never changed, and comes
   t.deepEqual(structuredClone({ ...second, entries: second.entries.length }), copy);
 });
 
-test("a commit that moves alone need not last", (t) => {
+test("a change of only the commit index needs no sync", (t) => {
   const one = settledLeader();
   one.core.propose(Buffer.from("x"));
   settle(one);
@@ -66,7 +66,7 @@ test("a commit that moves alone need not last", (t) => {
   t.like(one.take(), { mustSync: false, hardState: { term: 1, vote: "1", commit: 2 }, entries: [] });
 });
 
-test("lazily told, a commit goes with the next entries, or when the shell says so", (t) => {
+test("with lazyCommit the commit index is sent with the next entries, or on request", (t) => {
   const one = settledLeader({ config: { lazyCommit: true } });
   one.core.propose(Buffer.from("x"));
   settle(one);
@@ -90,7 +90,7 @@ test("lazily told, a commit goes with the next entries, or when the shell says s
   t.false(one.core.hasReady());
 });
 
-test("lazily told or not, a membership change that is committed is told at once: its leader may be gone next", (t) => {
+test("the commit of a membership change is sent at once even with lazyCommit, since the leader may step down", (t) => {
   const one = settledLeader({ config: { lazyCommit: true } });
   const change = { type: ConfChangeType.ConfChangeRemoveNode, nodeId: "3", id: "0", context: Buffer.alloc(0) };
   t.true(one.core.proposeMembershipChange({ kind: "v1", change }).accepted);
@@ -99,7 +99,7 @@ test("lazily told or not, a membership change that is committed is told at once:
   t.like(one.take()!.messages.map(brief)[0], { type: MsgApp, to: "2", commit: 2 });
 });
 
-test("a role and a leader are told when they change", (t) => {
+test("a Ready reports the role and the leader when they change", (t) => {
   const one = member();
   answer(one, from("2", MsgHeartbeat, 1));
   one.core.step(from("2", MsgHeartbeat, 1));
@@ -108,7 +108,7 @@ test("a role and a leader are told when they change", (t) => {
   t.deepEqual(one.take()!.softState, { role: "follower", leader: "3" });
 });
 
-test("writes that end out of turn, or were never handed out, are a fault of the shell", (t) => {
+test("advancing beyond what was handed out throws, while batched or repeated reports are accepted", (t) => {
   const one = settledLeader({ peers: [] });
   one.core.propose(Buffer.from("x"));
   const { sequence } = one.take()!;
@@ -132,7 +132,7 @@ test("committed entries come in pages", (t) => {
   );
 });
 
-test("a settings mistake is told at the start", (t) => {
+test("an invalid configuration is rejected at the start", (t) => {
   const start = (config: object) => () =>
     new RaftCore(
       { ...CONFIG, id: "1", ...config },
@@ -150,7 +150,7 @@ test("a settings mistake is told at the start", (t) => {
   t.throws(start({ readOnly: "lease" }), { message: /check of the quorum/ });
 });
 
-test("the status tells all of a member, and of a leader's followers", (t) => {
+test("the status describes the member and, on a leader, its followers", (t) => {
   const one = settledLeader({ peers: ["2"], learners: [] });
   one.core.propose(Buffer.from("x"));
   settle(one);

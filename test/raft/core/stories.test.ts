@@ -19,7 +19,7 @@ for (const file of readdirSync(FOLDER)
   });
 }
 
-test("a story that goes otherwise is noticed", (t) => {
+test("a scenario that deviates from its expectations is detected", (t) => {
   const story = "members a\na campaigns\na works\n  nothing at all happens\n";
   t.notDeepEqual(tell(story), story);
   t.throws(() => tell("members a\nexpect a leads\n"), { message: /line 2, "expect a leads": it is "follower"/ });

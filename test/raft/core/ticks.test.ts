@@ -5,7 +5,7 @@ import { from, member, settledLeader, ticks } from "./one-member.js";
 
 const { MsgHeartbeat } = MessageType;
 
-test("a follower waits as long as it is told to now, and not as long as before", (t) => {
+test("a changed election timeout takes effect on a follower", (t) => {
   const one = member({ config: { electionTicks: 10, heartbeatTicks: 1, random: () => 0 } });
   one.core.step(from("2", MsgHeartbeat, 1));
   one.core.setTicks({ electionTicks: 30, heartbeatTicks: 2 });
@@ -15,7 +15,7 @@ test("a follower waits as long as it is told to now, and not as long as before",
   t.not(one.core.role, "follower");
 });
 
-test("a leader beats as often as it is told to now", (t) => {
+test("a changed heartbeat interval takes effect on a leader", (t) => {
   const one = settledLeader();
   const beats = () => one.take()?.messages.filter(({ type }) => type === MsgHeartbeat).length ?? 0;
   one.core.setTicks({ electionTicks: 30, heartbeatTicks: 3 });
@@ -26,7 +26,7 @@ test("a leader beats as often as it is told to now", (t) => {
   t.deepEqual(sent, [0, 0, 2]);
 });
 
-test("an election takes longer than a heartbeat, or nothing changes", (t) => {
+test("an election timeout that does not exceed the heartbeat interval is rejected", (t) => {
   const one = member({ config: { electionTicks: 10, heartbeatTicks: 1, random: () => 0 } });
   for (const wrong of [
     { electionTicks: 3, heartbeatTicks: 3 },

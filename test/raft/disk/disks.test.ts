@@ -89,7 +89,7 @@ test("in a folder only the owner can read, and nothing half-made stays behind", 
     t.true((await stat(join(folder, "log", "a"))).blocks > 0);
   }));
 
-test("errors of a folder say what was tried, where, and the system's word", (t) =>
+test("disk errors name the operation, the path and the system's error code", (t) =>
   inFolder(async (folder) => {
     const disk = new FolderDisk(folder);
     const error = await t.throwsAsync(disk.open("x.wal"), { instanceOf: DiskError });
@@ -158,7 +158,7 @@ test("a write is torn between sectors, never within one", async (t) => {
   t.true(seen.size > 8);
 });
 
-test("names may be lost one by one", async (t) => {
+test("unsynced directory entries can be lost individually", async (t) => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 40; seed++) {
     const random = seeded(seed);
@@ -173,7 +173,7 @@ test("names may be lost one by one", async (t) => {
   t.deepEqual([...seen].sort(), ["ab", "ac", "b", "c"]);
 });
 
-test("a life that is over can do nothing any more", async (t) => {
+test("after a simulated power failure every operation fails", async (t) => {
   const disk = new MemoryDisk();
   const life = new FaultyDisk(disk, { random: seeded(1), powerFailsAfter: 2 });
   const file = await life.create("a", 10);
@@ -203,7 +203,7 @@ test("a delayed write may have happened when the process is killed meanwhile; on
   t.deepEqual([...seen].sort(), ["\0", "x"]);
 });
 
-test("a disk of limited size is full when it is", async (t) => {
+test("a disk of limited size runs out of space at its limit", async (t) => {
   const disk = new FaultyDisk(new MemoryDisk(), { random: seeded(1), capacityBytes: 1000 });
   const file = await disk.create("a", 900);
   await failsWith(t, "no-space", disk.create("b", 200));

@@ -82,7 +82,7 @@ test("heartbeats do not wait behind a leader's disk", async (t) => {
   await cluster.end();
 });
 
-test("a leader whose disk hangs gives way after a while", async (t) => {
+test("a leader whose disk hangs transfers leadership after a timeout", async (t) => {
   const disks = new FaultyDisks();
   const cluster = await three(disks);
   const first = cluster.leader!;
@@ -99,7 +99,7 @@ test("a leader whose disk hangs gives way after a while", async (t) => {
   await cluster.end();
 });
 
-test("a listener that fails keeps nobody from anything", async (t) => {
+test("a listener that throws affects nothing else", async (t) => {
   const cluster = await TestCluster.of(3);
   const first = cluster.leader!;
   for (const { node } of cluster.members.values()) {

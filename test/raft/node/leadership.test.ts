@@ -20,7 +20,7 @@ test("a leader is announced once it has applied all that came before its term", 
   await cluster.end();
 });
 
-test("who learns of a leader is leaderless no more, before the next tick too", async (t) => {
+test("the leaderless time is reset as soon as a leader is known, before the next tick", async (t) => {
   const cluster = await TestCluster.of(3);
   const old = cluster.leader!;
   const seen: { readonly hasLeader: boolean; readonly leaderlessMs: number }[] = [];
@@ -105,7 +105,7 @@ test("without a quorum nothing is acknowledged; when it returns all goes on", as
   await cluster.end();
 });
 
-test("a proposal that the next leader commits is acknowledged to who made it, and comes with what belongs to it", async (t) => {
+test("a proposal that the next leader commits is acknowledged, and applied with its local data", async (t) => {
   const cluster = await TestCluster.of(3);
   const leader = cluster.leader!;
   await cluster.agree(t);
@@ -123,7 +123,7 @@ test("a proposal that the next leader commits is acknowledged to who made it, an
   await cluster.end();
 });
 
-test("a proposal whose place another entry has taken is known not to have happened", async (t) => {
+test("a proposal that another entry has overwritten is reported as having had no effect", async (t) => {
   const cluster = await TestCluster.of(3);
   const leader = cluster.leader!;
   await cluster.agree(t);
@@ -139,7 +139,7 @@ test("a proposal whose place another entry has taken is known not to have happen
   await cluster.end();
 });
 
-test("a proposal that is given up for unknown and committed later still comes with what belongs to it", async (t) => {
+test("a proposal that is committed after its outcome was reported as unknown still has its local data", async (t) => {
   const cluster = await TestCluster.of(3);
   const leader = cluster.leader!;
   await cluster.agree(t);
@@ -154,7 +154,7 @@ test("a proposal that is given up for unknown and committed later still comes wi
   await cluster.end();
 });
 
-test("leadership goes to the one that is named, or to any", async (t) => {
+test("leadership is transferred to the named member, or to any when none is named", async (t) => {
   const cluster = await TestCluster.of(3);
   const first = cluster.leader!;
   const second = cluster.others(first)[1]!;
@@ -165,7 +165,7 @@ test("leadership goes to the one that is named, or to any", async (t) => {
   await cluster.end();
 });
 
-test("a leader that stops hands over first: nobody waits for an election", async (t) => {
+test("a stopping leader transfers leadership first, so that no election timeout is needed", async (t) => {
   const cluster = await TestCluster.of(3);
   const first = cluster.leader!;
   const fate = first.node.propose(Buffer.from("last words"), "last words");

@@ -80,7 +80,7 @@ test("one that was removed while it was down is told when it comes back", async 
   await cluster.end();
 });
 
-test("the leader that is to remove itself hands over, and the next one removes it", async (t) => {
+test("a leader that is asked to remove itself transfers leadership, and its successor removes it", async (t) => {
   const cluster = await TestCluster.of(3);
   const first = cluster.leader!;
   const error = await t.throwsAsync(cluster.outcome(first.node.removeMember(first.node.id)));
@@ -124,7 +124,7 @@ test("no member is removed when the rest would have no quorum, unless by force",
   await cluster.end();
 });
 
-test("who leads since a moment ago waits to hear of the others before it says who can go", async (t) => {
+test("a new leader waits to hear from its peers before it decides whether a member can be removed", async (t) => {
   const cluster = await TestCluster.of(3);
   const first = cluster.leader!;
   const [second, third] = cluster.others(first);
@@ -138,7 +138,7 @@ test("who leads since a moment ago waits to hear of the others before it says wh
   await cluster.end();
 });
 
-test("the last member stays", async (t) => {
+test("the last member cannot be removed", async (t) => {
   const cluster = await TestCluster.of(1);
   const { node } = cluster.get("a");
   t.false(node.canRemove(node.id));
@@ -213,7 +213,7 @@ test("a member that comes back at another address is found there by all", async 
   await cluster.end();
 });
 
-test("a leader of its own that comes back elsewhere says so in the log", async (t) => {
+test("a single member that restarts at another address records it in the log", async (t) => {
   const cluster = await TestCluster.of(1);
   cluster.kill("a");
   const { node } = await cluster.start("a", { kind: "restart" }, "elsewhere");
@@ -246,7 +246,7 @@ test("without learners a joiner votes at once, as SwarmKit has it", async (t) =>
   await cluster.end();
 });
 
-test("while a voter that never came is missing, no further one is taken in that votes at once", async (t) => {
+test("no further voter is added while one that never started is unreachable", async (t) => {
   const cluster = new TestCluster({ learnersFirst: false });
   await cluster.begin("a");
   await cluster.join("b");

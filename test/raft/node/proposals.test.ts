@@ -2,7 +2,7 @@ import test from "ava";
 import { Proposals } from "../../../src/raft/node/proposals.js";
 import { TestCluster } from "./test-cluster.js";
 
-test("a member that leads again gives up what it proposed in an earlier term and never got back", async (t) => {
+test("a re-elected leader rejects its unapplied proposals of an earlier term", async (t) => {
   const proposals = new Proposals<string>();
   const lost = proposals.add(7, 2, "lost");
   const kept = proposals.add(9, 4, "kept");
@@ -13,7 +13,7 @@ test("a member that leads again gives up what it proposed in an earlier term and
   await kept;
 });
 
-test("one that was proposed at the same place in both terms is given up only in the earlier", async (t) => {
+test("of two proposals at the same index, only that of the earlier term is rejected", async (t) => {
   const proposals = new Proposals<string>();
   const lost = proposals.add(7, 2, "lost");
   const kept = proposals.add(7, 4, "kept");
@@ -25,7 +25,7 @@ test("one that was proposed at the same place in both terms is given up only in 
   await kept;
 });
 
-test("managers 150 ms apart write as much as the distance lets those who wait", async (t) => {
+test("with a round trip of 150 ms, each concurrent client commits about one write per round trip", async (t) => {
   const cluster = await TestCluster.of(3, { electionTicks: 20 });
   const [roundTripMs, inFlight, spanMs] = [150, 64, 6000];
   cluster.board.delayMs = roundTripMs / 2;

@@ -25,7 +25,7 @@ test("reads of one turn share one round", async (t) => {
   await cluster.end();
 });
 
-test("a deposed leader that does not know it answers no read with what is old", async (t) => {
+test("a leader that does not know it was deposed serves no stale read", async (t) => {
   const cluster = await TestCluster.of(3);
   const old = cluster.leader!;
   await cluster.write("old");
@@ -92,7 +92,7 @@ for (let seed = 1; seed <= 10; seed++) {
   });
 }
 
-test("whoever waits for an index is told when it is applied, or that it takes too long", async (t) => {
+test("waiting for an index resolves when it is applied, or times out", async (t) => {
   const cluster = await TestCluster.of(3);
   const leader = cluster.leader!;
   const follower = cluster.others(leader)[0]!;

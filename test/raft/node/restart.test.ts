@@ -2,7 +2,7 @@ import test from "ava";
 import { RaftStartError } from "../../../src/raft/node/boot.js";
 import { TestCluster } from "./test-cluster.js";
 
-test("a single member has all again after a restart, and leads at once", async (t) => {
+test("a single member recovers its state after a restart, and leads at once", async (t) => {
   const cluster = await TestCluster.of(1);
   for (const value of ["one", "two"]) await cluster.write(value);
   const { id } = cluster.get("a").node;
@@ -50,7 +50,7 @@ test("there is nothing to restart, or to force, without a log", async (t) => {
   }
 });
 
-test("the log of another node is not taken up", async (t) => {
+test("the log of another node is rejected", async (t) => {
   const cluster = await TestCluster.of(1);
   cluster.kill("a");
   cluster.moveDisk("a", "b");
@@ -93,7 +93,7 @@ for (const snapshotEntries of [10, 10_000]) {
   });
 }
 
-test("what a survivor does not know to be committed stays: it may have been acknowledged", async (t) => {
+test("force-new-cluster keeps entries not known to be committed, since they may have been acknowledged", async (t) => {
   const cluster = await TestCluster.of(3);
   const leader = cluster.leader!;
   const survivor = cluster.others(leader)[0]!;

@@ -45,11 +45,11 @@ for (const { what, followers = [], lowestByBytes = 1, snapshotIndex = 10_000, fi
   });
 }
 
-test("nothing has to stay", (t) => {
+test("limits of zero retain no entries", (t) => {
   t.is(keepFrom(10, "1", [], { keepEntries: 0, keepEntriesForFollowers: 0, keepBytes: 0 }, 1), 11);
 });
 
-test("sizes tell how far back so many bytes reach", (t) => {
+test("entry sizes determine the oldest index within a byte limit", (t) => {
   const sizes = new EntrySizes(LIMITS);
   for (let index = 1; index <= 5000; index++) sizes.add(index, 10);
   t.is(sizes.lowestWithin(100), 4991);

@@ -46,7 +46,7 @@ for (const [what, entry] of SENSELESS) {
   });
 }
 
-test("members come, move and go", (t) => {
+test("members are added, change their address and are removed", (t) => {
   const roster = rosterOf("1");
   roster.apply(change(1, ConfChangeAddLearnerNode, "2"));
   t.is(roster.byNode("node-2")?.addr, "at-2");
@@ -70,7 +70,7 @@ const changesOf = (entries: readonly Entry[]) =>
     return [type, nodeId];
   });
 
-test("by force the others go, in a term of its own, all of it committed", (t) => {
+test("force-new-cluster removes the other members by committed entries of a new term", (t) => {
   const batch = forcedAppend(SELF, foundation("1", "2", "3"), [change(11, ConfChangeAddNode, "4")], HARD);
   t.deepEqual(changesOf(batch.entries), [
     [ConfChangeRemoveNode, "2"],
@@ -88,7 +88,7 @@ test("by force the others go, in a term of its own, all of it committed", (t) =>
   t.deepEqual(batch.hardState, { term: 6, vote: "0", commit: 14 });
 });
 
-test("by force a learner votes first, and says where it is", (t) => {
+test("force-new-cluster first promotes a surviving learner, with its current address", (t) => {
   const learner: SnapshotMembership = { ...foundation("1", "2"), confState: { ...voters("2"), learners: ["1"] } };
   const first = forcedAppend(SELF, learner, [], HARD).entries;
   t.deepEqual(changesOf(first), [
@@ -99,7 +99,7 @@ test("by force a learner votes first, and says where it is", (t) => {
   t.deepEqual(changesOf(moved), [[ConfChangeUpdateNode, "1"]]);
 });
 
-test("by force a removal that nobody knows to be agreed on is overwritten; one that is stands", (t) => {
+test("force-new-cluster overwrites the survivor's uncommitted removal, but not a committed one", (t) => {
   const entries = [change(11, ConfChangeRemoveNode, "1"), change(12, ConfChangeAddNode, "5")];
   const batch = forcedAppend(SELF, foundation("1", "2"), entries, HARD);
   t.deepEqual(
@@ -110,7 +110,7 @@ test("by force a removal that nobody knows to be agreed on is overwritten; one t
   t.throws(() => forcedAppend(SELF, foundation("1", "2"), entries, { ...HARD, commit: 11 }), { message: /removed/ });
 });
 
-test("the leader's word that this member was removed counts, one other's does not, most others' do", (t) => {
+test("a removal notice is believed from the leader or a majority of peers, not from a single peer", (t) => {
   const peers = ["2", "3", "4", "5"];
   t.true(new RemovalNotices().told("2", "2", peers));
   t.true(new RemovalNotices().told(undefined, "2", peers));

@@ -8,7 +8,7 @@ async function writeMany(cluster: TestCluster, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await cluster.write(`value ${i}`);
 }
 
-test("a snapshot is made after so many entries, and the log before it goes", async (t) => {
+test("a snapshot is made after the configured number of entries, and the log is compacted", async (t) => {
   const cluster = await TestCluster.of(1, SMALL);
   await writeMany(cluster, 50);
   const { machine, log } = cluster.get("a").node.status();
@@ -26,7 +26,7 @@ test("a snapshot is made after so many entries, and the log before it goes", asy
   await cluster.end();
 });
 
-test("a snapshot is made after so many bytes", async (t) => {
+test("a snapshot is made after the configured number of bytes", async (t) => {
   const cluster = await TestCluster.of(1, { snapshotBytes: 10_000 });
   const { node } = cluster.get("a");
   await cluster.write("x".repeat(4000));
@@ -36,7 +36,7 @@ test("a snapshot is made after so many bytes", async (t) => {
   await cluster.end();
 });
 
-test("a snapshot on demand says what it took; asked for again there is nothing to do", async (t) => {
+test("a snapshot on demand reports its cost, and repeating it is a no-op", async (t) => {
   const cluster = await TestCluster.of(1);
   await writeMany(cluster, 5);
   const { node } = cluster.get("a");
@@ -67,7 +67,7 @@ test("a follower that is too far behind gets a snapshot, and then the log", asyn
   await cluster.end();
 });
 
-test("a follower that is a little behind needs none", async (t) => {
+test("a follower that is slightly behind needs no snapshot", async (t) => {
   const cluster = await TestCluster.of(3, { ...SMALL, keepEntriesForFollowers: 1000 });
   await writeMany(cluster, 30);
   await cluster.agree(t);

@@ -85,7 +85,7 @@ test("a clock that is set back stops nothing", (t) => {
   t.true(clock.dueInMs! <= 100);
 });
 
-test("another tick length counts at once; a stopped ticker is still", (t) => {
+test("a new tick length takes effect at once, and a stopped ticker does not tick", (t) => {
   const { clock, ticker, ticks } = ticking();
   ticker.setTickMs(1000);
   t.is(clock.dueInMs, 1000);

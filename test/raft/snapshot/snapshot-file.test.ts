@@ -57,7 +57,7 @@ test("chunks come back as they were written, whatever their sizes", async (t) =>
   );
 });
 
-test("it is under its name, and durable, once it is committed", async (t) => {
+test("a committed snapshot is durable under its final name", async (t) => {
   const disk = await written([Buffer.from("state")]);
   disk.losePower();
   t.deepEqual(disk.names(), [NAME]);
@@ -72,7 +72,7 @@ test("a chunk that is too long is refused", async (t) => {
   t.deepEqual(disk.names(), []);
 });
 
-test("cut after a frame, it is damaged: the last one is missing", async (t) => {
+test("a snapshot truncated at a frame boundary is reported as damaged", async (t) => {
   const disk = await written([Buffer.alloc(FRAME_BYTES), Buffer.alloc(FRAME_BYTES), Buffer.from("end")]);
   const file = disk.file(NAME);
   const frames = framesOf(file);
@@ -85,7 +85,7 @@ test("cut after a frame, it is damaged: the last one is missing", async (t) => {
   }
 });
 
-test("frames that changed places, or stand there twice, do not open", async (t) => {
+test("reordered or duplicated frames fail to decrypt", async (t) => {
   const chunks = [Buffer.alloc(FRAME_BYTES, 1), Buffer.alloc(FRAME_BYTES, 2), Buffer.from("end")];
   const disk = await written(chunks);
   const file = disk.file(NAME);
@@ -100,7 +100,7 @@ test("frames that changed places, or stand there twice, do not open", async (t) 
   await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 1 cannot be opened/ });
 });
 
-test("every bit counts, and what follows the last frame too", async (t) => {
+test("any flipped bit and any trailing data are detected", async (t) => {
   const { size } = (await written([Buffer.from("some state")])).file(NAME);
   for (let at = 0; at < size; at++) {
     const disk = await written([Buffer.from("some state")]);

@@ -70,7 +70,7 @@ function usedBytes(disk: MemoryDisk, name: string): number {
   return bytes.findLastIndex((byte) => byte !== 0) + 1;
 }
 
-test("a bit that turns in any file is named, or harms nothing; most are named", async (t) => {
+test("a flipped bit in any file is reported or harmless, and most are reported", async (t) => {
   const { text } = await read(await writtenLog());
   const random = seeded(1);
   const names = (await writtenLog()).names();
@@ -90,7 +90,7 @@ test("a bit that turns in any file is named, or harms nothing; most are named", 
   t.true(counts.named > counts.harmless);
 });
 
-test("every bit of the last record that was acknowledged is named when it turns", async (t) => {
+test("every flipped bit in the last acknowledged record is reported", async (t) => {
   const disk = await writtenLog();
   const name = disk.names().findLast((one) => one.endsWith(".wal"))!;
   const end = usedBytes(disk, name);
@@ -104,7 +104,7 @@ test("every bit of the last record that was acknowledged is named when it turns"
   }
 });
 
-test("a sector that comes back wrong is named, or harms nothing", async (t) => {
+test("a corrupt sector is reported or harmless", async (t) => {
   const { text } = await read(await writtenLog());
   for (const name of (await writtenLog()).names()) {
     for (let sector = 0; ; sector++) {
@@ -116,7 +116,7 @@ test("a sector that comes back wrong is named, or harms nothing", async (t) => {
   }
 });
 
-test("a file that is gone is named, or was not needed", async (t) => {
+test("a missing file is reported unless it was not needed", async (t) => {
   const { text } = await read(await writtenLog());
   for (const name of (await writtenLog()).names()) {
     const disk = await writtenLog();
@@ -125,7 +125,7 @@ test("a file that is gone is named, or was not needed", async (t) => {
   }
 });
 
-test("a file that was cut is named, or nothing of it is lost", async (t) => {
+test("a truncated file is reported unless no data were lost", async (t) => {
   const { text } = await read(await writtenLog());
   for (const name of (await writtenLog()).names()) {
     for (const share of [0, 0.01, 0.3, 0.6, 0.95]) {
@@ -136,7 +136,7 @@ test("a file that was cut is named, or nothing of it is lost", async (t) => {
   }
 });
 
-test("files that changed places are named", async (t) => {
+test("swapped files are reported", async (t) => {
   const names = (await writtenLog()).names();
   for (const suffix of [".wal", ".snap"]) {
     const some = names.filter((name) => name.endsWith(suffix));
@@ -151,7 +151,7 @@ test("files that changed places are named", async (t) => {
   }
 });
 
-test("a segment of another log with the same key and the same name is named", async (t) => {
+test("a segment of another log with the same key and name is reported", async (t) => {
   const [disk, other] = [await writtenLog(), await writtenLog()];
   const names = disk.names().filter((name) => name.endsWith(".wal"));
   const name = names[1]!;
@@ -210,7 +210,7 @@ test("a torn write at the end is cut off with a note, and the log goes on", asyn
   t.regex(found.state.notes[0]!, new RegExp(`^torn tail of \\d+ bytes dropped: ${name} at ${end}$`));
 });
 
-test("what recovery gave back stays, though the write was never acknowledged and the power fails right after", async (t) => {
+test("recovered entries survive an immediate power failure, even if they were never acknowledged", async (t) => {
   for (let seed = 1; seed <= 40; seed++) {
     const disk = new MemoryDisk();
     const first = openLogStorage({ disk, keyRing, ...SIZES });

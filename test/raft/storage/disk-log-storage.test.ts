@@ -50,7 +50,7 @@ class Gate {
   }
 }
 
-test("while one durable write runs, what comes is gathered, and goes with the next as one", async (t) => {
+test("appends that arrive during a durable write are combined into the next one", async (t) => {
   const gate = new Gate();
   const disk = new MemoryDisk();
   const storage = open(disk, { delay: gate.delay });
@@ -173,7 +173,7 @@ test("nothing is left of a snapshot that cannot be completed, whichever step fai
   }
 });
 
-test("a new key seals what comes; the old one is kept while it is needed, and then forgotten", async (t) => {
+test("after a key rotation new data use the new key, and the old key is kept only while it is needed", async (t) => {
   const disk = new MemoryDisk();
   const keyRing = testKeyRing(1);
   const old = keyRing.current.id;
@@ -253,7 +253,7 @@ test("a log whose committed entries are not all there is damaged", async (t) => 
   });
 });
 
-test("nothing is done before it is loaded, and it is loaded once", async (t) => {
+test("the storage must be loaded before use, and only once", async (t) => {
   const storage = open(new MemoryDisk());
   t.throws(() => storage.append(batch(entries(1, 1))), { message: /was not loaded/ });
   await storage.load();

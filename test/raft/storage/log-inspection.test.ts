@@ -43,7 +43,7 @@ function indexesOf(items: readonly LogItem[]): number[] {
 const ofKind = <Kind extends LogItem["kind"]>(items: readonly LogItem[], kind: Kind) =>
   items.filter((item): item is Extract<LogItem, { kind: Kind }> => item.kind === kind);
 
-test("a whole log is told to its end, and nothing is changed", async (t) => {
+test("an intact log is listed completely and not modified", async (t) => {
   const { disk, keyRing } = await writtenLog();
   const items = await itemsOf(disk, keyRing);
   t.deepEqual(
@@ -67,7 +67,7 @@ test("a whole log is told to its end, and nothing is changed", async (t) => {
   t.deepEqual(ofKind(items, "other"), [{ kind: "other", file: "segment-1.new" }]);
 });
 
-test("without keys the shape is told, and which keys are missing", async (t) => {
+test("without keys, inspection lists the structure and the missing keys", async (t) => {
   const { disk, keyRing } = await writtenLog();
   const items = await itemsOf(disk, NO_KEYS);
   t.deepEqual(indexesOf(items), []);
@@ -83,7 +83,7 @@ test("without keys the shape is told, and which keys are missing", async (t) => 
   t.is(ofKind(items, "record").length, ofKind(await itemsOf(disk, keyRing), "record").length);
 });
 
-test("it goes on after damage", async (t) => {
+test("inspection continues after damage", async (t) => {
   const { disk, keyRing } = await writtenLog();
   const [, third] = ofKind(await itemsOf(disk, keyRing), "record").filter(({ content }) => content?.entries.length);
   flipBit(disk, third!.file, (third!.offset + 30) * 8);
@@ -97,7 +97,7 @@ test("it goes on after damage", async (t) => {
   );
 });
 
-test("a segment that is missing, and one whose header is broken, are told", async (t) => {
+test("a missing segment and a corrupt header are reported", async (t) => {
   const { disk, keyRing } = await writtenLog();
   const names = disk.names().filter((name) => name.endsWith(".wal"));
   await disk.remove(names[1]!);
@@ -108,7 +108,7 @@ test("a segment that is missing, and one whose header is broken, are told", asyn
   t.is(damage[0]!.reason, "the header fails its checksum");
 });
 
-test("a snapshot that is cut is told, with what can be read of it", async (t) => {
+test("a truncated snapshot is reported with its readable part", async (t) => {
   const { disk, keyRing } = await writtenLog();
   const name = disk.names().find((one) => one.endsWith(".snap"))!;
   disk.file(name).truncate(disk.file(name).size - 3);
@@ -117,7 +117,7 @@ test("a snapshot that is cut is told, with what can be read of it", async (t) =>
   t.is(ofKind(items, "damage")[0]!.file, name);
 });
 
-test("a torn tail is told as such", async (t) => {
+test("a torn tail is reported as torn", async (t) => {
   const { disk, keyRing } = await writtenLog();
   const name = disk.names().findLast((one) => one.endsWith(".wal"))!;
   disk.file(name).write(disk.file(name).size - 100, Buffer.alloc(50, 1));

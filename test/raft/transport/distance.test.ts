@@ -45,12 +45,12 @@ async function sendFar(t: ExecutionContext, windowBytes?: number): Promise<numbe
   return performance.now() - begun;
 }
 
-test.serial("a large entry gets through to a member that lets little come at a time", async (t) => {
+test.serial("a large entry reaches a distant member with a small flow-control window", async (t) => {
   t.timeout(60_000);
   t.true((await sendFar(t)) > 2000, "it takes longer than a connection may be silent");
 });
 
-test.serial("between managers it takes few round trips", async (t) => {
+test.serial("with the managers' flow-control window a large entry takes few round trips", async (t) => {
   t.timeout(60_000);
   t.true((await sendFar(t, MANAGER_WINDOW_BYTES)) < 10 * 2 * ONE_WAY_MS);
 });

@@ -57,7 +57,7 @@ test("messages to members that are not known are dropped; those of members that 
   t.deepEqual(b.transport.peers(), []);
 });
 
-test("a peer that is away is reported, and gets messages when it is back, here or elsewhere", async (t) => {
+test("an unreachable peer is reported, and gets messages once it returns at the same or another address", async (t) => {
   const a = await startMember(t, "1");
   const b = await startMember(t, "2");
   a.transport.setPeer("2", b.address);
@@ -167,7 +167,7 @@ test("a peer that does not read holds only its queue, and heartbeats do not wait
   );
 });
 
-test("a peer that takes batches and says nothing is dialled again", async (t) => {
+test("the connection to a peer that acknowledges no batches is reopened", async (t) => {
   const a = await startMember(t, "1", { limits: { receiptTimeoutMs: 50 } });
   let streams = 0;
   const address = await serve(t, {
@@ -250,7 +250,7 @@ test("a member that does not run yet answers UNAVAILABLE, and gets messages once
   t.is(a.logged.filter((line) => line.includes("broke: this manager is not running yet")).length, 1);
 });
 
-test("a peer that calls here is dialled at once", async (t) => {
+test("an incoming connection from a peer ends the reconnect backoff", async (t) => {
   const a = await startMember(t, "1", { limits: { firstPauseMs: 1_000_000, lastPauseMs: 1_000_000 } });
   const b = await startMember(t, "2");
   b.stopServer();

@@ -36,7 +36,7 @@ test("entries and their answers keep their order", (t) => {
   t.is(outbox.bytes, 0);
 });
 
-test("a batch ends before the message that is too much, but has one at least", (t) => {
+test("a batch stays within its size limit, but has at least one message", (t) => {
   const outbox = new Outbox(limits);
   for (let index = 1; index <= 3; index++) outbox.push(app("1", "2", index, Buffer.alloc(100)));
   const [size] = new Outbox(limits).push(app("1", "2", 1, Buffer.alloc(100))) ? [outbox.bytes / 3] : [0];

@@ -134,7 +134,7 @@ test("a removed member's messages and snapshots are refused with the text that t
   t.like(await send(client, RaftTransportService.snapshot.path, [chunk({ message: snap })]), removed);
 });
 
-test("a fault of the member ends the stream, and is told", async (t) => {
+test("an error in the member's handler ends the stream and is reported", async (t) => {
   const b = await startMember(t, "2", {
     handler: {
       receive() {
@@ -150,7 +150,7 @@ test("a fault of the member ends the stream, and is told", async (t) => {
   t.true(b.logged.some((line) => line.includes("TypeError: oops")));
 });
 
-test("a member that is not the caller's is refused before anything of it is taken", async (t) => {
+test("a caller that claims another node's member id is rejected before any message is delivered", async (t) => {
   const { handler, told } = await startMember(t, "2");
   const asked: string[] = [];
   const services = new RaftServices({
@@ -178,7 +178,7 @@ test("a member that is not the caller's is refused before anything of it is take
   t.deepEqual(told.received, []);
 });
 
-test("a stream is one member's: whoever goes on as another is looked at again", async (t) => {
+test("a stream whose sender id changes is authorized again", async (t) => {
   const { handler, told } = await startMember(t, "2");
   const services = new RaftServices({
     resolveAddress: () => undefined,

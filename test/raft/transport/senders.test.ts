@@ -12,7 +12,7 @@ function bed(isAway = false) {
   return { clock, senders };
 }
 
-test("while a member's stream stands another machine does not speak for it", (t) => {
+test("while a member's stream is open, another machine with its id is rejected", (t) => {
   const { clock, senders } = bed();
   const end = senders.admit(sender("here:2377"));
   clock.advance(SETTLED_MS);
@@ -23,7 +23,7 @@ test("while a member's stream stands another machine does not speak for it", (t)
   t.notThrows(() => senders.admit(sender("there:2377", "copy")), "it was moved there");
 });
 
-test("a member that dials again, moves while it runs, or was started again is let in, and its old stream ends nothing", (t) => {
+test("a member that reconnects, moves or restarts is admitted, and closing its old stream has no effect", (t) => {
   const { clock, senders } = bed();
   const end = senders.admit(sender("here:2377"));
   clock.advance(SETTLED_MS);
@@ -34,13 +34,13 @@ test("a member that dials again, moves while it runs, or was started again is le
   t.throws(() => senders.admit(sender("there:2377", "copy")), { message: /^member 1 is at elsewhere:2377/ });
 });
 
-test("after a start the member that is where the log says has some seconds to come first", (t) => {
+test("for some seconds after startup, the address in the log takes precedence", (t) => {
   const { clock, senders } = bed();
   t.throws(() => senders.admit(sender("there:2377")), { message: /^member 1 was at here:2377/ });
   clock.advance(SETTLED_MS);
   t.notThrows(() => senders.admit(sender("there:2377")));
 });
 
-test("where nobody answers at that place it need not wait", (t) => {
+test("a member at a new address is admitted at once when its old address is unreachable", (t) => {
   t.notThrows(() => bed(true).senders.admit(sender("there:2377")));
 });

@@ -152,7 +152,7 @@ test("a receiver that dies in the middle, or that refuses", async (t) => {
   t.true(from.counted.isClosed && from.counted.read < 50 * MIB);
 });
 
-test("a receiver that has what is sent already ends it at once, and well", async (t) => {
+test("a receiver that already has the snapshot ends the transfer early with success", async (t) => {
   const from = source(50 * MIB);
   const a = await startMember(t, "1", { handler: { openSnapshot: from.open } });
   const b = await startMember(t, "2", { handler: { receiveSnapshot: async () => {} } });
@@ -256,7 +256,7 @@ test("a peer that moves while a snapshot waits or is under way: the core is told
   t.deepEqual(a.told.snapshots.map(({ id, delivered }) => `${id} ${delivered}`).sort(), ["2 false", "3 false"]);
 });
 
-test("pieces are the chunks, cut anew", async (t) => {
+test("splitting chunks into pieces preserves their bytes", async (t) => {
   async function* chunks() {
     for (const size of [0, 3, 1, 12, 0, 5, 2]) yield Buffer.alloc(size, size);
   }

@@ -80,7 +80,7 @@ test("a manager of SwarmKit gets its messages one by one, in order", async (t) =
   t.deepEqual(a.told.unreachable, []);
 });
 
-test("heartbeats go ahead there too", async (t) => {
+test("heartbeats to a SwarmKit manager overtake queued messages", async (t) => {
   const swarmkit = await startSwarmKit(t);
   const a = await startMember(t, "1");
   a.transport.setPeer("2", swarmkit.address);
@@ -115,7 +115,7 @@ test("a message that is refused is dropped and reported, and the next one tried;
   );
 });
 
-test("it is asked anew what it speaks whenever the connection is new", async (t) => {
+test("the peer's protocol is detected again for each connection", async (t) => {
   const b = await startMember(t, "2", { serves: ["raft"] });
   const a = await startMember(t, "1");
   a.transport.setPeer("2", b.address);
@@ -258,7 +258,7 @@ test("streams that do not fit together are refused, with SwarmKit's texts", asyn
   t.deepEqual(b.told.received, []);
 });
 
-test("a member's address is resolved; that of nobody is not", async (t) => {
+test("the address of a known member is resolved, and that of an unknown one is not", async (t) => {
   const b = await startMember(t, "18446744073709551615");
   const client = openClient(t, b.address);
   const resolve = (raftId: string) => callUnary(client, RaftService.resolveAddress, { raftId }, SETTINGS);

@@ -17,7 +17,7 @@ const content: fc.Arbitrary<RecordContent> = fc.record({
   mark: optional(fc.constantFrom("continued" as const, "closed" as const)),
 });
 
-test("what a record holds comes back", (t) => {
+test("record content round-trips", (t) => {
   fc.assert(
     fc.property(content, (some) => {
       const found = decodeContent(encodeContent(some));
@@ -26,12 +26,12 @@ test("what a record holds comes back", (t) => {
   );
 });
 
-test("bytes that are no content are refused", (t) => {
+test("malformed record content is rejected", (t) => {
   t.throws(() => decodeContent(Buffer.from([99, 0])), { instanceOf: RangeError });
   t.throws(() => decodeContent(Buffer.from([1, 200, 1, 0])), { instanceOf: RangeError });
 });
 
-test("what is kept never goes back", (t) => {
+test("the compaction point never moves back", (t) => {
   const old = { snapshot: { index: 5, term: 1 }, firstSequence: 9 };
   const later = { snapshot: { index: 8, term: 2 }, firstSequence: 4 };
   t.deepEqual(laterKept(old, later), { snapshot: { index: 8, term: 2 }, firstSequence: 9 });

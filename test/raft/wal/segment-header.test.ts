@@ -20,7 +20,7 @@ const state = {
   kept: { snapshot: { index: 30, term: 2 }, firstSequence: 4 },
 };
 
-test("what a header says comes back, with an identity, an empty one and none", (t) => {
+test("a header round-trips with an identity, an empty one and none", (t) => {
   for (const identity of [state.identity, Buffer.alloc(0), undefined, Buffer.alloc(5000, 1)]) {
     const { bytes } = encodeHeader(7, salt, dataKey.id, key, { ...state, identity });
     t.is(bytes.length % 512, 0);

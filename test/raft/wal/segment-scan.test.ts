@@ -33,7 +33,7 @@ function look(bytes: Buffer, offset: number, number: number): string {
 
 const sectorAfter = (offset: number) => Math.ceil(offset / SECTOR_BYTES) * SECTOR_BYTES;
 
-test("whole records, then the end", (t) => {
+test("a scan finds the intact records and then the end", (t) => {
   const { bytes, offsets } = segment(10, LONG, 0);
   t.deepEqual(
     offsets.map((offset, number) => look(bytes, offset, number)),

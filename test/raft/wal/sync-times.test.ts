@@ -1,7 +1,7 @@
 import test from "ava";
 import { SyncTimes } from "../../../src/raft/wal/log-writer.js";
 
-test("percentiles of the last 1024", (t) => {
+test("percentiles cover the last 1024 syncs", (t) => {
   const times = new SyncTimes();
   t.is(times.percentile(0.5), 0);
   times.add(3);

@@ -4,7 +4,7 @@ import { entries, entry, hardState, snapshotAt } from "../storage/log-contents.j
 
 const none = hardState(0, 0, "0");
 
-test("what waits goes together, with the last hard state alone", (t) => {
+test("queued writes are merged into one group with only the last hard state", (t) => {
   const queue = new WriteQueue(1000, none);
   queue.add({ entries: entries(1, 2), hardState: hardState(1, 0) }, true, false);
   queue.add({ entries: entries(3, 3) }, true, false);

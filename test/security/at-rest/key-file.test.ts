@@ -154,7 +154,7 @@ test("any change to the file's text is an error that cites no key, or changes no
   }
 });
 
-test("on the disk only the owner can read it, and a half-written one of an earlier life does no harm", async (t) => {
+test("only the owner can read the key file, and a partial file left by a crash does no harm", async (t) => {
   const folder = await mkdtemp(join(tmpdir(), "tswarm-keys-"));
   try {
     const path = join(folder, "new", "raft-keys.json");

@@ -89,7 +89,7 @@ class Bed {
 /** Promises that are settled have had their turn. */
 const settled = () => setImmediate();
 
-test("nothing happens before the start; then it asks within 50 to 80 % of the lifetime, stores, and tells", async (t) => {
+test("once started, the renewer renews at 50 to 80 % of the lifetime, stores the certificate and notifies listeners", async (t) => {
   const bed = new Bed();
   bed.clock.advance(DAY_MS);
   t.is(bed.clock.pending, 0);
@@ -111,13 +111,13 @@ test("nothing happens before the start; then it asks within 50 to 80 % of the li
   await bed.renewer.stop();
 });
 
-test("an expired one is renewed at once", (t) => {
+test("an expired certificate is renewed at once", (t) => {
   const bed = new Bed({ validMs: -1000 });
   bed.renewer.start();
   t.is(bed.asked.length, 1);
 });
 
-test("a host that slept finds out within an hour of being awake", (t) => {
+test("a suspended host notices a due renewal within an hour of resuming", (t) => {
   const bed = new Bed();
   bed.renewer.start();
   t.is(bed.clock.pending, 1);
@@ -173,7 +173,7 @@ test("failures: 5 s, 10 s, 20 s … an hour, one attempt at a time, and the cert
   t.is(bed.failures.at(-1)?.retryInMs, 5_000);
 });
 
-test("at once when the manager asks for it: one request, whoever asks how often", async (t) => {
+test("concurrent demands for an immediate renewal share one request", async (t) => {
   const bed = new Bed();
   bed.renewer.start();
   const renewals = [bed.renewer.renewNow(), bed.renewer.renewNow(), bed.renewer.renewNow()];
@@ -187,7 +187,7 @@ test("at once when the manager asks for it: one request, whoever asks how often"
   t.false(await more);
 });
 
-test("who insists after a failure is not let loose on the managers", async (t) => {
+test("demands for renewal after a failure are rate-limited", async (t) => {
   const bed = new Bed();
   bed.random = 1;
   bed.renewer.start();
@@ -199,7 +199,7 @@ test("who insists after a failure is not let loose on the managers", async (t) =
   t.is(bed.asked.length, 2, "but need not wait as long as one that does not");
 });
 
-test("an answer that does not come is given up, and its request told", async (t) => {
+test("an unanswered request times out and is aborted", async (t) => {
   const bed = new Bed();
   bed.renewer.start();
   const renewal = bed.renewer.renewNow();
@@ -248,7 +248,7 @@ test("a certificate for another key is not stored", async (t) => {
   t.regex(bed.failures[0]!.message, /not for the key that was asked for/);
 });
 
-test("while the disk takes nothing, nobody is told of a certificate that a restart would not know", async (t) => {
+test("listeners are not notified of a certificate that could not be stored", async (t) => {
   const bed = new Bed();
   bed.renewer.start();
   bed.diskError = new Error("no space left on device");
@@ -262,7 +262,7 @@ test("while the disk takes nothing, nobody is told of a certificate that a resta
   t.is(bed.heard.length, 1);
 });
 
-test("from one root to the next: both are trusted, then the certificate turns, then the old one is forgotten", async (t) => {
+test("in a root rotation both roots are trusted, the certificate is renewed, and then the old root is dropped", async (t) => {
   const bed = new Bed();
   bed.renewer.start();
   const both = root.certificatePem + next.certificatePem;
@@ -279,7 +279,7 @@ test("from one root to the next: both are trusted, then the certificate turns, t
   t.is(bed.heard.length, 3);
 });
 
-test("roots that came while it asked are newer than the answer's", async (t) => {
+test("roots that arrive during a request take precedence over those in the response", async (t) => {
   const bed = new Bed();
   bed.renewer.start();
   void bed.renewer.renewNow();
@@ -289,7 +289,7 @@ test("roots that came while it asked are newer than the answer's", async (t) => 
   t.is(bed.renewer.current.rootPem, both);
 });
 
-test("so are those that are on their way to the disk when the answer comes", async (t) => {
+test("roots that are being stored take precedence over those in the response", async (t) => {
   const bed = new Bed();
   const write = bed.holdDisk();
   bed.renewer.start();
@@ -303,7 +303,7 @@ test("so are those that are on their way to the disk when the answer comes", asy
   t.deepEqual(bed.renewer.current, bed.saved[0]!);
 });
 
-test("roots that the disk did not take are not trusted, and may come again", async (t) => {
+test("roots that could not be stored are not trusted, and can be offered again", async (t) => {
   const bed = new Bed();
   const both = root.certificatePem + next.certificatePem;
   bed.diskError = new Error("no space left on device");
@@ -326,7 +326,7 @@ test("a certificate that is near its end when it comes, as its root is, is not r
   t.is(bed.asked.length, 2);
 });
 
-test("stopped: the request is told, nothing rings any more, and later answers are nobody's", async (t) => {
+test("stopping aborts the request, cancels the timers and ignores late responses", async (t) => {
   const bed = new Bed();
   bed.renewer.start();
   const renewal = bed.renewer.renewNow();
@@ -342,7 +342,7 @@ test("stopped: the request is told, nothing rings any more, and later answers ar
   t.is(bed.saved.length + bed.heard.length + bed.failures.length + bed.savedRoots.length, 0);
 });
 
-test("stopped: roots that are on their way to the disk are stored to their end, also when they were heard of twice", async (t) => {
+test("stopping waits for roots that are being stored, even if they were received twice", async (t) => {
   const bed = new Bed();
   const write = bed.holdDisk();
   const both = root.certificatePem + next.certificatePem;
@@ -359,7 +359,7 @@ test("stopped: roots that are on their way to the disk are stored to their end, 
   await trusted;
 });
 
-test("stopped: roots that the disk does not take are no reason to fail", async (t) => {
+test("stopping succeeds even if storing the roots fails", async (t) => {
   const bed = new Bed();
   bed.diskError = new Error("no space left on device");
   const trusted = t.throwsAsync(bed.renewer.trust(root.certificatePem + next.certificatePem));
@@ -367,7 +367,7 @@ test("stopped: roots that the disk does not take are no reason to fail", async (
   await trusted;
 });
 
-test("a listener that went hears nothing", async (t) => {
+test("a removed listener is not called", async (t) => {
   const bed = new Bed();
   const heard: NodeCertificate[] = [];
   const end = bed.renewer.onChange((certificate) => heard.push(certificate));

@@ -50,7 +50,7 @@ test("nothing is there at first; what is saved comes back, and replaces what was
   t.deepEqual((await readdir(folder)).sort(), [CERTIFICATE_FILE, KEY_FILE, ROOT_FILE].sort());
 });
 
-test("who shows a certificate is told of it before others can read it, and after other roots for the one before are stored", async (t) => {
+test("the beforeWriting callback runs after earlier changes are stored and before the new certificate is readable", async (t) => {
   const folder = await emptyFolder(t);
   const store = CertificateStore.at(folder);
   await store.save(first);
@@ -67,7 +67,7 @@ test("who shows a certificate is told of it before others can read it, and after
   t.is(certificate(), second.certificatePem);
 });
 
-test("nobody else reads any of it, whatever the folder was like before", async (t) => {
+test("only the owner can read the files, whatever mode the folder had", async (t) => {
   const folder = await emptyFolder(t);
   await mkdir(folder);
   await chmod(folder, 0o755);
@@ -90,7 +90,7 @@ test("openssl reads the three files, and they belong together", async (t) => {
   );
 });
 
-test("one that has expired is loaded: it is for others to say what follows", async (t) => {
+test("an expired certificate is loaded", async (t) => {
   const folder = await emptyFolder(t);
   const expired = issued({ ca: root, nowMs: START_MS, validMs: -1000 });
   await CertificateStore.at(folder).save(expired);
@@ -148,7 +148,7 @@ for (const [name, damage, fault, message] of BROKEN) {
   });
 }
 
-test("what does not fit is not saved, and what was stays", async (t) => {
+test("an inconsistent certificate is not saved, and the previous one is kept", async (t) => {
   const store = CertificateStore.at(await emptyFolder(t));
   await store.save(first);
   for (const wrong of [
@@ -346,7 +346,7 @@ for (const { name, change, before, after } of CRASHES) {
   });
 }
 
-test("whoever only looks sees what is to be as soon as it counts, and changes nothing", async (t) => {
+test("a read-only lookup sees a committed pending change and modifies nothing", async (t) => {
   const folder = await emptyFolder(t);
   await CertificateStore.at(folder).save(first);
   // The first write is the change itself.
@@ -356,7 +356,7 @@ test("whoever only looks sees what is to be as soon as it counts, and changes no
   t.deepEqual(await CertificateStore.at(folder).load(), second);
 });
 
-test("times of a stored certificate do not hinder a change long after", async (t) => {
+test("the validity period of the stored certificate does not prevent a change of roots", async (t) => {
   const store = CertificateStore.at(await emptyFolder(t));
   const old = issued({ ca: root, validMs: DAY_MS });
   await store.save(old);

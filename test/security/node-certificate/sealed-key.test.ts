@@ -28,7 +28,7 @@ ${[
 -----END ENCRYPTED PRIVATE KEY-----
 `;
 
-test("what was sealed long ago opens", (t) => {
+test("a fixed test vector of a sealed key can still be opened", (t) => {
   t.is(unsealKey(SEALED, KEK, "key"), OPEN);
   t.true(isSealedKey(SEALED));
   t.false(isSealedKey(OPEN));

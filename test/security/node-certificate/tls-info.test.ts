@@ -18,7 +18,7 @@ test("a node says by whose key it is signed, and whom it trusts", (t) => {
   });
 });
 
-test("while one root follows another, it is the next one's as soon as it signed, whatever the node trusts", (t) => {
+test("during a root rotation the new root is reported as issuer once it has signed, whichever roots are trusted", (t) => {
   const turned = issued({ ca: { ...next, intermediatesPem: crossSign(next.certificatePem, root) } });
   for (const rootPem of [root.certificatePem, root.certificatePem + next.certificatePem, next.certificatePem]) {
     const { certIssuerSubject, certIssuerPublicKey, trustRoot } = tlsInfoOf({ ...turned, rootPem });

@@ -69,11 +69,11 @@ for (const [name, options, expected, message] of FAULTS) {
   });
 }
 
-test("without a time it does not count", (t) => {
+test("the validity period is ignored when no time is given", (t) => {
   t.notThrows(() => checkChain({ ...good, nowMs: undefined }));
 });
 
-test("over the intermediate, over the new root alone, and by the shorter way with both", (t) => {
+test("a chain is built through the intermediate or to the new root, and the shorter one is preferred", (t) => {
   const turned = chainOf({ ...next, intermediatesPem: crossed });
   const lengthWith = (rootPem: string) => checkChain({ ...good, certificatePem: turned, rootPem }).length;
   t.is(lengthWith(root.certificatePem), 3);
@@ -82,7 +82,7 @@ test("over the intermediate, over the new root alone, and by the shorter way wit
   t.is(fault(t, { certificatePem: chainOf(next) }).fault, "untrusted");
 });
 
-test("several changes of roots in a row: a long way is found, in any order of the certificates, and has its limit", (t) => {
+test("after several root rotations a long chain is found in any order of certificates, up to a limit", (t) => {
   const roots = [root];
   const crossings: string[] = [];
   for (let count = 0; count < 6; count++) {
@@ -136,7 +136,7 @@ test("roots expire too", (t) => {
   t.is(error.fault, "untrusted");
 });
 
-test("what openssl signs as an external authority might: taken, and refused where it would not serve", (t) => {
+test("certificates that openssl signs as an external CA are accepted unless they are unsuitable", (t) => {
   const openssl = new OpenSsl(t);
   const own = foreignRoot(openssl);
   openssl.write("ca.crt", own.certificatePem);
@@ -157,7 +157,7 @@ test("what openssl signs as an external authority might: taken, and refused wher
   t.is(faultOf(sign("1.2.3.4=critical,DER:0500")), "malformed");
 });
 
-test("a root that allows nothing between is not led to over an intermediate; one that allows one is", (t) => {
+test("a root with path length 0 permits no intermediate, and one with path length 1 does", (t) => {
   const openssl = new OpenSsl(t);
   openssl.write(
     "ext.cnf",

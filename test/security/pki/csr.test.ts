@@ -15,7 +15,7 @@ test("openssl reads the request, and finds it signed with its own key", (t) => {
   t.true(said.text.includes(createPublicKey(keyPem).export({ type: "spki", format: "pem" }).toString().trim()));
 });
 
-test("without a name it is one as well, as nodes send it", (t) => {
+test("a request without a subject, as nodes send it, is valid", (t) => {
   const openssl = new OpenSsl(t);
   const { csrPem, keyPem } = makeCsr();
   t.true(openssl.says("req", "-in", openssl.write("node.csr", csrPem), "-verify", "-noout").ok);
@@ -81,7 +81,7 @@ for (const form of [
   });
 }
 
-test("one with another's key is refused: who asks must hold the key", (t) => {
+test("a request that is not signed with its own key is rejected", (t) => {
   const mine = decodePem(makeCsr().csrPem)[0]!.der;
   const other = decodePem(makeCsr().csrPem)[0]!.der;
   // The point ends right before the empty attributes: a000.
@@ -94,7 +94,7 @@ test("one with another's key is refused: who asks must hold the key", (t) => {
   });
 });
 
-test("what is no request, or too large, gets one clear line", (t) => {
+test("a malformed or oversized request is rejected with a one-line error", (t) => {
   const { csrPem } = makeCsr();
   for (const text of ["", "hello", csrPem + csrPem, csrPem.replaceAll("CERTIFICATE REQUEST", "CERTIFICATE")]) {
     t.throws(() => readCsr(text), { instanceOf: CsrError, message: /not one PEM block/ });

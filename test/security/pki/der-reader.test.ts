@@ -127,7 +127,7 @@ function damaged(der: Buffer, changes: readonly { at: number; octet: number; kin
   return Buffer.from(octets);
 }
 
-test("any bytes are a certificate or an error of ours", (t) => {
+test("arbitrary bytes parse as a certificate or fail with a typed error", (t) => {
   fc.assert(
     fc.property(
       fc.oneof(
@@ -147,7 +147,7 @@ test("any bytes are a certificate or an error of ours", (t) => {
   t.pass();
 });
 
-test("any bytes are no request once they differ from one", (t) => {
+test("random or modified bytes are rejected as a certificate request", (t) => {
   fc.assert(
     fc.property(
       fc.oneof(
@@ -163,7 +163,7 @@ test("any bytes are no request once they differ from one", (t) => {
   );
 });
 
-test("elements nest as they are told to", (t) => {
+test("nested and optional elements are read by their tags", (t) => {
   const inner = element(0x8c, utf8String("x"));
   const reader = new DerReader(explicit(3, inner)).enter(0xa3);
   t.deepEqual(reader.optional(0x8b), undefined);

@@ -74,7 +74,7 @@ for (const [role, unit, names] of ROLES) {
   });
 }
 
-test("openssl's requests with other keys get certificates that hold", (t) => {
+test("openssl's requests with other key types get valid certificates", (t) => {
   const openssl = new OpenSsl(t);
   const ca = makeRootCa(NOW);
   for (const key of [P384, RSA]) {
@@ -120,7 +120,7 @@ test("no certificate outlives the root that signed it", (t) => {
   t.is(certificateFacts(issue(ca, { notAfterMs: notAfterMs - 1000 }).chainPem).notAfterMs, notAfterMs - 1000);
 });
 
-test("ids that could be more than an id are refused", (t) => {
+test("malformed ids are rejected", (t) => {
   const ca = makeRootCa(NOW);
   for (const id of ["", "a b", "a\nb", "x".repeat(65), "*.example", "ä"]) {
     t.throws(() => issue(ca, { nodeId: id }), { instanceOf: RangeError });
@@ -128,7 +128,7 @@ test("ids that could be more than an id are refused", (t) => {
   }
 });
 
-test("while one root follows another: whoever trusts either, or both, finds a way; who trusts neither does not", (t) => {
+test("during a root rotation a certificate verifies against either root or both, and against no other", (t) => {
   const [old, next, other] = [makeRootCa(NOW), makeRootCa(NOW), makeRootCa(NOW)];
   const intermediatesPem = crossSign(next.certificatePem, old);
   const { chainPem } = issue({ ...next, intermediatesPem }, { role: NodeRole.MANAGER });
@@ -147,7 +147,7 @@ test("while one root follows another: whoever trusts either, or both, finds a wa
   t.deepEqual(made.authorityKeyId, certificateFacts(old.certificatePem).subjectKeyId);
 });
 
-test("connections between all generations hold: old and new certificates, old and new trust", async (t) => {
+test("connections succeed for all combinations of old and new certificates and roots", async (t) => {
   const [old, next] = [makeRootCa(NOW), makeRootCa(NOW)];
   const both = old.certificatePem + next.certificatePem;
   const turning = { ...next, intermediatesPem: crossSign(next.certificatePem, old) };
@@ -221,7 +221,7 @@ test("what is no root is not cross-signed, and what allows no intermediates cros
   );
 });
 
-test("a new root that names its own key as its issuer's is cross-signed with the old one's in that place", (t) => {
+test("cross-signing replaces the new root's authority key identifier with the old root's", (t) => {
   const openssl = new OpenSsl(t);
   const own = foreignRoot(openssl, {
     subject: "/CN=swarm-ca",

@@ -52,7 +52,7 @@ for (const [number, { input, expected, reference_bug }] of cases.entries()) {
   }
 }
 
-test("the digest of hello, whose token the reference gives", (t) => {
+test("a token's digest matches the reference test vector", (t) => {
   // The vectors' first digest is that of this text.
   const hello = "hello";
   t.is(rootDigest(hello), "sha256:2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824");
@@ -61,7 +61,7 @@ test("the digest of hello, whose token the reference gives", (t) => {
   t.is(joinToken(hello, { random, fips: true }), cases[1]!.expected.token);
 });
 
-test("what is made is read again, whatever the root and the chance", (t) => {
+test("tokens round-trip for any root and random bytes", (t) => {
   fc.assert(
     fc.property(fc.string(), fc.uint8Array({ minLength: 16, maxLength: 16 }), fc.boolean(), (root, bytes, fips) => {
       const token = joinToken(root, { fips, random: () => bytes });
@@ -82,7 +82,7 @@ test("two tokens of one root differ in their random part alone", (t) => {
   t.is(one.slice(0, -25), other.slice(0, -25));
 });
 
-test("any text is a token or is refused, and the refusal does not hold it", (t) => {
+test("any text is parsed or rejected, and the error never quotes it", (t) => {
   fc.assert(
     fc.property(
       fc.oneof(
@@ -115,7 +115,7 @@ for (const [text, fault] of FAULTS) {
   });
 }
 
-test("a token matches itself alone; none matches nothing", (t) => {
+test("a token matches only itself, and an empty one matches nothing", (t) => {
   const token = joinToken(ROOT);
   t.true(tokenMatches(token, token));
   t.false(tokenMatches(joinToken(ROOT), token));

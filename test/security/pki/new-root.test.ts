@@ -63,7 +63,7 @@ const faultOf = (certificatePem: string, keyPem: string | undefined, nowMs = NOW
   }
 };
 
-test("two certificates, another's key, no key, no certificate, not yet, not by itself", (t) => {
+test("a new root is rejected for several certificates, a bad key or certificate, future validity or a missing CA flag", (t) => {
   const [one, other] = [makeRootCa(NOW), makeRootCa(NOW)];
   t.is(faultOf(one.certificatePem, one.keyPem), undefined);
   t.is(faultOf(one.certificatePem + other.certificatePem, one.keyPem), "too-many");
@@ -75,7 +75,7 @@ test("two certificates, another's key, no key, no certificate, not yet, not by i
   t.is(faultOf(nobody.certificatePem, nobody.keyPem), "no-ca");
 });
 
-test("one that another signed is no root", (t) => {
+test("a certificate that is not self-signed is rejected as a root", (t) => {
   const openssl = new OpenSsl(t);
   const above = foreignRoot(openssl);
   openssl.write("ca.crt", above.certificatePem);
@@ -101,7 +101,7 @@ test("an encrypted key is told from a damaged one, and no error holds any of it"
   t.is(other!.message, "malformed private key");
 });
 
-test("the same key in another certificate is seen", (t) => {
+test("two certificates with the same key are recognized", (t) => {
   const openssl = new OpenSsl(t);
   const own = foreignRoot(openssl);
   const again = openssl.run("req", "-x509", "-new", "-key", "own.key", "-subj", "/CN=Again", "-days", "3000");

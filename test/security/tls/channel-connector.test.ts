@@ -15,7 +15,7 @@ class OpenCredentials extends ConnectingCredentials {
   }
 }
 
-test("credentials of ours make a channel's connections, and see those of others", async (t) => {
+test("custom credentials establish a channel's connections, and can watch those of other credentials", async (t) => {
   const server = new Server();
   const port = await new Promise<number>((resolve, reject) =>
     server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>

@@ -11,7 +11,7 @@ const LIMITS: ConnectionLimits = {
   perNode: 2,
 };
 
-test("each limit keeps out whoever is one too many, and lets the next in when a place is free", (t) => {
+test("each limit rejects the connection beyond it, and admits another once there is room", (t) => {
   const gate = new ConnectionGate(LIMITS);
   const open = (address: string) => gate.open(address) as Admitted;
   const [a, b, c] = [open("1.1.1.1"), open("1.1.1.1"), open("1.1.1.1")];

@@ -25,7 +25,7 @@ test("the caller is who its certificate says, over one connection and over many"
   }
 });
 
-test("without a certificate only what needs none is open", async (t) => {
+test("a client without a certificate can call only the RPCs that need none", async (t) => {
   const bed = await RemoteBed.start(t);
   for (const credentials of [verifyingCredentials(bed.authority.root.certificatePem), trustingCredentials()]) {
     const client = bed.client(credentials);
@@ -95,7 +95,7 @@ test("roots change under way: both are trusted while both are there, and the old
   t.true(bed.server.counts.refused.certificate! > 0);
 });
 
-test("what cannot be used is not taken, and what there was stays", (t) => {
+test("an unusable certificate, key or root is rejected, and the current identity is kept", (t) => {
   const authority = new Authority();
   const first = authority.certificate(WORKER, NodeRole.WORKER);
   const identity = new TlsIdentity(first);

@@ -50,7 +50,7 @@ function succeed(t: ExecutionContext, { status, stdout, stderr }: Outcome): read
   return stdout.trim().split("\n");
 }
 
-test("a stack comes, is compared, changes, fails, is taken back and goes", async (t) => {
+test("a stack is deployed, compared, updated, rolled back after a failure, and removed", async (t) => {
   const setting = { hosts: ["host1"], daemonArguments: ["--engine-socket", "off"] };
   await withCluster(t, "st", setting, async (cluster) => {
     writeFileSync(join(cluster.directory, "compose.yaml"), FILE);

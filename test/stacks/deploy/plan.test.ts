@@ -97,7 +97,7 @@ for (const [how, edit] of Object.entries(SAME)) {
   });
 }
 
-test("a change sends everything else as the cluster has it, since a manager replaces tasks for less", (t) => {
+test("an update copies unchanged parts from the cluster, so that tasks are not replaced needlessly", (t) => {
   const live = deployed(shop(), SAME["with the cluster's defaults"]);
   const next = plan(shop(SHOP.replace("replicas: 2", "replicas: 3")), live);
   const [{ wanted, changes }] = next.services as [(typeof next.services)[number]];
@@ -125,7 +125,7 @@ test("a secret with another content is made under another name, and the task see
   ]);
 });
 
-test("a config with another content, too; and back to the first one", (t) => {
+test("a config with changed content gets a new version, and can return to the first one", (t) => {
   const live = deployed(shop());
   const next = plan(shop(SHOP, { "/site.conf": "second" }), live);
   t.deepEqual(steps(next).slice(0, 1), ["create config shop_site.2"]);
@@ -144,7 +144,7 @@ test("a service that refers to a secret that is gone is updated", (t) => {
   t.deepEqual(after, ["update service shop_web", "  secret key: shop_key (removed) → shop_key"]);
 });
 
-test("options of a network that have changed are named, and nothing is done", (t) => {
+test("drift in a network's options is reported, and not applied", (t) => {
   const { drift, ...rest } = plan(shop(SHOP.replace("back: {}", "back: { internal: true }")), deployed(shop()));
   t.deepEqual(drift, [{ network: "shop_back", option: "internal", inCluster: "false", inFile: "true" }]);
   t.deepEqual(steps({ drift, ...rest }), []);
@@ -160,7 +160,7 @@ test("the encryption of a network is compared by what its options mean", (t) => 
   ]);
 });
 
-test("what is not in the file any more is known, and a version of what is in it does not count", (t) => {
+test("objects that were removed from the file are orphans; versions of those in it are not", (t) => {
   const live = deployed(shop());
   const [secret] = live.secrets;
   const labels = { ...secret!.spec!.annotations!.labels, "tswarm.stack.version-of": "shop_key" };
@@ -197,7 +197,7 @@ services:
   t.throws(() => plan(shop(any), EMPTY), { message: /^web waits for migrate to complete, which never happens/ });
 });
 
-test("what stands in the way is named before the first change, all of it", (t) => {
+test("all conflicts are reported before the first change", (t) => {
   const stack = shop(
     SHOP.replace("{ back: {} }", "{ back: { external: true, name: proxy } }").replace(
       "{ file: key.txt }",

@@ -29,7 +29,7 @@ test("tasks that complete and are not to be restarted are a success", (t) => {
   t.false(progressOf(view(once, [done(1)])).converged, "a slot has no task yet");
 });
 
-test("tasks that fail, and those of a service that shall run for ever, are none", (t) => {
+test("failed tasks, and completed tasks of a long-running service, are not a success", (t) => {
   const status = { state: TaskState.FAILED, message: "not restarted: its restart condition is none", err: "exit 3" };
   const failed = taskOf(once, 1, TaskState.FAILED, { desiredState: TaskState.SHUTDOWN, status });
   t.regex(progressOf(view(once, [failed, done(2)])).failure ?? "", /exit 3/);
@@ -37,7 +37,7 @@ test("tasks that fail, and those of a service that shall run for ever, are none"
   t.regex(progressOf(view(plain, [ended])).failure ?? "", /come to its end/);
 });
 
-test("what others wait for: to start, to be healthy, to complete", (t) => {
+test("the depends_on conditions started, healthy and completed are evaluated", (t) => {
   const reached = (service: Service, tasks: readonly Task[]) => {
     const progress = progressOf(view(service, tasks));
     return (["started", "healthy", "completed"] as const).filter((one) => isReached(one, service, progress));
@@ -47,7 +47,7 @@ test("what others wait for: to start, to be healthy, to complete", (t) => {
   t.deepEqual(reached(once, [done(1), done(2)]), ["started", "healthy", "completed"]);
 });
 
-test("a service that fails again and again is given up once nothing else is on its way", (t) => {
+test("a crash loop counts as a failure once no other service is still starting", (t) => {
   const failure = (name: string, count: number) =>
     Array.from({ length: count }, (_, at) =>
       taskOf(plain, 1, TaskState.FAILED, { id: `${name}${at}`, status: { state: TaskState.FAILED, err: "exit 1" } }),

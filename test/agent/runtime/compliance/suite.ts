@@ -96,14 +96,14 @@ export function testRuntime(title: string, makeBed: MakeBed<RuntimeBed>): void {
     t.deepEqual(await bed.until(executor.list()), []);
   });
 
-  check("what cannot run is refused for good", async (t, bed) => {
+  check("a task that cannot run fails with a fatal error", async (t, bed) => {
     const controller = bed.agent().controller(bed.task("impossible"));
     const error = await begin(bed, controller).catch((reason: unknown) => reason);
     t.true(error instanceof TaskError && error.fatal, String(error));
     await bed.until(controller.remove());
   });
 
-  check("a call that is made again does no harm", async (t, bed) => {
+  check("calls of a controller are idempotent", async (t, bed) => {
     const executor = bed.agent();
     const controller = executor.controller(bed.task("runs"));
     const started = await begin(bed, controller);
@@ -115,7 +115,7 @@ export function testRuntime(title: string, makeBed: MakeBed<RuntimeBed>): void {
     t.deepEqual(await bed.until(executor.list()), []);
   });
 
-  check("a running task that nobody knows is ended and removed", async (t, bed) => {
+  check("a running orphaned task is killed and removed", async (t, bed) => {
     const task = bed.task("runs");
     const lost = bed.agent().controller(task);
     await begin(bed, lost);

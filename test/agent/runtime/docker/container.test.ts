@@ -96,7 +96,7 @@ check("a name that somebody has taken does not keep a task from running", async 
   bed.docker("rm", `web.1.${task.id}`);
 });
 
-check("a task that needs more memory than it may have is told as such", async (t) => {
+check("a task that exceeds its memory limit is reported as out of memory", async (t) => {
   // Each half of what dd holds at once is written, and so needed.
   const args = ["dd", "if=/dev/zero", "of=/dev/null", "bs=256M"];
   const { controller } = await begin({ args }, { memoryBytes: 32 * 1024 * 1024 });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "ava";
 import { EngineClient } from "../../../../src/agent/runtime/docker/engine-client.js";
 
-test("an engine that an older one has replaced between two requests is asked in that one's version", async (t) => {
+test("the API version is renegotiated when an older engine takes over between two requests", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-client-"));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const socketPath = join(folder, "engine.sock");

@@ -47,7 +47,7 @@ check(
   },
 );
 
-check("an engine that is back has ended its tasks, though its events are not followed again yet", async (t) => {
+check("tasks that an engine restart ended are reported so, even before its events are watched again", async (t) => {
   await setLiveRestore(false);
   const proxy = await EngineProxy.start(join(bed.folder, "back.sock"), bed.engine.socket);
   t.teardown(() => proxy.stop());
@@ -78,7 +78,7 @@ check("an engine that is back has ended its tasks, though its events are not fol
   await controller.remove();
 });
 
-check("with live-restore tasks run on while the engine is away, and end as they do", async (t) => {
+check("with live-restore, tasks keep running while the engine is down and report their own exit", async (t) => {
   await setLiveRestore(true);
   const executor = bed.agent();
   const controller = await begin(t, executor);
@@ -90,7 +90,7 @@ check("with live-restore tasks run on while the engine is away, and end as they 
   await controller.remove();
 });
 
-check("while the engine is away tasks wait to begin and to end, and say why", async (t) => {
+check("while the engine is down, starts and stops wait and report the reason", async (t) => {
   await setLiveRestore(true);
   const executor = bed.agent();
   const worker = await ContainerWorker.start(bed, executor, (line) => t.log(line));
@@ -114,7 +114,7 @@ check("while the engine is away tasks wait to begin and to end, and say why", as
   t.is(bed.docker("ps", "--all", "--quiet"), "");
 });
 
-check("an engine that hangs is told as such, and its tasks as running", async (t) => {
+check("a hung engine is reported, and its tasks stay running", async (t) => {
   const executor = bed.agent((line) => t.log(line), { patienceMs: 2000 });
   const controller = await begin(t, executor);
   const ended = controller.wait();
@@ -130,7 +130,7 @@ check("an engine that hangs is told as such, and its tasks as running", async (t
   await controller.remove();
 });
 
-check("an engine that answers 500 to questions says nothing of its tasks", async (t) => {
+check("status 500 for read requests does not change the state of tasks", async (t) => {
   const proxy = await EngineProxy.start(join(bed.folder, "trouble.sock"), bed.engine.socket);
   t.teardown(() => proxy.stop());
   const executor = bed.agent((line) => t.log(line), { socketPath: proxy.socket });

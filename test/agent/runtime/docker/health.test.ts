@@ -109,7 +109,7 @@ check("a container that is paused, or has ended, is not unhealthy", async (t) =>
   t.false(isUnhealthy);
 });
 
-check("an engine that was started again may have forgotten its checks: they go on all the same", async (t) => {
+check("health checks continue when a restarted engine no longer runs them", async (t) => {
   const { monitor, run } = await begin(t);
   run("touch /good");
   await monitor!.healthy;

@@ -77,7 +77,7 @@ check("an image that is not there is named, with what to do, in one line", async
   t.regex(await failure(t, missing, { labels }), /^web\.1: image .* is never pulled: "docker load" it there.*$/);
 });
 
-check("an image for other platforms is told as such", async (t) => {
+check("an image for another platform is reported as such", async (t) => {
   const [arm, mainframe] = ["arm64", "s390x"].map((architecture) => ({ os: "linux", architecture }));
   await registry.push("one", "1", [arm!]);
   await registry.push("two", "1", [arm!, mainframe!]);
@@ -160,7 +160,7 @@ check("a pull that stalls half-way fails after a while", async (t) => {
   await store.ensure({ image, auth: "", policy: "always" }, never, () => {});
 });
 
-check("a disk that is full is told as such", async (t) => {
+check("a full disk is reported as such", async (t) => {
   const image = await published();
   const downloads = join(bed.folder, "engine/data/tmp");
   const onHost = (...command: string[]) => {

@@ -152,7 +152,7 @@ check("a container with a terminal", async (t) => {
   t.is(await textOf(t, executor, task, {}), `one\r\n${long}\r\nno end`);
 });
 
-check("who follows gets each line once, from before the start and over an engine's restart", async (t) => {
+check("a follower gets each line once, from before the start and across an engine restart", async (t) => {
   const { executor, task, controller } = await prepare(
     t,
     "for i in $(seq 1000); do echo $i; [ -e /end ] || sleep 0.05; done",
@@ -171,7 +171,7 @@ check("who follows gets each line once, from before the start and over an engine
   t.is(reader.text, Array.from({ length: 1000 }, (_, at) => `${at + 1}\n`).join(""));
 });
 
-check("a log that cannot be read is told as such, once, also to who follows", async (t) => {
+check("an unreadable log is reported once, also to a follower", async (t) => {
   const { executor, task, controller } = await prepare(
     t,
     "echo lost; sleep 1000000",

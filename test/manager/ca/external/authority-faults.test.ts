@@ -174,19 +174,19 @@ for (const [what, behaviour, text] of faults) {
   });
 }
 
-test("who cannot show a certificate of the root is not told of the request", async (t) => {
+test("no request is sent to a server whose certificate does not chain to the root", async (t) => {
   const bed = await Bed.start(t, [good], makeRootCa(Date.now()));
   const outcome = await bed.sign();
   t.is(outcome.kind, "failed");
   t.is(bed.asked, 0);
 });
 
-test("nobody to ask", async (t) => {
+test("signing fails when no external CA is configured", async (t) => {
   const bed = await Bed.start(t, []);
   t.deepEqual(await bed.sign(), { kind: "failed", reason: "there is no external CA URL for the cluster's root" });
 });
 
-test("an authority that listens is reachable; one of another root, or without TLS, or that is not there, is none", async (t) => {
+test("an external CA is unreachable when it has another root, has no TLS or does not listen", async (t) => {
   const bed = await Bed.start(t, [good]);
   const look = (url: string, rootPem = root.certificatePem) =>
     bed.authority.isReachable({ protocol: 0, url, options: {}, caCert: Buffer.alloc(0) }, rootPem);

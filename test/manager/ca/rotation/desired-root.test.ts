@@ -92,12 +92,12 @@ test("forced: a new root with a key of its own, signed by the present one; the t
   t.true(rootRotation!.caKey.length > 0);
 });
 
-test("the same number again forces nothing", async (t) => {
+test("an unchanged force-rotate counter starts no rotation", async (t) => {
   const rootCa = freshRoot(present.certificatePem, present.keyPem, 3);
   t.is(await ask(rootCa, { forceRotate: 3 }), rootCa);
 });
 
-test("a root that is brought along takes the place of the present one; another one the place of that", async (t) => {
+test("a supplied root starts a rotation, and another one replaces its target", async (t) => {
   const first = await turning(next);
   t.is(first.rootRotation?.caCert.toString(), next.certificatePem);
   const second = await ask(first, given(third));
@@ -109,7 +109,7 @@ test("a root that is brought along takes the place of the present one; another o
   t.true(hasSigned(old!, crossed!), "the cluster turns from the root that it has, not from one that it never had");
 });
 
-test("the present root asked for again ends the change, and the present one stays", async (t) => {
+test("requesting the current root aborts the rotation", async (t) => {
   const first = await turning(next);
   const kept = await ask(first, { ...given(present), forceRotate: 9 });
   t.is(kept.rootRotation, undefined);
@@ -117,7 +117,7 @@ test("the present root asked for again ends the change, and the present one stay
   t.is(kept.lastForcedRotation, 9);
 });
 
-test("so does its certificate alone, where the cluster has its key: of a root that it made nobody else does", async (t) => {
+test("the current root's certificate alone aborts the rotation when the cluster has its key", async (t) => {
   const first = await turning(next);
   const kept = await ask(first, given(present, false));
   t.is(kept.rootRotation, undefined);
@@ -158,7 +158,7 @@ test("to an external authority and back", async (t) => {
   t.true(hasSigned(old!, crossed!));
 });
 
-test("who brings the key of the present root needs no authority any more", async (t) => {
+test("supplying the current root's key makes the external CA unnecessary", async (t) => {
   const kept = await ask(outer(), given(present));
   t.is(kept.caKey.toString(), present.keyPem);
 });
@@ -173,7 +173,7 @@ test("the present root's key goes to an authority without a change of the root",
   t.is(kept.rootRotation, undefined);
 });
 
-test("what is refused, with SwarmKit's reasons", async (t) => {
+test("invalid root changes are refused with SwarmKit's messages", async (t) => {
   const openssl = new OpenSsl(t);
   const both = Buffer.from(next.certificatePem + third.certificatePem);
   await refused(t, ask(inner(), { signingCaKey: Buffer.from(next.keyPem) }), /signing CA cert must also be provided/);
@@ -204,7 +204,7 @@ test("what is refused, with SwarmKit's reasons", async (t) => {
   await refused(t, ask(inner(), given({ certificatePem, keyPem: present.keyPem })), /identical key/);
 });
 
-test("a root that openssl made can follow; one that allows no intermediates cannot be followed", async (t) => {
+test("the cluster can rotate to a root made by openssl, but not away from one that forbids intermediates", async (t) => {
   const openssl = new OpenSsl(t);
   const own = foreignRoot(openssl);
   const turned = await ask(inner(), given(own));

@@ -151,7 +151,7 @@ class Bed {
   }
 }
 
-test("a forced change of the root: nobody's calls fail, who comes late is waited for, and tokens change at the end", async (t) => {
+test("a forced root rotation fails no calls, waits for late nodes, and changes the join tokens at the end", async (t) => {
   const bed = await Bed.start(t, 4);
   const openssl = new OpenSsl(t);
   const before = bed.rootCa;
@@ -204,7 +204,7 @@ test("a forced change of the root: nobody's calls fail, who comes late is waited
   await bed.join();
 });
 
-test("a change that is replaced by another, and one that is given up, end where they should", async (t) => {
+test("a replaced rotation and an aborted one each end with the right root", async (t) => {
   const bed = await Bed.start(t, 4);
   const before = bed.rootCa;
   const deaf = bed.agents[2]!;

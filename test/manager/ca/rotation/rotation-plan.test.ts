@@ -62,7 +62,7 @@ for (const [what, nodes, asked, mark, behind] of rows) {
   });
 }
 
-test("no more at a time than a batch; those that are asked do not keep the others waiting", (t) => {
+test("nodes are asked to renew one batch at a time, and those already asked do not block the others", (t) => {
   const nodes = Array.from({ length: 100 }, (_, i) =>
     node(`n${i}`, says("old key"), i < 50 ? Issuance.ROTATE : Issuance.ISSUED),
   );
