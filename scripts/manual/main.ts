@@ -1,7 +1,7 @@
 /** Writes man pages and shell completions for packages: `node build/scripts/manual/main.js [FOLDER]`. The default folder is packaging. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { completionScript } from "../../src/cli/completion/print.js";
+import { completionScript } from "../../src/cli/program.js";
 import { tsctlPages } from "./tsctl-pages.js";
 import { tswarmdPage } from "./tswarmd-page.js";
 

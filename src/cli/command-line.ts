@@ -3,11 +3,11 @@
 import { type Command, CommanderError } from "commander";
 import { ClientError } from "../client/failure.js";
 import type { Perform } from "./command-maker.js";
+import { buildCommandTree, loadCommands } from "./command-tree.js";
 import { alternativeToCommand, alternativeToOption, translateDockerArguments } from "./docker-compatibility.js";
 import { CommandError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
 import { LocalConnections } from "./local-connections.js";
-import { buildPart } from "./program-part.js";
 import { visible } from "./render/table.js";
 import { readSettings } from "./settings.js";
 import type { Terminal } from "./terminal.js";
@@ -19,7 +19,12 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
     exitCode = await perform(command, action, terminal, args);
   };
   const words = translateDockerArguments(args);
-  const program = (await buildPart(act, words[0])) ?? (await import("./program.js")).buildProgram(act);
+  let program: Command;
+  try {
+    program = buildCommandTree(act, await loadCommands(words));
+  } catch (error) {
+    return report(error, terminal);
+  }
   let complaint = "";
   configure(program, terminal, (text) => {
     complaint = text;

@@ -6,6 +6,36 @@ import { addGlobalFlags } from "./settings.js";
 /** Runs the action of the command that was typed. */
 export type Perform = (command: Command, action: Action) => Promise<void>;
 
+/** A command's flags and the action that reads them, which the command's own module exports. */
+export interface CommandDefinition {
+  /** Declares the flags, and any text that follows them in the help. */
+  readonly configure?: (command: Command) => void;
+  readonly run: Action;
+}
+
+/** A command that does something, as its parent's help lists it. */
+export interface LeafEntry {
+  /** The command's name and arguments, such as `inspect <node...>`. */
+  readonly usage: string;
+  readonly aliases?: readonly string[];
+  readonly summary: string;
+  /** Imports the command's module. */
+  readonly load: () => Promise<CommandDefinition>;
+}
+
+/** A command that only holds subcommands. */
+export interface GroupEntry {
+  readonly name: string;
+  readonly aliases?: readonly string[];
+  readonly summary: string;
+  /** The text at the end of the group's help. */
+  readonly helpText?: string;
+  readonly commands: readonly LeafEntry[];
+}
+
+/** An entry in the list of tsctl's commands. */
+export type CommandEntry = LeafEntry | GroupEntry;
+
 /** Creates commands, with everything that they have in common. */
 export interface CommandMaker {
   /** Creates a command that only holds others. */
@@ -13,7 +43,7 @@ export interface CommandMaker {
   /**
    * Creates a command that does something.
    * @param usage its name and arguments, `inspect <node...>`
-   * @param load imports the action only when the command is run, since the start-up time of every other command depends on it
+   * @param load returns the action, and is called only when the command is run
    */
   leaf(parent: Command, usage: string, summary: string, load: () => Promise<Action>): Command;
 }
@@ -61,4 +91,10 @@ export function addGlobalFlagsBelow(command: Command): void {
 /** Collects the values of a flag that may be repeated. */
 export function repeated(value: string, earlier: readonly string[] | undefined): readonly string[] {
   return [...(earlier ?? []), value];
+}
+
+/** Adds a flag without a value; for update also its opposite, which switches it off again. */
+export function addSwitch(command: Command, of: "create" | "update", name: string, what: string, short = ""): void {
+  command.option(`${short}--${name}`, what);
+  if (of === "update") command.option(`--no-${name}`, `take --${name} back`);
 }

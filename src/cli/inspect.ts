@@ -1,7 +1,9 @@
+import type { Command } from "commander";
 import { ClientError } from "../client/failure.js";
 import type { Struct } from "../model/template/values.js";
 import { ExitCode } from "./failure.js";
 import type { Invocation } from "./invocation.js";
+import { withTemplates } from "./leaf-command.js";
 import { printJson } from "./render/list.js";
 import { canonicalJson, type PayloadTypes } from "./render/protobuf-json.js";
 import { visible } from "./render/table.js";
@@ -15,6 +17,11 @@ export interface Inspection<T> {
   describe(object: T): Promise<string>;
   /** Returns the object for a template of --format; see docker-json.ts. */
   readonly shape: (object: T) => Struct;
+}
+
+/** Adds Docker's --pretty, which asks for what tsctl does anyway. */
+export function addPretty(command: Command): Command {
+  return withTemplates(command).option("--pretty", "a page for people, as without it");
 }
 
 /**

@@ -33,3 +33,9 @@ export class LeafCommand extends Command {
     return this.options.find(({ short, long }) => name !== "" && (name === short || name === long));
   }
 }
+
+/** Allows a template as the value of --format. */
+export function withTemplates(command: Command): Command {
+  if (command instanceof LeafCommand) command.takesTemplates = true;
+  return command;
+}

@@ -1,118 +1,81 @@
+/**
+ * Declares tsctl or a part of it with all flags, for man pages and for programs that embed its commands. Importing this module loads every command, so
+ * tsctl itself must not: it uses command-tree.ts, and its bundle cannot contain a top-level await.
+ */
 import type { Command } from "commander";
-import {
-  addGlobalFlagsBelow,
-  type CommandMaker,
-  commandMaker,
-  type Perform,
-  repeated,
-  rootCommand,
-} from "./command-maker.js";
-import { addClusterCommands } from "./commands/cluster.js";
-import { addCompletionCommands } from "./commands/completion.js";
-import { addContextCommands } from "./commands/context.js";
-import { addDebugCommands } from "./commands/debug.js";
-import { addExecCommand } from "./commands/exec.js";
-import { withTemplates } from "./commands/flags.js";
-import { addNetCommands } from "./commands/net.js";
-import { addNetworkCommands } from "./commands/network.js";
-import { addNodeCommands } from "./commands/node.js";
-import { addConfigCommands, addSecretCommands } from "./commands/payload.js";
-import { addServiceCommands } from "./commands/service.js";
-import { addStackCommands } from "./commands/stack.js";
-import { addSwarmCommands } from "./commands/swarm.js";
-import { addTaskCommands } from "./commands/task.js";
-import { addVolumeCommands } from "./commands/volume.js";
+import { addGlobalFlagsBelow, type CommandMaker, commandMaker, type Perform, rootCommand } from "./command-maker.js";
+import { addEntries, buildCommandTree, entriesNamed, loadCommands } from "./command-tree.js";
+import { completionModel } from "./completion/model.js";
+import { SCRIPTS } from "./completion/scripts.js";
+import { SWARM_ENTRIES } from "./swarm/commands.js";
 
-/** Declares all commands and flags of tsctl. The code of each command is loaded only when it runs. */
+const ALL_COMMANDS = await loadCommands();
+
+/** Declares all commands and flags of tsctl. */
 export function buildProgram(perform: Perform): Command {
+  return buildCommandTree(perform, ALL_COMMANDS);
+}
+
+/** Generates the completion script for a shell from the command tree. */
+export function completionScript(shell: keyof typeof SCRIPTS): string {
+  return SCRIPTS[shell](completionModel(buildProgram(async () => undefined)));
+}
+
+/** The names of the top-level commands that {@link buildPart} builds. */
+const PARTS = "node service svc stack task exec network volume secret config context net debug".split(" ");
+
+/**
+ * Builds tsctl with only one group of commands.
+ * @param word the first word of the command line
+ * @returns undefined when the word is not one of {@link PARTS}
+ */
+export async function buildPart(perform: Perform, word: string | undefined): Promise<Command | undefined> {
+  if (word === undefined || !PARTS.includes(word)) return undefined;
   const maker = commandMaker(perform);
   const program = rootCommand(maker);
-  program.commandsGroup("Swarm:");
-  addSwarmCommands(program, maker);
-  program.commandsGroup("Cluster:");
-  addNodeCommands(program, maker);
-  addServiceCommands(program, maker);
-  addStackCommands(program, maker);
-  addTaskCommands(program, maker);
-  addExecCommand(program, maker);
-  addNetworkCommands(program, maker);
-  addVolumeCommands(program, maker);
-  addSecretCommands(program, maker);
-  addConfigCommands(program, maker);
-  addClusterCommands(program, maker);
-  addEventsCommand(program, maker);
-  program.commandsGroup("Kernel:");
-  addNetCommands(program, maker);
-  addDoctorCommand(program, maker);
-  program.commandsGroup("Managers:");
-  addBackupCommand(program, maker);
-  addDebugCommands(program, maker);
-  program.commandsGroup("Other:");
-  addContextCommands(program, maker);
-  addVersionCommand(program, maker);
-  addCompletionCommands(program, maker);
-  program.helpCommand("help [command]", "show help for a command");
+  commandAdder(word)(program, maker);
   addGlobalFlagsBelow(program);
   return program;
 }
 
-function addVersionCommand(program: Command, maker: CommandMaker): void {
-  maker.leaf(
-    program,
-    "version",
-    "Show the versions of tsctl and, when it answers, of tswarmd",
-    async () => (await import("./version.js")).version,
-  );
+/** Adds `init`, `join` and the other commands of `docker swarm` to a parent command. */
+export function addSwarmCommands(program: Command, maker: CommandMaker): void {
+  addEntries(program, maker, SWARM_ENTRIES, ALL_COMMANDS);
 }
 
-function addEventsCommand(program: Command, maker: CommandMaker): void {
-  withTemplates(
-    maker.leaf(
-      program,
-      "events",
-      "Show what changes in the cluster, from now on",
-      async () => (await import("./events/follow.js")).showEvents,
-    ),
-  ).option(
-    "-f, --filter <key=value>",
-    "only events with type=, event=, node=, service=, network=, secret= or config= (may be repeated; values of one key are alternatives)",
-    repeated,
-  );
-}
+/** Adds `node` and its subcommands to a parent command. */
+export const addNodeCommands = commandAdder("node");
+/** Adds `service` and its subcommands to a parent command. */
+export const addServiceCommands = commandAdder("service");
+/** Adds `task` and its subcommands to a parent command. */
+export const addTaskCommands = commandAdder("task");
+/** Adds `network` and its subcommands to a parent command. */
+export const addNetworkCommands = commandAdder("network");
+/** Adds `secret` and its subcommands to a parent command. */
+export const addSecretCommands = commandAdder("secret");
+/** Adds `config` and its subcommands to a parent command. */
+export const addConfigCommands = commandAdder("config");
+/** Adds `cluster` and its subcommands to a parent command. */
+export const addClusterCommands = commandAdder("cluster");
+/** Adds `net` and its subcommands to a parent command. */
+export const addNetCommands = commandAdder("net");
+/** Adds `debug` and its subcommands to a parent command. */
+export const addDebugCommands = commandAdder("debug");
+/** Adds `completion` and its subcommands to a parent command. */
+export const addCompletionCommands = commandAdder("completion");
+/** Adds `doctor` to a parent command. */
+export const addDoctorCommand = commandAdder("doctor");
+/** Adds `version` to a parent command. */
+export const addVersionCommand = commandAdder("version");
+/** Adds `leave` to a parent command. */
+export const addLeave = commandAdder("leave");
+/** Adds `update` to a parent command. */
+export const addUpdate = commandAdder("update");
+/** Adds `unlock` to a parent command. */
+export const addUnlock = commandAdder("unlock");
+/** Adds `unlock-key` to a parent command. */
+export const addUnlockKey = commandAdder("unlock-key");
 
-function addDoctorCommand(program: Command, maker: CommandMaker): void {
-  maker
-    .leaf(
-      program,
-      "doctor",
-      "Probe what this host can do, whether tswarmd answers, and how safe this node stands",
-      async () => (await import("./doctor/doctor.js")).doctor,
-    )
-    .option("--before-install", "look at what an installation needs, and for no daemon")
-    .addHelpText(
-      "after",
-      "\nWorks without a running tswarmd. Probes run in namespaces of their own; without root they say so.",
-    );
-}
-
-function addBackupCommand(program: Command, maker: CommandMaker): void {
-  maker
-    .leaf(
-      program,
-      "backup <file>",
-      "Write all that the manager of this host has into one sealed file, while it runs",
-      async () => (await import("./backup/write.js")).writeBackup,
-    )
-    .option(
-      "--key-file <path>",
-      "file with the key that seals it, made when there is none (default a key that is shown)",
-    )
-    .addHelpText(
-      "after",
-      `
-"tswarmd restore" brings it back on a host without a node: see "Backup and restore" in docs/raft.md.
-
-Example:
-  tsctl backup --key-file /root/backup.key /backup/swarm-$(date +%F)`,
-    );
+function commandAdder(name: string): (parent: Command, maker: CommandMaker) => void {
+  return (parent, maker) => addEntries(parent, maker, entriesNamed(name), ALL_COMMANDS);
 }

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import type { Connection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { listNodes, nodeName } from "../client/objects.js";
+import type { CommandDefinition } from "./command-maker.js";
 import type { Action } from "./invocation.js";
 import { printJson } from "./render/list.js";
 import { renderSections, type Section } from "./render/sections.js";
@@ -38,6 +39,9 @@ export const version: Action = async (invocation) => {
   if ("error" in server) invocation.terminal.writeError(`tsctl: ${visible(server.error)}\n`);
   return undefined;
 };
+
+/** Defines `tsctl version`. */
+export const VERSION_COMMAND: CommandDefinition = { run: version };
 
 type ServerVersion =
   | { readonly socket: string; readonly version: string; readonly manager: string }

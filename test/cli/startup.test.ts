@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import test from "ava";
 import type { Command } from "commander";
-import { buildProgram } from "../../src/cli/program.js";
-import { buildPart } from "../../src/cli/program-part.js";
+import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
+import { buildPart, buildProgram } from "../../src/cli/program.js";
 
 const ROOT = new URL("../../", import.meta.url);
 const CLI = new URL("src/cli/", ROOT);
@@ -26,7 +26,7 @@ function loadedBy(entry: URL): Set<string> {
   return loaded;
 }
 
-test("the command line is read without the wire types and the native bindings", (t) => {
+test("the list of commands is loaded without the wire types and the native bindings", (t) => {
   const loaded = [...loadedBy(new URL("run.js", CLI))];
   t.deepEqual(
     loaded.filter((name) => !name.startsWith("src/cli/") && !name.startsWith("node:")).sort(),
@@ -71,4 +71,25 @@ test("a group that is built alone is what it is among all others", async (t) => 
   }
   t.is(await buildPart(async () => {}, "--help"), undefined);
   t.is(await buildPart(async () => {}, "constructor"), undefined);
+});
+
+test("a command line loads only the command that it names", async (t) => {
+  const loaded = async (line: string) =>
+    [...(await loadCommands(line.split(" ")))].flatMap(([{ summary }, definition]) => (definition ? [summary] : []));
+  for (const line of ["--help", "service --help", "constructor"]) t.deepEqual(await loaded(line), [], line);
+  for (const line of ["service ls", "svc list", "service -n ls", "--timeout 1s service ls", "service ls --context rm"])
+    t.deepEqual(await loaded(line), ["List services"], line);
+});
+
+test("a command that is loaded on demand has the same help as in the whole program", async (t) => {
+  const check = async (expected: Command, path: readonly string[]) => {
+    for (const flags of [[], ["--context", "node"]]) {
+      let command = buildCommandTree(async () => {}, await loadCommands([...flags, ...path, "--help"]));
+      for (const name of path) command = command.commands.find((child) => child.name() === name)!;
+      t.is(command.helpInformation(), expected.helpInformation());
+    }
+    for (const child of expected.commands) await check(child, [...path, child.name()]);
+  };
+  const program = buildProgram(async () => {});
+  await check(program, []);
 });

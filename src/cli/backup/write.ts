@@ -9,6 +9,7 @@ import { ArchiveWriter } from "../../security/at-rest/sealed-archive.js";
 import { textFileAt } from "../../security/at-rest/text-file.js";
 import { formatUnlockKey, makeKek } from "../../security/at-rest/unlock-key.js";
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -21,7 +22,7 @@ const PARTS = ["membership.json", "certificates", "manager"];
 /** The limit on attempts: the log is written to while it is copied, and a snapshot may replace a part of it meanwhile. */
 const ATTEMPTS = 5;
 
-export const writeBackup: Action = async (invocation) => {
+const writeBackup: Action = async (invocation) => {
   const { terminal, settings, args } = invocation;
   const target = resolve(args[0] ?? "");
   const keyFile = new FlagReader(invocation.flags).value("--key-file", nonEmpty);
@@ -51,6 +52,26 @@ export const writeBackup: Action = async (invocation) => {
     await rm(scratch, { recursive: true, force: true });
   }
   return undefined;
+};
+
+/** Defines `tsctl backup` and its flags. */
+export const BACKUP_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option(
+        "--key-file <path>",
+        "file with the key that seals it, made when there is none (default a key that is shown)",
+      )
+      .addHelpText(
+        "after",
+        `
+"tswarmd restore" brings it back on a host without a node: see "Backup and restore" in docs/raft.md.
+
+Example:
+  tsctl backup --key-file /root/backup.key /backup/swarm-$(date +%F)`,
+      );
+  },
+  run: writeBackup,
 };
 
 /** Makes a temporary folder beside the target. @throws CommandError */

@@ -7,14 +7,15 @@ import { timestampMs, utcText } from "../../api/time.js";
 import type { Connection } from "../../client/connection.js";
 import { listNodes, theCluster } from "../../client/objects.js";
 import { makeCsr } from "../../security/pki/csr.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
-import { printJson, printList } from "../render/list.js";
+import { addListFlags, printJson, printList } from "../render/list.js";
 import { parseDuration } from "../values/duration.js";
 import { changeCluster } from "./change.js";
 
-export const clientCertificate: Action = async (invocation) => {
+const clientCertificate: Action = async (invocation) => {
   const { args, flags } = invocation;
   const [name] = args;
   const reader = new FlagReader(flags);
@@ -29,6 +30,25 @@ export const clientCertificate: Action = async (invocation) => {
     return revoke(invocation, name);
   }
   return issue(invocation, name, reader);
+};
+
+/** Defines `tsctl cluster client-certificate` and its flags. */
+export const CLUSTER_CLIENT_CERTIFICATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    addListFlags(command)
+      .option("--read-only", "to look, and change nothing")
+      .option("--expiry <duration>", "how long it is good (default 90d)")
+      .option("-o, --output <file>", "where the key and the certificate go (default NAME.pem)")
+      .option("--revoke", "take it back")
+      .addHelpText(
+        "after",
+        `
+Examples:
+  tsctl cluster client-certificate --read-only --expiry 30d dashboard
+  tsctl cluster client-certificate --revoke dashboard`,
+      );
+  },
+  run: clientCertificate,
 };
 
 async function issue(invocation: Invocation, name: string, flags: FlagReader) {

@@ -2,9 +2,11 @@ import { Cluster } from "../../api/generated-json/docker/swarmkit/v1/objects.js"
 import { timestampOf } from "../../api/time.js";
 import { clusterName, findCluster, theCluster } from "../../client/objects.js";
 import { keysRotatedAtMs } from "../../model/network-keys.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
@@ -26,6 +28,9 @@ export const inspectClusters: Action = async (invocation) => {
     },
   );
 };
+
+/** Defines `tsctl cluster inspect` and its flags. */
+export const CLUSTER_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectClusters };
 
 /** Removes the join tokens, since people show this output to others; "tsctl join-token" prints a token. */
 function withoutTokens(cluster: Cluster): Cluster {

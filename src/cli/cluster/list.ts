@@ -1,8 +1,9 @@
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { byName, clusterName, listClusters } from "../../client/objects.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { printList, shortId } from "../render/list.js";
+import { addListFlags, printList, shortId } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { type Matchers, readFilters } from "../values/filter.js";
 
@@ -33,6 +34,18 @@ export const listClustersCommand: Action = async (invocation) => {
     }),
   });
   return undefined;
+};
+
+/** Defines `tsctl cluster ls` and its flags. */
+export const CLUSTER_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addListFlags(command).option(
+      "-f, --filter <key=value>",
+      "only clusters with id= or name= (may be repeated)",
+      repeated,
+    );
+  },
+  run: listClustersCommand,
 };
 
 export function hasAutolock(cluster: Cluster): boolean {

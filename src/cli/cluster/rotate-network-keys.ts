@@ -1,10 +1,11 @@
 import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 
 /** Implements `tsctl cluster rotate-network-keys`. */
-export const rotateNetworkKeys: Action = async (invocation) => {
+const rotateNetworkKeys: Action = async (invocation) => {
   const connection = await invocation.connect();
   const { rotatedAt } = await connection.call(NetworkKeysService.rotate, {});
   const time = utcText(timestampMs(rotatedAt));
@@ -12,3 +13,6 @@ export const rotateNetworkKeys: Action = async (invocation) => {
   else invocation.terminal.write("Network keys rotated: the nodes take the new one within seconds.\n");
   return undefined;
 };
+
+/** Defines `tsctl cluster rotate-network-keys`. */
+export const CLUSTER_ROTATE_NETWORK_KEYS_COMMAND: CommandDefinition = { run: rotateNetworkKeys };

@@ -3,6 +3,7 @@ import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import type { Connection } from "../../client/connection.js";
 import { theCluster } from "../../client/objects.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -31,6 +32,14 @@ export const unlockKey: Action = async (invocation) => {
   if (asJson) printJson(invocation, { unlockKey: key });
   else terminal.write(isQuiet ? `${key}\n` : unlockAdvice(key));
   return undefined;
+};
+
+/** Defines `tsctl unlock-key` and its flags. */
+export const UNLOCK_KEY_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--rotate", "make a new key first").option("-q, --quiet", "print the key alone");
+  },
+  run: unlockKey,
 };
 
 /**

@@ -1,6 +1,7 @@
 import { LocalManagerService, ManagerState } from "../../api/generated/tswarm/v1/manager.js";
 import { localManager } from "../../client/manager-status.js";
 import { parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 
@@ -13,6 +14,9 @@ export const unlock: Action = async (invocation) => {
   await connection.call(LocalManagerService.unlock, { unlockKey: key });
   return undefined;
 };
+
+/** Defines `tsctl unlock`. */
+export const UNLOCK_COMMAND: CommandDefinition = { run: unlock };
 
 /** Checks the form of an unlock key. @throws CommandError that does not repeat what was typed */
 export function checkedUnlockKey(text: string): string {

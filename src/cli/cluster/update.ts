@@ -1,9 +1,16 @@
 import { clusterName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
-import { type ClusterSettings, isEmpty, readClusterSettings, withSettings } from "../swarm/cluster-settings.js";
+import {
+  addClusterSettingFlags,
+  type ClusterSettings,
+  isEmpty,
+  readClusterSettings,
+  withSettings,
+} from "../swarm/cluster-settings.js";
 import { oneOf } from "../values/amount.js";
 import { changeCluster } from "./change.js";
 import { hasAutolock } from "./list.js";
@@ -22,6 +29,15 @@ export const updateCluster: Action = async (invocation) => {
   if (settings.autolock && !hasAutolock(before))
     invocation.terminal.write(unlockAdvice(await fetchUnlockKey(connection, after.meta?.version?.index)));
   return undefined;
+};
+
+/** Defines `tsctl update` and its flags. */
+export const UPDATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--autolock [on]", "true or false: managers that restart wait for the unlock key");
+    addClusterSettingFlags(command);
+  },
+  run: updateCluster,
 };
 
 /** Reads the flags. @throws UsageError */

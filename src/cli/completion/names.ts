@@ -12,6 +12,7 @@ import {
   taskName,
 } from "../../client/objects.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { payloadName } from "../payload/kind.js";
 import { printJson } from "../render/list.js";
@@ -41,3 +42,6 @@ export const printNames: Action = async (invocation) => {
   else invocation.terminal.write(names.map((name) => `${visible(name)}\n`).join(""));
   return undefined;
 };
+
+/** Defines `tsctl completion names`. */
+export const COMPLETION_NAMES_COMMAND: CommandDefinition = { run: printNames };

@@ -1,11 +1,12 @@
 /** Implements `tsctl docker-context`, which has the docker command speak to tswarm on this node. */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { dockerSocket } from "../settings.js";
 
-export const dockerContext: Action = async ({ args: [name], settings, terminal }) => {
+const dockerContext: Action = async ({ args: [name], settings, terminal }) => {
   const path = dockerSocket(settings.socket);
   if (!existsSync(path)) {
     throw new CommandError(`nobody serves ${path}: tswarmd does not run, or was started with --no-docker-api`);
@@ -27,4 +28,18 @@ export const dockerContext: Action = async ({ args: [name], settings, terminal }
   terminal.write(`${name}\n`);
   terminal.writeError(`"docker context use ${name}" makes it the one that docker speaks to\n`);
   return undefined;
+};
+
+/** Defines `tsctl docker-context`. */
+export const DOCKER_CONTEXT_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.addHelpText(
+      "after",
+      `
+Examples:
+  tsctl docker-context swarm && docker context use swarm
+  eval "$(tsctl docker-context)"`,
+    );
+  },
+  run: dockerContext,
 };

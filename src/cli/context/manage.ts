@@ -3,10 +3,11 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { clientTls } from "../client-certificate.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
-import { printList } from "../render/list.js";
+import { addListFlags, printList } from "../render/list.js";
 import { parseSocketAddress } from "../socket-address.js";
 import { readPem } from "../values/pem-file.js";
 import {
@@ -20,7 +21,7 @@ import {
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,62}$/;
 
-export const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
+const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
   if (!NAME.test(name) || name === DEFAULT_CONTEXT) throw new UsageError(`"${name}" cannot be the name of a context`);
   const known = readContexts(terminal.env);
   if (Object.hasOwn(known.contexts, name)) throw new UsageError(`there is a context ${name}: remove it first`);
@@ -42,7 +43,20 @@ export const createContext: Action = async ({ args: [name = ""], settings: { giv
   return undefined;
 };
 
-export const listContexts: Action = async (invocation) => {
+/** Defines `tsctl context create`. */
+export const CONTEXT_CREATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.addHelpText(
+      "after",
+      `
+Example, with a file that "tsctl cluster client-certificate" has made on a manager:
+  tsctl context create shop -s 192.0.2.7:2377 --certificate anna.pem`,
+    );
+  },
+  run: createContext,
+};
+
+const listContexts: Action = async (invocation) => {
   const { terminal } = invocation;
   const { current, contexts } = readContexts(terminal.env);
   const rows = [
@@ -64,7 +78,10 @@ export const listContexts: Action = async (invocation) => {
   return undefined;
 };
 
-export const useContext: Action = async ({ args: [name = ""], terminal }) => {
+/** Defines `tsctl context ls` and its flags. */
+export const CONTEXT_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listContexts };
+
+const useContext: Action = async ({ args: [name = ""], terminal }) => {
   const known = readContexts(terminal.env);
   contextNamed(known, name, "context use");
   writeContexts(terminal.env, { ...known, current: name === DEFAULT_CONTEXT ? "" : name });
@@ -74,12 +91,18 @@ export const useContext: Action = async ({ args: [name = ""], terminal }) => {
   return undefined;
 };
 
-export const showContext: Action = async ({ terminal }) => {
+/** Defines `tsctl context use`. */
+export const CONTEXT_USE_COMMAND: CommandDefinition = { run: useContext };
+
+const showContext: Action = async ({ terminal }) => {
   terminal.write(`${readContexts(terminal.env).current || DEFAULT_CONTEXT}\n`);
   return undefined;
 };
 
-export const removeContexts: Action = async (invocation: Invocation) => {
+/** Defines `tsctl context show`. */
+export const CONTEXT_SHOW_COMMAND: CommandDefinition = { run: showContext };
+
+const removeContexts: Action = async (invocation: Invocation) => {
   const { args, terminal } = invocation;
   const known = readContexts(terminal.env);
   const isForced = new FlagReader(invocation.flags).has("--force");
@@ -94,6 +117,14 @@ export const removeContexts: Action = async (invocation: Invocation) => {
   writeContexts(terminal.env, { current: args.includes(known.current) ? "" : known.current, contexts });
   for (const name of args) terminal.write(`${name}\n`);
   return undefined;
+};
+
+/** Defines `tsctl context rm` and its flags. */
+export const CONTEXT_RM_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("-f, --force", "also the one in use");
+  },
+  run: removeContexts,
 };
 
 /** Replaces the file atomically, so that it is never written only in part. @throws CommandError */

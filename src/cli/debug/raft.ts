@@ -10,6 +10,7 @@ import {
 } from "../../api/generated-json/tswarm/v1/manager.js";
 import { ClientError } from "../../client/failure.js";
 import { findNode } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
 import { printJson } from "../render/list.js";
@@ -50,6 +51,9 @@ export const debugRaft: Action = async (invocation) => {
   }
 };
 
+/** Defines `tsctl debug raft`. */
+export const DEBUG_RAFT_COMMAND: CommandDefinition = { run: debugRaft };
+
 /** Implements `tsctl debug snapshot`. */
 export const takeSnapshot: Action = async (invocation) => {
   const connection = await invocation.connect();
@@ -62,6 +66,9 @@ export const takeSnapshot: Action = async (invocation) => {
   }
   return undefined;
 };
+
+/** Defines `tsctl debug snapshot`. */
+export const DEBUG_SNAPSHOT_COMMAND: CommandDefinition = { run: takeSnapshot };
 
 /** Implements `tsctl debug transfer [NODE]`. */
 export const transferLeadership: Action = async (invocation) => {
@@ -77,6 +84,9 @@ export const transferLeadership: Action = async (invocation) => {
   invocation.terminal.write(`${nameOf(leaderNodeId)} leads.\n`);
   return undefined;
 };
+
+/** Defines `tsctl debug transfer`. */
+export const DEBUG_TRANSFER_COMMAND: CommandDefinition = { run: transferLeadership };
 
 function describe(status: ManagerStatusResponse, nameOf: NameOf): string {
   const { log } = status;

@@ -2,6 +2,7 @@ import { join, resolve } from "node:path";
 import { DiskError } from "../../raft/disk/disk.js";
 import { FolderDisk } from "../../raft/disk/folder-disk.js";
 import { readLogFolder } from "../../raft/storage/log-inspection.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -47,4 +48,16 @@ export const debugWal: Action = async ({ flags: values, settings, terminal }) =>
     );
   }
   return isHealthy ? ExitCode.success : ExitCode.failure;
+};
+
+/** Defines `tsctl debug wal` and its flags. */
+export const DEBUG_WAL_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("-d, --state-dir <dir>", "the node's state folder (default /var/lib/swarmd)")
+      .option("--from <index>", "begin at this entry")
+      .option("--limit <number>", "show at most so many entries (default all)")
+      .option("--unlock-key-file <path>", "file with the unlock key, - for standard input");
+  },
+  run: debugWal,
 };

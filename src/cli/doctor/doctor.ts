@@ -5,6 +5,7 @@ import { listNodes } from "../../client/objects.js";
 import { formatSocketAddress } from "../../client/socket-address.js";
 import { type TrackedConnections, trackedConnections } from "../../host/tracked-connections.js";
 import { assessHost, type Check, obstacles } from "../../host/verdict.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -85,6 +86,19 @@ export const doctor: Action = async (invocation) => {
     );
   }
   return usable && failed.length === 0 ? ExitCode.success : ExitCode.failure;
+};
+
+/** Defines `tsctl doctor` and its flags. */
+export const DOCTOR_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--before-install", "look at what an installation needs, and for no daemon")
+      .addHelpText(
+        "after",
+        "\nWorks without a running tswarmd. Probes run in namespaces of their own; without root they say so.",
+      );
+  },
+  run: doctor,
 };
 
 const NOT_INSTALLED = {

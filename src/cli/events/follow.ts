@@ -1,7 +1,9 @@
 import { type ClusterEvent, describeEvent, EVENT_TYPES } from "../../client/events/describe.js";
 import { changes } from "../../client/events/watch.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { fillTemplate } from "../render/format-template.js";
 import { visible } from "../render/table.js";
 import { isWord, type Matchers, readFilters } from "../values/filter.js";
@@ -23,7 +25,7 @@ const FILTERS: Matchers<ClusterEvent> = {
 };
 
 /** Implements `tsctl events`, which prints changes from now on. */
-export const showEvents: Action = async (invocation) => {
+const showEvents: Action = async (invocation) => {
   const { terminal, settings } = invocation;
   const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), FILTERS);
   const connection = await invocation.connect();
@@ -33,6 +35,18 @@ export const showEvents: Action = async (invocation) => {
     terminal.write(`${textOf(event, settings)}\n`);
   }
   return undefined;
+};
+
+/** Defines `tsctl events` and its flags. */
+export const EVENTS_COMMAND: CommandDefinition = {
+  configure(command) {
+    withTemplates(command).option(
+      "-f, --filter <key=value>",
+      "only events with type=, event=, node=, service=, network=, secret= or config= (may be repeated; values of one key are alternatives)",
+      repeated,
+    );
+  },
+  run: showEvents,
 };
 
 /** Formats an event. For JSON and for templates it has docker's shape, with one object a line. */

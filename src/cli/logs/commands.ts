@@ -6,11 +6,12 @@ import { ClientError } from "../../client/failure.js";
 import { LogNames } from "../../client/logs/log-names.js";
 import { LogReading } from "../../client/logs/log-reading.js";
 import { findService, findTask, listTasks } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { LinesUntil } from "./lines-until.js";
-import { type LogFlags, readLogFlags } from "./log-flags.js";
+import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
 import { LogOutput } from "./log-output.js";
 
 /** The logs to read, and the tasks among them that are known. */
@@ -31,6 +32,17 @@ export const serviceLogs: Action = async (invocation) => {
   return await read(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
 };
 
+/** Defines `tsctl service logs` and its flags. */
+export const SERVICE_LOGS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addLogFlags(command).addHelpText(
+      "after",
+      "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web",
+    );
+  },
+  run: serviceLogs,
+};
+
 /** Implements `tsctl task logs TASK…`. */
 export const taskLogs: Action = async (invocation) => {
   const flags = readLogFlags(invocation);
@@ -39,6 +51,9 @@ export const taskLogs: Action = async (invocation) => {
   const selector = { serviceIds: [], nodeIds: [], taskIds: tasks.map(({ id }) => id) };
   return await read(invocation, flags, connection, { selector, tasks });
 };
+
+/** Defines `tsctl task logs` and its flags. */
+export const TASK_LOGS_COMMAND: CommandDefinition = { configure: addLogFlags, run: taskLogs };
 
 async function serviceOrTask(
   connection: Connection,

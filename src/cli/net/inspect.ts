@@ -4,6 +4,7 @@ import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import type { Connection } from "../../client/connection.js";
 import { byName, listNetworks, listServices, networkName, serviceName } from "../../client/objects.js";
 import { mayBeId, pickOne } from "../../client/resolve.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -50,6 +51,21 @@ export const inspectNet: Action = async (invocation) => {
   }
   const { drifted, silentNodes } = tally(sorted);
   return flags.isSet("--exit-code") && (drifted > 0 || silentNodes > 0) ? ExitCode.drift : undefined;
+};
+
+/** Defines `tsctl net inspect` and its flags. */
+export const NET_INSPECT_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("-a, --all", "show every object, not only those that drifted")
+      .option("--no-trunc", "show long values in full")
+      .option("--exit-code", "end with status 3 when something drifted or a node gave no answer")
+      .addHelpText(
+        "after",
+        "\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect shop --exit-code --format json",
+      );
+  },
+  run: inspectNet,
 };
 
 async function namesIn(connection: Connection, nodes: readonly NodeObservation[]) {

@@ -2,11 +2,12 @@ import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import { byName, listNetworks, listNodes, listTasks, networkName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { networkDriver, networkSubnets, networkVnis } from "../network/columns.js";
-import { NETWORK_FIELDS, NETWORK_FILTERS } from "../network/docker-fields.js";
-import { printList, shortId } from "../render/list.js";
+import { addNetworkFilterFlag, NETWORK_FIELDS, NETWORK_FILTERS } from "../network/docker-fields.js";
+import { addListFlags, printList, shortId } from "../render/list.js";
 import { readFilters } from "../values/filter.js";
 
 /** Implements `tsctl net ls`. */
@@ -47,6 +48,14 @@ export const listNetCommand: Action = async (invocation) => {
     }),
   });
   return undefined;
+};
+
+/** Defines `tsctl net ls` and its flags. */
+export const NET_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addNetworkFilterFlag(addListFlags(command));
+  },
+  run: listNetCommand,
 };
 
 /** Finds which nodes take part in each network, and how many tasks that are to run have an address on it. */

@@ -5,6 +5,7 @@ import { IPAMConfig_AddressFamily as Family } from "../../api/generated/docker/s
 import { listNodes, nodeName } from "../../client/objects.js";
 import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { canEncrypt, encryptionAdvice } from "../../model/node-encryption.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -24,6 +25,41 @@ export const createNetwork: Action = async (invocation) => {
   const gap = encryption && encryptionGap(encryption, spec.ingress, await listNodes(connection));
   if (gap) invocation.terminal.writeError(`tsctl: warning: ${visible(gap)}\n`);
   return undefined;
+};
+
+/** Defines `tsctl network create` and its flags. */
+export const NETWORK_CREATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("-d, --driver <driver>", "network driver (default overlay)")
+      .option(
+        "--subnet <cidr>",
+        "subnet, such as 10.1.0.0/24 or fd00:1::/64; the cluster chooses without (may be repeated)",
+        repeated,
+      )
+      .option(
+        "--gateway <address>",
+        "address of the subnet that no task gets, one for each --subnet (may be repeated)",
+        repeated,
+      )
+      .option("--ip-range <cidr>", "part of the subnet to give out, one for each --subnet (may be repeated)", repeated)
+      .option("--ipv6", "addresses of IPv6 too")
+      .option("--internal", "no way out of the network")
+      .option("--attachable", "let containers outside of services join")
+      .option("--ingress", "make it the network of published ports")
+      .option("--encrypted", "encrypt what tasks send each other between nodes, by IPsec")
+      .option(
+        "-o, --opt <key=value>",
+        "option for the driver, such as encrypted or encryption=wireguard (may be repeated)",
+        repeated,
+      )
+      .option("-l, --label <key=value>", "label (may be repeated)", repeated)
+      .addHelpText(
+        "after",
+        "\nExamples:\n  tsctl network create shop\n  tsctl network create --subnet 10.9.0.0/24 --internal back\n  tsctl network create --encrypted payments",
+      );
+  },
+  run: createNetwork,
 };
 
 const MAX_NAMED = 3;

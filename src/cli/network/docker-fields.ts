@@ -1,7 +1,9 @@
 /** Defines the fields and filters of network lists, as docker has them. */
+import type { Command } from "commander";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { predefinedNetwork } from "../../api/node-local-networks.js";
 import { networkName } from "../../client/objects.js";
+import { repeated } from "../command-maker.js";
 import type { Fields } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";
 import { hasLabel, isWord, type Matchers } from "../values/filter.js";
@@ -20,6 +22,15 @@ export const NETWORK_FIELDS: Fields<Network> = {
   CreatedAt: ({ meta }) => timestampText(meta?.createdAt),
   Labels: (network) => joinLabels(labelsOf(network)),
 };
+
+/** Adds --filter to a command that lists networks. */
+export function addNetworkFilterFlag(command: Command): Command {
+  return command.option(
+    "-f, --filter <key=value>",
+    "only networks with id=, name=, driver=, scope= or label= (may be repeated; values of one key but label are alternatives)",
+    repeated,
+  );
+}
 
 export const NETWORK_FILTERS: Matchers<Network> = {
   id: ({ id }, value) => id.startsWith(value),

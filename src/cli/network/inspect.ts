@@ -1,8 +1,10 @@
 import { Network } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findNetwork, networkName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { networkShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
@@ -18,6 +20,9 @@ export const inspectNetworks: Action = async (invocation) => {
     describe: async (network) => describe(network),
   });
 };
+
+/** Defines `tsctl network inspect` and its flags. */
+export const NETWORK_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectNetworks };
 
 function describe(network: Network): string {
   const configs = network.ipam?.configs ?? network.spec?.ipam?.configs ?? [];

@@ -1,10 +1,11 @@
 import { byName, listNetworks, networkName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { printList, shortId } from "../render/list.js";
+import { addListFlags, printList, shortId } from "../render/list.js";
 import { readFilters } from "../values/filter.js";
 import { networkDriver, networkEncryption, networkSubnets, networkTraits, networkVnis } from "./columns.js";
-import { NETWORK_FIELDS, NETWORK_FILTERS } from "./docker-fields.js";
+import { addNetworkFilterFlag, NETWORK_FIELDS, NETWORK_FILTERS } from "./docker-fields.js";
 
 /** Implements `tsctl network ls`. */
 export const listNetworksCommand: Action = async (invocation) => {
@@ -36,4 +37,12 @@ export const listNetworksCommand: Action = async (invocation) => {
     }),
   });
   return undefined;
+};
+
+/** Defines `tsctl network ls` and its flags. */
+export const NETWORK_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addNetworkFilterFlag(addListFlags(command));
+  },
+  run: listNetworksCommand,
 };

@@ -1,5 +1,6 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { findNetwork, networkName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { removal } from "../remove.js";
 
 /** Implements `tsctl network rm NETWORK…`. */
@@ -8,3 +9,6 @@ export const removeNetworks = removal(async (connection, argument) => {
   await connection.call(ControlService.removeNetwork, { name: "", networkId: network.id });
   return { id: network.id, name: networkName(network) };
 });
+
+/** Defines `tsctl network rm`. */
+export const NETWORK_RM_COMMAND: CommandDefinition = { run: removeNetworks };

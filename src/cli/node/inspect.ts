@@ -3,8 +3,9 @@ import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manage
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { localManager } from "../../client/manager-status.js";
 import { findNode, listClusters, listNetworks, listTasks, nodeName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { nodeShape } from "../docker-json.js";
-import { inspectEach } from "../inspect.js";
+import { addPretty, inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
@@ -43,6 +44,9 @@ export const inspectNodes: Action = async (invocation) => {
     },
   });
 };
+
+/** Defines `tsctl node inspect` and its flags. */
+export const NODE_INSPECT_COMMAND: CommandDefinition = { configure: addPretty, run: inspectNodes };
 
 function describe(
   node: Node,

@@ -3,9 +3,10 @@ import { NodeSpec_Membership as Membership } from "../../api/generated/docker/sw
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { localManager } from "../../client/manager-status.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName } from "../../client/objects.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { printList, printRemarks, shortId } from "../render/list.js";
+import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { availability, capital, enumWord, managerStatus, nodeState } from "../render/words.js";
 import { hasLabel, isWord, type Matchers, readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
@@ -102,6 +103,18 @@ export const listNodesCommand: Action = async (invocation) => {
   const remarks = nodes.flatMap((node) => problemsOf(node).map((problem) => `${nodeName(node)}: ${problem}`));
   printRemarks(invocation, remarks, "tsctl node ls");
   return undefined;
+};
+
+/** Defines `tsctl node ls` and its flags. */
+export const NODE_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addListFlags(command).option(
+      "-f, --filter <key=value>",
+      "only nodes with id=, name=, role=, membership=, label= (of the engine) or node.label= (may be repeated)",
+      repeated,
+    );
+  },
+  run: listNodesCommand,
 };
 
 function isoTime(timeMs: number | undefined): string {

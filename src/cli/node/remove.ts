@@ -1,5 +1,6 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { findNode, nodeName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { removal } from "../remove.js";
 
 /** Implements `tsctl node rm NODE…`. */
@@ -8,3 +9,11 @@ export const removeNodes = removal(async (connection, argument, flags) => {
   await connection.call(ControlService.removeNode, { nodeId: node.id, force: flags.force === true });
   return { id: node.id, name: nodeName(node) };
 });
+
+/** Defines `tsctl node rm` and its flags. */
+export const NODE_RM_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("-f, --force", "also nodes that are not down, and managers that cannot be demoted any more");
+  },
+  run: removeNodes,
+};

@@ -3,6 +3,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { localManager } from "../../client/manager-status.js";
 import { findNode, nodeName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -16,12 +17,18 @@ export const promoteNodes: Action = (invocation) =>
     already: (name) => `Node ${name} is already a manager.`,
   });
 
+/** Defines `tsctl node promote`. */
+export const NODE_PROMOTE_COMMAND: CommandDefinition = { run: promoteNodes };
+
 /** Implements `tsctl node demote NODE…`. */
 export const demoteNodes: Action = (invocation) =>
   setRole(invocation, NodeRole.WORKER, {
     done: (name) => `Manager ${name} demoted in the swarm.`,
     already: (name) => `Node ${name} is already a worker.`,
   });
+
+/** Defines `tsctl node demote`. */
+export const NODE_DEMOTE_COMMAND: CommandDefinition = { run: demoteNodes };
 
 interface RoleMessages {
   readonly done: (name: string) => string;

@@ -1,6 +1,7 @@
 import type { NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { findNode, nodeName } from "../../client/objects.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
@@ -25,6 +26,18 @@ export const updateNodeCommand: Action = async (invocation) => {
   });
   printChanged(invocation, changed, "name");
   return failed ? ExitCode.failure : ExitCode.success;
+};
+
+/** Defines `tsctl node update` and its flags. */
+export const NODE_UPDATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--availability <availability>", "active, pause (no new tasks) or drain (no tasks)")
+      .option("--role <role>", "manager or worker")
+      .option("--label-add <key=value>", "add or change a label (may be repeated)", repeated)
+      .option("--label-rm <key>", "remove a label (may be repeated)", repeated);
+  },
+  run: updateNodeCommand,
 };
 
 /** Reads the flags, and returns a function that changes a node's specification. @throws UsageError */

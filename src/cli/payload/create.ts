@@ -1,5 +1,6 @@
 import { ConfigSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { utf16Order } from "../../model/text/decode.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -8,11 +9,23 @@ import { visible } from "../render/table.js";
 import { oneOf } from "../values/amount.js";
 import { readBytes } from "../values/bytes.js";
 import { parseLabels } from "../values/pair.js";
-import type { PayloadKind } from "./kind.js";
+import { type PayloadKind, payloadKind } from "./kind.js";
 
 const MAX_NAME_LENGTH = 64;
 const UTF8_MARK = Buffer.from([0xef, 0xbb, 0xbf]);
 const CRLF = Buffer.from("\r\n");
+
+/** Defines `tsctl secret create` or `tsctl config create`. */
+export function payloadCreateCommand(name: PayloadKind["name"]): CommandDefinition {
+  return {
+    configure(command) {
+      command
+        .option("-l, --label <key=value>", "label (may be repeated)", repeated)
+        .option("--template-driver <driver>", "golang: each task gets it with what stands between {{ and }} filled in");
+    },
+    run: createPayload(payloadKind(name)),
+  };
+}
 
 /** Implements `tsctl secret create NAME FILE` and `tsctl config create NAME FILE`. */
 export function createPayload(kind: PayloadKind): Action {

@@ -1,12 +1,18 @@
 import { Config, Secret } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findPayload } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { payloadShape } from "../docker-json.js";
-import { inspectEach } from "../inspect.js";
+import { addPretty, inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { renderSections } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
-import { type Payload, type PayloadKind, payloadName } from "./kind.js";
+import { type Payload, type PayloadKind, payloadKind, payloadName } from "./kind.js";
+
+/** Defines `tsctl secret inspect` or `tsctl config inspect`. */
+export function payloadInspectCommand(name: PayloadKind["name"]): CommandDefinition {
+  return { configure: addPretty, run: inspectPayloads(payloadKind(name)) };
+}
 
 /** Implements `tsctl secret inspect SECRET…` and `tsctl config inspect CONFIG…`. */
 export function inspectPayloads(kind: PayloadKind): Action {

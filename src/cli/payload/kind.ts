@@ -34,6 +34,11 @@ export const CONFIG: PayloadKind = {
   remove: (connection, configId) => connection.call(ControlService.removeConfig, { configId }),
 };
 
+/** Returns the calls and limits for secrets or for configs. */
+export function payloadKind(name: PayloadKind["name"]): PayloadKind {
+  return name === "secret" ? SECRET : CONFIG;
+}
+
 export function payloadName({ spec }: Payload): string {
   return spec?.annotations?.name ?? "";
 }

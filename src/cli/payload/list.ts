@@ -1,11 +1,26 @@
 import { byName } from "../../client/objects.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { printList, shortId } from "../render/list.js";
+import { addListFlags, printList, shortId } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { joinLabels } from "../values/pair.js";
 import { readPayloadFilters } from "./filter.js";
-import { type PayloadKind, payloadName } from "./kind.js";
+import { type PayloadKind, payloadKind, payloadName } from "./kind.js";
+
+/** Defines `tsctl secret ls` or `tsctl config ls`. */
+export function payloadLsCommand(name: PayloadKind["name"]): CommandDefinition {
+  return {
+    configure(command) {
+      addListFlags(command).option(
+        "-f, --filter <key=value>",
+        `only ${name}s with id=, name= or label= (may be repeated; values of id and name are alternatives)`,
+        repeated,
+      );
+    },
+    run: listPayloads(payloadKind(name)),
+  };
+}
 
 /** Implements `tsctl secret ls` and `tsctl config ls`. */
 export function listPayloads(kind: PayloadKind): Action {

@@ -1,7 +1,13 @@
 import { findPayload } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { removal } from "../remove.js";
-import { type PayloadKind, payloadName } from "./kind.js";
+import { type PayloadKind, payloadKind, payloadName } from "./kind.js";
+
+/** Defines `tsctl secret rm` or `tsctl config rm`. */
+export function payloadRmCommand(name: PayloadKind["name"]): CommandDefinition {
+  return { run: removePayloads(payloadKind(name)) };
+}
 
 /** Implements `tsctl secret rm SECRET…` and `tsctl config rm CONFIG…`. */
 export function removePayloads(kind: PayloadKind): Action {

@@ -1,5 +1,7 @@
+import type { Command } from "commander";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { type Column, renderTable, visible } from "./table.js";
 
 export type Fields<Row> = Readonly<Record<string, (row: Row) => string | boolean>>;
@@ -13,6 +15,13 @@ export interface List<Row> {
   readonly json: (row: Row) => Record<string, unknown>;
   /** The additional fields for templates: those that have other names in docker's list than the columns here, or are not shown. */
   readonly fields?: Fields<Row>;
+}
+
+/** Adds the flags of every list command. */
+export function addListFlags(command: Command): Command {
+  return withTemplates(command)
+    .option("-q, --quiet", "print full ids only")
+    .option("--no-trunc", "show ids and long texts in full");
 }
 
 /** Prints a list: ids with --quiet, a JSON array, or a table. */

@@ -1,12 +1,13 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { findForDraft } from "./find-references.js";
 import { refuseImageAsProgram } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
-import { readWaitFlags, waitForService } from "./progress/wait.js";
-import { completeDraft, draftService } from "./spec/create.js";
+import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { addCreateFlags, completeDraft, draftService } from "./spec/create.js";
 
 /** Implements `tsctl service create`. */
 export const createService: Action = async (invocation) => {
@@ -21,4 +22,22 @@ export const createService: Action = async (invocation) => {
   printChanged(invocation, [{ id: service.id, name }], "id");
   await warnOfPorts(invocation, connection, spec);
   return waiting.detach ? undefined : waitForService(invocation, connection, { id: service.id, name }, waiting);
+};
+
+/** Defines `tsctl service create` and its flags. */
+export const SERVICE_CREATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.passThroughOptions();
+    addCreateFlags(command);
+    addWaitFlags(command).addHelpText(
+      "after",
+      `
+Examples:
+  tsctl service create --name web --replicas 3 --network shop -p 8080:80 --image nginx:1.27
+  tsctl service create --name cache --network shop,alias=store --image redis:7 -- --save ""
+  tsctl service create --name agent --mode global --limit-memory 64M -- /usr/bin/my-agent --verbose
+  tsctl service create --name report --mode replicated-job --replicas 10 --max-concurrent 2 -- node report.js`,
+    );
+  },
+  run: createService,
 };

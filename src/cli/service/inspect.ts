@@ -1,8 +1,9 @@
 import { EndpointSpec_ResolutionMode as Mode } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findService, listTasks, serviceName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
-import { inspectEach } from "../inspect.js";
+import { addPretty, inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
 import { renderSections, type Section } from "../render/sections.js";
@@ -36,6 +37,9 @@ export const inspectServices: Action = async (invocation) => {
     },
   });
 };
+
+/** Defines `tsctl service inspect` and its flags. */
+export const SERVICE_INSPECT_COMMAND: CommandDefinition = { configure: addPretty, run: inspectServices };
 
 function describe(service: Service, networkOf: NameOf): string {
   const { spec, endpoint } = service;

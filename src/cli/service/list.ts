@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import {
   ControlService,
   type ListServiceStatusesResponse_ServiceStatus as ServiceStatus,
@@ -6,9 +7,10 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { Connection } from "../../client/connection.js";
 import { byName, listNodes, listServices, serviceName } from "../../client/objects.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
-import { printList, printRemarks, shortId } from "../render/list.js";
+import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { serviceMode, updateState } from "../render/words.js";
 import { hasLabel, isWord, type Matchers, readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
@@ -36,6 +38,23 @@ export const listServicesCommand: Action = async (invocation) => {
   await printServices(invocation, connection, (await listServices(connection)).filter(fits));
   return undefined;
 };
+
+/** Defines `tsctl service ls` and its flags. */
+export const SERVICE_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addServiceFilterFlag(addListFlags(command));
+  },
+  run: listServicesCommand,
+};
+
+/** Adds --filter to a command that lists services. */
+export function addServiceFilterFlag(command: Command): Command {
+  return command.option(
+    "-f, --filter <key=value>",
+    "only services with id=, name=, mode=, runtime= or label= (may be repeated; values of one key but label are alternatives)",
+    repeated,
+  );
+}
 
 /** Reads --filter of a list of services. @throws UsageError */
 export function readServiceFilter({ flags }: Invocation): (service: Service) => boolean {

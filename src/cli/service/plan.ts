@@ -1,5 +1,6 @@
 import { PlannerService, type PlanUpdateResponse } from "../../api/generated/tswarm/v1/planner.js";
 import { findService, serviceName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
@@ -8,7 +9,7 @@ import { renderTable } from "../render/table.js";
 import { updateText } from "./describe.js";
 import { findForUpdate } from "./find-references.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
-import { readServiceUpdate } from "./spec/update.js";
+import { addChangeFlags, addForceFlag, readServiceUpdate } from "./spec/update.js";
 
 /** Implements `tsctl service plan SERVICE`. */
 export const planService: Action = async (invocation) => {
@@ -29,6 +30,19 @@ export const planService: Action = async (invocation) => {
   if (invocation.settings.format === "json") printJson(invocation, planJson(plan, nodeOf));
   else invocation.terminal.write(planText(serviceName(service), plan, updateText(spec.update), nodeOf));
   return undefined;
+};
+
+/** Defines `tsctl service plan` and its flags. */
+export const SERVICE_PLAN_COMMAND: CommandDefinition = {
+  configure(command) {
+    addForceFlag(command, "as if all tasks were to be replaced");
+    addChangeFlags(command);
+    command.addHelpText(
+      "after",
+      "\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
+    );
+  },
+  run: planService,
 };
 
 function planJson({ replaced, kept, removed, nodes, unplaced, reason }: PlanUpdateResponse, nodeOf: NameOf) {

@@ -1,5 +1,6 @@
 import { PlannerService, type RebalanceResponse } from "../../api/generated/tswarm/v1/planner.js";
 import { findService, serviceName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
@@ -21,6 +22,14 @@ export const rebalanceService: Action = async (invocation) => {
     invocation.terminal.write(movesText(serviceName(service), answer, nodeOf));
   }
   return undefined;
+};
+
+/** Defines `tsctl service rebalance` and its flags. */
+export const SERVICE_REBALANCE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--dry-run", "only show what would move");
+  },
+  run: rebalanceService,
 };
 
 function movesText(name: string, { moves, reason }: RebalanceResponse, nodeOf: NameOf): string {

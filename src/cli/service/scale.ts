@@ -1,10 +1,11 @@
 import { changeService } from "../../client/change-service.js";
 import { findService, serviceName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { parseWhole } from "../values/amount.js";
-import { readWaitFlags, waitForService } from "./progress/wait.js";
+import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { withReplicas } from "./spec/mode.js";
 
 /** Implements `tsctl service scale SERVICE=REPLICAS…`. */
@@ -30,6 +31,14 @@ export const scaleServices: Action = async (invocation) => {
     if (status !== ExitCode.success) return status;
   }
   return undefined;
+};
+
+/** Defines `tsctl service scale` and its flags. */
+export const SERVICE_SCALE_COMMAND: CommandDefinition = {
+  configure(command) {
+    addWaitFlags(command).addHelpText("after", "\nExample:\n  tsctl service scale web=5 api=2");
+  },
+  run: scaleServices,
 };
 
 /** The service and the number of replicas in one argument of `service scale`. */

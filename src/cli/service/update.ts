@@ -1,6 +1,7 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changeService, rollBackService } from "../../client/change-service.js";
 import { findService, serviceName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -8,8 +9,8 @@ import { printChanged } from "../render/list.js";
 import { findForUpdate } from "./find-references.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
-import { readWaitFlags, waitForService } from "./progress/wait.js";
-import { asksForChange, readServiceUpdate } from "./spec/update.js";
+import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
 
 /** Implements `tsctl service update SERVICE`. */
 export const updateService: Action = async (invocation) => {
@@ -41,6 +42,25 @@ export const updateService: Action = async (invocation) => {
   return waitForService(invocation, connection, { ...changed, rollbackWanted: rollback }, waiting);
 };
 
+/** Defines `tsctl service update` and its flags. */
+export const SERVICE_UPDATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    addForceFlag(command, "replace all tasks even when nothing changed");
+    command.option("--rollback", "go back to the specification before the last update");
+    addChangeFlags(command);
+    addWaitFlags(command).addHelpText(
+      "after",
+      `
+Examples:
+  tsctl service update web --image nginx:1.28
+  tsctl service update web --replicas 5
+  tsctl service update web --publish-rm 80 --publish-add 8081:80
+  tsctl service update web --env-add LEVEL=debug -- node server.js --verbose`,
+    );
+  },
+  run: updateService,
+};
+
 /** Implements `tsctl service rollback SERVICE`. */
 export const rollBackServiceCommand: Action = async (invocation) => {
   const [name = ""] = invocation.args;
@@ -53,3 +73,6 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   if (waiting.detach) return undefined;
   return waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
 };
+
+/** Defines `tsctl service rollback` and its flags. */
+export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = { configure: addWaitFlags, run: rollBackServiceCommand };

@@ -1,11 +1,12 @@
 import { loadStack } from "../../stacks/compose/load.js";
 import { fileText, mergedFile } from "../../stacks/merged-file.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
-import { readOrRefuse, readRequest } from "./load.js";
+import { addStackFileFlags, readOrRefuse, readRequest } from "./load.js";
 
 /** Implements `tsctl stack config`, which asks no cluster. */
-export const showStackConfig: Action = async (invocation) => {
+const showStackConfig: Action = async (invocation) => {
   const request = await readRequest(invocation);
   const content = readOrRefuse(() => {
     // A file that cannot be deployed is refused here, too; its name is asked for only by a deployment.
@@ -16,3 +17,6 @@ export const showStackConfig: Action = async (invocation) => {
   else invocation.terminal.write(fileText(content));
   return undefined;
 };
+
+/** Defines `tsctl stack config` and its flags. */
+export const STACK_CONFIG_COMMAND: CommandDefinition = { configure: addStackFileFlags, run: showStackConfig };

@@ -7,18 +7,19 @@ import { prune } from "../../stacks/deploy/prune.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
 import { RolloutError } from "../../stacks/deploy/rollout.js";
 import { lastLines, type TaskFailure } from "../../stacks/deploy/task-failure.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { namesOf } from "../names.js";
 import { visible } from "../render/table.js";
-import { readWaitFlags } from "../service/progress/wait.js";
+import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
-import { type PlannedStack, planStack, readStack } from "./load.js";
+import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readStack } from "./load.js";
 import { driftLines } from "./plan-text.js";
 
 /** Implements `tsctl stack deploy STACK`. */
-export const deployStack: Action = async (invocation) => {
+const deployStack: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const waiting = readWaitFlags(invocation.flags);
   const rollsBack = flags.isSet("--rollback-on-failure");
@@ -69,6 +70,27 @@ export const deployStack: Action = async (invocation) => {
     restore();
     display.end();
   }
+};
+
+/** Defines `tsctl stack deploy` and its flags. */
+export const STACK_DEPLOY_COMMAND: CommandDefinition = {
+  configure(command) {
+    addStackFileFlags(command);
+    addStackImageFlags(command, "deploy");
+    command
+      .option("--prune", "afterwards remove what the stack has and the files do not")
+      .option("--rollback-on-failure", "when a service fails, take the whole stack back to what it was")
+      .option("--no-wait-order", "start all services at once, whatever depends_on says, as docker does");
+    addWaitFlags(command).addHelpText(
+      "after",
+      `
+Examples:
+  tsctl stack deploy -c compose.yaml shop
+  tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
+  tsctl stack diff -c compose.yaml shop`,
+    );
+  },
+  run: deployStack,
 };
 
 function summary(stack: string, { changes }: StackDisplay, isDetached: boolean): string {

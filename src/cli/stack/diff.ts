@@ -1,14 +1,15 @@
 import { changesAnything } from "../../stacks/deploy/plan.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
-import { planStack, readStack } from "./load.js";
+import { addStackFileFlags, addStackImageFlags, planStack, readStack } from "./load.js";
 import { driftLines, planJson, planText } from "./plan-text.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
-export const diffStack: Action = async (invocation) => {
+const diffStack: Action = async (invocation) => {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
@@ -27,4 +28,16 @@ export const diffStack: Action = async (invocation) => {
     if (!differs) terminal.writeError(`nothing to change: the stack ${visible(plan.stack)} is what its files say\n`);
   }
   return differs && flags.isSet("--exit-code") ? ExitCode.drift : ExitCode.success;
+};
+
+/** Defines `tsctl stack diff` and its flags. */
+export const STACK_DIFF_COMMAND: CommandDefinition = {
+  configure(command) {
+    addStackFileFlags(command);
+    addStackImageFlags(command, "diff");
+    command
+      .option("--prune", "as if what the files do not have were removed")
+      .option("--exit-code", "end with status 3 when there is a difference");
+  },
+  run: diffStack,
 };

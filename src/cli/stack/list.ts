@@ -1,8 +1,9 @@
 import { byName, listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { printList } from "../render/list.js";
+import { addListFlags, printList } from "../render/list.js";
 import { type Matchers, readFilters } from "../values/filter.js";
 
 /** A stack is what its objects' labels say: the cluster has no object for it. */
@@ -17,7 +18,7 @@ interface StackRow {
 const FILTERS: Matchers<StackRow> = { name: ({ name }, value) => name.startsWith(value) };
 
 /** Implements `tsctl stack ls`. */
-export const listStacks: Action = async (invocation) => {
+const listStacks: Action = async (invocation) => {
   const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), FILTERS);
   const connection = await invocation.connect();
   const filters = { labels: { [STACK_LABEL]: "" } };
@@ -59,6 +60,18 @@ export const listStacks: Action = async (invocation) => {
     json: (row) => ({ ...row }),
   });
   return undefined;
+};
+
+/** Defines `tsctl stack ls` and its flags. */
+export const STACK_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addListFlags(command).option(
+      "-f, --filter <key=value>",
+      "only stacks with name= (may be repeated; values are alternatives)",
+      repeated,
+    );
+  },
+  run: listStacks,
 };
 
 interface Labelled {

@@ -1,5 +1,6 @@
 /** Reads the stack that a command line names, and plans its deployment. */
 import { readFileSync } from "node:fs";
+import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
@@ -8,6 +9,7 @@ import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stac
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
 import type { Stack } from "../../stacks/stack.js";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -26,6 +28,22 @@ export async function readStack(invocation: Invocation): Promise<Stack> {
   const stack = readOrRefuse(() => loadStack(request));
   for (const warning of stack.warnings) invocation.terminal.writeError(`tsctl: warning: ${visible(warning)}\n`);
   return stack;
+}
+
+/** Adds the flags that say which files a stack is made of. */
+export function addStackFileFlags(command: Command): Command {
+  return command
+    .option(
+      "-c, --compose-file <path>",
+      "Compose file, - for standard input; later files are merged over earlier ones (may be repeated)",
+      repeated,
+    )
+    .option(
+      "--env-file <path>",
+      "file with variables for the Compose files, in place of .env (may be repeated)",
+      repeated,
+    )
+    .option("--profile <profile>", "also services of this profile; * for all (may be repeated)", repeated);
 }
 
 /** Reads which files, variables and profiles a stack is made of. @throws UsageError */
@@ -70,6 +88,15 @@ export function readOrRefuse<T>(read: () => T): T {
 export interface PlannedStack {
   readonly plan: Plan;
   readonly live: LiveObjects;
+}
+
+/** Adds the flags for how images are resolved. Only `deploy` passes credentials on to the nodes. */
+export function addStackImageFlags(command: Command, of: "deploy" | "diff"): void {
+  command.option(
+    "--resolve-image <when>",
+    "look the digests of images up: always, changed (only images that the file has changed) or never (default always)",
+  );
+  if (of === "deploy") command.option("--with-registry-auth", "pass this host's registry credentials on to the nodes");
 }
 
 /** Compares the stack with the cluster. @throws CommandError when something stands in the way of a deployment */

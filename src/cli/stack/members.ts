@@ -3,15 +3,17 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { Connection } from "../../client/connection.js";
 import { listServices, listTasks } from "../../client/objects.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { printServices, readServiceFilter } from "../service/list.js";
-import { readTaskFilter } from "../task/filter.js";
+import { addListFlags } from "../render/list.js";
+import { addServiceFilterFlag, printServices, readServiceFilter } from "../service/list.js";
+import { addTaskFilterFlag, readTaskFilter } from "../task/filter.js";
 import { printTasks } from "../task/print.js";
 
 /** Implements `tsctl stack services STACK`. */
-export const listStackServices: Action = async (invocation) => {
+const listStackServices: Action = async (invocation) => {
   const fits = readServiceFilter(invocation);
   const connection = await invocation.connect();
   const services = await servicesOf(connection, invocation.args[0]!);
@@ -19,8 +21,16 @@ export const listStackServices: Action = async (invocation) => {
   return undefined;
 };
 
+/** Defines `tsctl stack services` and its flags. */
+export const STACK_SERVICES_COMMAND: CommandDefinition = {
+  configure(command) {
+    addServiceFilterFlag(addListFlags(command));
+  },
+  run: listStackServices,
+};
+
 /** Implements `tsctl stack ps STACK`. */
-export const listStackTasks: Action = async (invocation) => {
+const listStackTasks: Action = async (invocation) => {
   const filter = readTaskFilter(new FlagReader(invocation.flags).texts("--filter"), "--filter");
   const connection = await invocation.connect();
   const serviceIds = (await servicesOf(connection, invocation.args[0]!)).map(({ id }) => id);
@@ -32,6 +42,14 @@ export const listStackTasks: Action = async (invocation) => {
     filter,
   );
   return undefined;
+};
+
+/** Defines `tsctl stack ps` and its flags. */
+export const STACK_PS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addTaskFilterFlag(addListFlags(command));
+  },
+  run: listStackTasks,
 };
 
 /** @throws CommandError when the stack has no services */

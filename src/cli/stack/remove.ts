@@ -1,4 +1,5 @@
 import { removeStack } from "../../stacks/deploy/remove-stack.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
@@ -6,7 +7,7 @@ import type { Action } from "../invocation.js";
 import { StackDisplay } from "./display.js";
 
 /** Implements `tsctl stack rm STACK…`. */
-export const removeStacks: Action = async (invocation) => {
+const removeStacks: Action = async (invocation) => {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const detach = flags.isSet("--detach");
@@ -42,4 +43,14 @@ export const removeStacks: Action = async (invocation) => {
     restore();
     display.end();
   }
+};
+
+/** Defines `tsctl stack rm` and its flags. */
+export const STACK_RM_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("-d, --detach", "do not wait until the tasks have stopped")
+      .option("-q, --quiet", "wait without saying so");
+  },
+  run: removeStacks,
 };

@@ -4,6 +4,7 @@ import { CAConfig, type ExternalCA } from "../../api/generated/docker/swarmkit/v
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
 import { theCluster } from "../../client/objects.js";
 import { changeCluster } from "../cluster/change.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -46,6 +47,25 @@ export const ca: Action = async (invocation) => {
     terminal.write(root.endsWith("\n") ? root : `${root}\n`);
   }
   return ExitCode.success;
+};
+
+/** Defines `tsctl ca` and its flags. */
+export const CA_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--rotate", "give the swarm another root; the cluster makes one unless --ca-cert is given")
+      .option("--ca-cert <path>", "PEM file with the certificate of the new root")
+      .option("--ca-key <path>", "PEM file with its key")
+      .option("--cert-expiry <duration>", "how long certificates of nodes are valid")
+      .option(
+        "--external-ca <ca>",
+        "protocol=cfssl,url=URL,cacert=FILE: who signs for the new root (may be repeated)",
+        repeated,
+      )
+      .option("-d, --detach", "do not wait until all nodes have certificates of the new root")
+      .option("-q, --quiet", "wait without showing progress");
+  },
+  run: ca,
 };
 
 interface NewRoot {

@@ -1,7 +1,9 @@
 /** Reads the settings of a cluster that init and update share. */
+import type { Command } from "commander";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { CAConfig, type ExternalCA, RaftConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import type { FlagReader } from "../flag-reader.js";
 import { parseWhole } from "../values/amount.js";
@@ -29,6 +31,42 @@ const RAFT_DEFAULTS: Partial<RaftConfig> = {
   heartbeatTick: 1,
   electionTick: 10,
 };
+
+/** Adds to `init` the settings for the certificates and heartbeats of nodes, with their defaults. */
+export function addInitNodeSettingFlags(command: Command): void {
+  command
+    .option("--cert-expiry <duration>", "how long certificates of nodes are valid (default 2160h)")
+    .option("--dispatcher-heartbeat <duration>", "how often nodes tell a manager that they live (default 5s)")
+    .option(
+      "--external-ca <ca>",
+      "protocol=cfssl,url=URL,cacert=FILE: who signs certificates of nodes (may be repeated)",
+      repeated,
+    );
+}
+
+/** Adds to `init` the settings for how much history the managers keep, with their defaults. */
+export function addInitRetentionFlags(command: Command): void {
+  command
+    .option("--max-snapshots <number>", "old snapshots of the managers' log that are kept (default 0)")
+    .option("--snapshot-interval <entries>", "entries of the managers' log between two snapshots (default 10000)")
+    .option("--task-history-limit <number>", "ended tasks that are kept for each slot of a service (default 5)");
+}
+
+/** Adds the settings to `update`, where one that is not given keeps its value. */
+export function addClusterSettingFlags(command: Command): void {
+  command
+    .option("--cert-expiry <duration>", "how long certificates of nodes are valid, from the next one on")
+    .option(
+      "--external-ca <ca>",
+      "protocol=cfssl,url=URL,cacert=FILE: who signs certificates of nodes (may be repeated)",
+      repeated,
+    )
+    .option("--dispatcher-heartbeat <duration>", "how often nodes tell a manager that they live")
+    .option("--max-snapshots <number>", "old snapshots of the managers' log that are kept")
+    .option("--snapshot-interval <entries>", "entries of the managers' log between two snapshots")
+    .option("--log-entries-for-slow-followers <entries>", "entries kept after a snapshot, for managers that lag")
+    .option("--task-history-limit <number>", "ended tasks that are kept for each slot of a service");
+}
 
 /** Reads all of them except --autolock, which has another form in init than in update. @throws UsageError */
 export function readClusterSettings(flags: FlagReader): ClusterSettings {

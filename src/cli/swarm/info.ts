@@ -8,8 +8,10 @@ import { localManager } from "../../client/manager-status.js";
 import { listNodes, theCluster } from "../../client/objects.js";
 import type { Struct } from "../../model/template/values.js";
 import { hasAutolock } from "../cluster/list.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import type { Action, Invocation } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { containersText, engineOf, NO_ENGINE } from "../node/containers.js";
 import { fillTemplate } from "../render/format-template.js";
 import { printJson } from "../render/list.js";
@@ -45,6 +47,9 @@ export const info: Action = async (invocation) => {
   else invocation.terminal.write(renderSections(toSections(found)));
   return undefined;
 };
+
+/** Defines `tsctl info` and its flags. */
+export const INFO_COMMAND: CommandDefinition = { configure: withTemplates, run: info };
 
 async function ofThisNode(invocation: Invocation): Promise<Info> {
   const said = await invocation.nodeInfo();

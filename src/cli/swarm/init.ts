@@ -1,16 +1,23 @@
 import { NodeSpec_Availability as Availability, ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { InitClusterRequest, LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
 import { unlockAdvice } from "../cluster/unlock-key.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
-import { FlagReader, nonEmpty } from "../flag-reader.js";
+import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { parseCidr } from "../values/address.js";
 import { parseWhole } from "../values/amount.js";
 import { parseAvailability } from "./availability.js";
-import { isEmpty, readClusterSettings, withSettings } from "./cluster-settings.js";
+import {
+  addInitNodeSettingFlags,
+  addInitRetentionFlags,
+  isEmpty,
+  readClusterSettings,
+  withSettings,
+} from "./cluster-settings.js";
 import { joinAdvice } from "./join-token.js";
-import { becomeMember } from "./member-already.js";
+import { addAddressFlags, becomeMember, readAddressFlags } from "./member-already.js";
 
 /** Implements `tsctl init`. */
 export const init: Action = async (invocation) => {
@@ -33,14 +40,32 @@ export const init: Action = async (invocation) => {
   return undefined;
 };
 
+/** Defines `tsctl init` and its flags. */
+export const INIT_COMMAND: CommandDefinition = {
+  configure(command) {
+    addAddressFlags(command)
+      .option("--data-path-port <port>", "UDP port of the overlays, 1024 to 49151 (default 4789)")
+      .option(
+        "--default-addr-pool <cidr>",
+        "where subnets of networks are cut from (default 10.0.0.0/8; may be repeated)",
+        repeated,
+      )
+      .option("--default-addr-pool-mask-length <bits>", "size of such a subnet (default 24)")
+      .option("--autolock", "managers that restart wait for the unlock key")
+      .option("--availability <availability>", "of this node: active, pause or drain (default active)");
+    addInitNodeSettingFlags(command);
+    command.option("--force-new-cluster", "begin anew from what this manager's log holds, with it as the only manager");
+    addInitRetentionFlags(command);
+  },
+  run: init,
+};
+
 /** Reads the command line of `init`. @throws UsageError */
 function readRequest(values: Readonly<Record<string, unknown>>): InitClusterRequest {
   const flags = new FlagReader(values);
   const settings = { ...readClusterSettings(flags), ...(flags.isSet("--autolock") ? { autolock: true } : {}) };
   return InitClusterRequest.fromPartial({
-    advertiseAddr: flags.value("--advertise-addr", nonEmpty) ?? "",
-    listenAddr: flags.value("--listen-addr", nonEmpty) ?? "",
-    dataPathAddr: flags.value("--data-path-addr", nonEmpty) ?? "",
+    ...readAddressFlags(flags),
     dataPathPort: flags.value("--data-path-port", parseDataPathPort) ?? 0,
     defaultAddrPool: flags.texts("--default-addr-pool").flatMap((text) => text.split(",").map(parsePool)),
     defaultAddrPoolMaskLength:

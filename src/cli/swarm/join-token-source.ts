@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import { JoinTokenError, parseJoinToken } from "../../security/pki/join-token.js";
 import { CommandError, UsageError } from "../failure.js";
 import { type FlagReader, nonEmpty } from "../flag-reader.js";
@@ -5,6 +6,13 @@ import type { Terminal } from "../terminal.js";
 import { readBounded } from "../values/bounded-file.js";
 
 const MAX_FILE_BYTES = 4096;
+
+/** Adds the two flags that give a join token. */
+export function addJoinTokenFlags(command: Command): void {
+  command
+    .option("--token <token>", "join token; others on this host can see it while tsctl runs")
+    .option("--token-file <path>", "file with the join token, - for standard input");
+}
 
 /** Reads and checks the token of --token or --token-file. @throws UsageError, CommandError; neither repeats the token */
 export async function readJoinToken(flags: FlagReader, terminal: Terminal): Promise<string> {

@@ -3,6 +3,7 @@ import type { Connection } from "../../client/connection.js";
 import { localManager } from "../../client/manager-status.js";
 import { listNodes, theCluster } from "../../client/objects.js";
 import { changeCluster } from "../cluster/change.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -28,6 +29,16 @@ export const joinToken: Action = async (invocation) => {
   if (asJson) printJson(invocation, { role, token, managerAddr });
   else terminal.write(joinAdvice(role, token, managerAddr));
   return undefined;
+};
+
+/** Defines `tsctl join-token` and its flags. */
+export const JOIN_TOKEN_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--rotate", "make a new token first: the old one lets nobody in any more")
+      .option("-q, --quiet", "print the token alone");
+  },
+  run: joinToken,
 };
 
 async function rotate(connection: Connection, role: "worker" | "manager"): Promise<Cluster> {

@@ -3,16 +3,17 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { JoinRequest, LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
 import { type Connection, TimeoutError } from "../../client/connection.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
-import { FlagReader, nonEmpty } from "../flag-reader.js";
+import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import type { Terminal } from "../terminal.js";
 import { parseAvailability } from "./availability.js";
-import { readJoinToken } from "./join-token-source.js";
+import { addJoinTokenFlags, readJoinToken } from "./join-token-source.js";
 import { parseManagers } from "./manager-address.js";
-import { becomeMember } from "./member-already.js";
+import { addAddressFlags, becomeMember, readAddressFlags } from "./member-already.js";
 
 /** The interval at which the progress of joining is checked. */
 const POLL_INTERVAL_MS = 500;
@@ -26,9 +27,7 @@ export const join: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const request = JoinRequest.fromPartial({
     remoteAddrs: parseManagers(invocation.args),
-    advertiseAddr: flags.value("--advertise-addr", nonEmpty) ?? "",
-    listenAddr: flags.value("--listen-addr", nonEmpty) ?? "",
-    dataPathAddr: flags.value("--data-path-addr", nonEmpty) ?? "",
+    ...readAddressFlags(flags),
     availability: flags.value("--availability", parseAvailability) ?? Availability.ACTIVE,
     // The token is read last, since it may have to be typed.
     joinToken: await readJoinToken(flags, terminal),
@@ -58,6 +57,16 @@ export const join: Action = async (invocation) => {
   } finally {
     ended.abort();
   }
+};
+
+/** Defines `tsctl join` and its flags. */
+export const JOIN_COMMAND: CommandDefinition = {
+  configure(command) {
+    addAddressFlags(command);
+    addJoinTokenFlags(command);
+    command.option("--availability <availability>", "of this node: active, pause or drain (default active)");
+  },
+  run: join,
 };
 
 /** Reports what joining waits for, each reason once. Whether it fails is reported by the call itself. */

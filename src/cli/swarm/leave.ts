@@ -1,4 +1,5 @@
 import { LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 
@@ -11,4 +12,12 @@ export const leave: Action = async (invocation) => {
   if (settings.format === "json") printJson(invocation, { nodeId });
   else terminal.write("Node left the swarm.\n");
   return undefined;
+};
+
+/** Defines `tsctl leave` and its flags. */
+export const LEAVE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("-f, --force", "also a manager that the swarm still counts on");
+  },
+  run: leave,
 };

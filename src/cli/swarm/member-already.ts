@@ -1,7 +1,10 @@
+/** Holds what `init` and `join` share, the two commands that make this node a member of a swarm. */
+import type { Command } from "commander";
 import { LocalNodeService, LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { Status } from "../../client/rpc/status.js";
 import { CommandError } from "../failure.js";
+import { type FlagReader, nonEmpty } from "../flag-reader.js";
 
 const ALREADY = 'This node is already part of a swarm. Use "tsctl leave" to leave this swarm and join another one.';
 const MEMBERS: readonly LocalNodeState[] = [
@@ -9,6 +12,26 @@ const MEMBERS: readonly LocalNodeState[] = [
   LocalNodeState.NODE_ACTIVE,
   LocalNodeState.NODE_LOCKED,
 ];
+
+/** Adds the flags for this node's own addresses. */
+export function addAddressFlags(command: Command): Command {
+  return command
+    .option("--advertise-addr <address>", "ADDRESS[:PORT] or INTERFACE[:PORT] at which others reach this node")
+    .option("--listen-addr <address>", "where a manager listens for others (default 0.0.0.0:2377)")
+    .option(
+      "--data-path-addr <address>",
+      "ADDRESS or INTERFACE that carries the overlays (default as --advertise-addr)",
+    );
+}
+
+/** Reads this node's own addresses; an empty one leaves the choice to the daemon. @throws UsageError */
+export function readAddressFlags(flags: FlagReader) {
+  return {
+    advertiseAddr: flags.value("--advertise-addr", nonEmpty) ?? "",
+    listenAddr: flags.value("--listen-addr", nonEmpty) ?? "",
+    dataPathAddr: flags.value("--data-path-addr", nonEmpty) ?? "",
+  };
+}
 
 /** Makes the node a member of a swarm; when it is one already, reports that in Docker's words. @throws CommandError */
 export async function becomeMember<T>(node: Connection, call: () => Promise<T>): Promise<T> {

@@ -2,6 +2,7 @@
 import { TASK_ACCESS } from "../../api/access-services.js";
 import type { ExecInput, ExecOutput } from "../../api/generated/tswarm/v1/access.js";
 import { type Exchange, RpcError } from "../../client/connection.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -19,7 +20,7 @@ interface Ends {
   readonly hasInput: boolean;
 }
 
-export const execInTask: Action = async (invocation) => {
+const execInTask: Action = async (invocation) => {
   const { args, terminal } = invocation;
   const flags = new FlagReader(invocation.flags);
   const [argument = "", ...rest] = args;
@@ -43,6 +44,36 @@ export const execInTask: Action = async (invocation) => {
   };
   await call.send({ nodeId, part: { $case: "begin", value: begin } });
   return await follow(call, invocation, ends);
+};
+
+/** Defines `tsctl exec` and its flags. */
+export const EXEC_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .passThroughOptions()
+      .option("-i, --interactive", "pass on what is typed also where the command has no terminal")
+      .option("-t, --tty", "give the command a terminal (default where tsctl has one at both ends)")
+      .option("-T, --no-tty", "give it none")
+      .option(
+        "-e, --env <name=value>",
+        "environment variable; NAME alone takes tsctl's own (may be repeated)",
+        repeated,
+      )
+      .option("-u, --user <user>", "USER or USER:GROUP instead of the task's")
+      .option("-w, --workdir <dir>", "working directory instead of the task's")
+      .addHelpText(
+        "after",
+        `
+TASK is an id or the beginning of one, SERVICE.SLOT, or a SERVICE with one running task. What is piped in goes to the command; </dev/null
+keeps it. The exit status is the command's: 127 when there is no such command, 126 when it cannot be run, 128 and more for a signal.
+
+Examples:
+  tsctl exec web.1 bash
+  tsctl exec -u root web.1 cat /etc/hosts
+  tar c . | tsctl exec web.1 tar x -C /tmp`,
+      );
+  },
+  run: execInTask,
 };
 
 /** Reads how to connect the command. @throws UsageError */

@@ -1,6 +1,8 @@
+import type { Command } from "commander";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { taskName } from "../../client/objects.js";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import type { NameOf } from "../names.js";
 import { taskState } from "../render/words.js";
@@ -18,6 +20,15 @@ const DESIRED_STATES = [
   TaskState.SHUTDOWN,
   TaskState.REMOVE,
 ].map(taskState);
+
+/** Adds --filter to a command that lists tasks. */
+export function addTaskFilterFlag(command: Command): Command {
+  return command.option(
+    "-f, --filter <key=value>",
+    "only tasks with desired-state=, node=, name= or id= (may be repeated; values of one key are alternatives)",
+    repeated,
+  );
+}
 
 /**
  * Reads filters such as `desired-state=running`, `node=host1`, `name=web.1`, `id=PREFIX`: a task must match one value of each key.

@@ -1,8 +1,10 @@
 import { Task } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findTask, networkName, taskName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { taskShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { type NameOf, namesOf } from "../names.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
@@ -27,6 +29,9 @@ export const inspectTasks: Action = async (invocation) => {
       ),
   });
 };
+
+/** Defines `tsctl task inspect` and its flags. */
+export const TASK_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectTasks };
 
 function describe(task: Task, nodeOf: NameOf, networkOf: NameOf, nowMs: number): string {
   const status = task.status;

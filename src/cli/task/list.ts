@@ -1,10 +1,12 @@
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { findNode, findService, listTasks, SELF } from "../../client/objects.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
-import { readTaskFilter } from "./filter.js";
+import { addListFlags } from "../render/list.js";
+import { addTaskFilterFlag, readTaskFilter } from "./filter.js";
 import { printTasks } from "./print.js";
 
 /** Implements `tsctl task ls`. */
@@ -28,6 +30,17 @@ export const listTasksCommand: Action = async (invocation) => {
   return undefined;
 };
 
+/** Defines `tsctl task ls` and its flags. */
+export const TASK_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addListFlags(command).option("-a, --all", "also tasks that have ended or are to end");
+    addTaskFilterFlag(command)
+      .option("--service <service>", "only tasks of a service (may be repeated)", repeated)
+      .option("--node <node>", "only tasks on a node (may be repeated)", repeated);
+  },
+  run: listTasksCommand,
+};
+
 /** Implements `tsctl node ps [NODE…]`, which without an argument shows the node of the manager that answers. */
 export const listNodeTasks: Action = async (invocation) => {
   const filter = readTaskFilter(new FlagReader(invocation.flags).texts("--filter"), "--filter");
@@ -43,6 +56,14 @@ export const listNodeTasks: Action = async (invocation) => {
   return failed ? ExitCode.failure : ExitCode.success;
 };
 
+/** Defines `tsctl node ps` and its flags. */
+export const NODE_PS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addTaskFilterFlag(addListFlags(command));
+  },
+  run: listNodeTasks,
+};
+
 /** Implements `tsctl service ps SERVICE…`. */
 export const listServiceTasks: Action = async (invocation) => {
   const filter = readTaskFilter(new FlagReader(invocation.flags).texts("--filter"), "--filter");
@@ -55,4 +76,12 @@ export const listServiceTasks: Action = async (invocation) => {
   const tasks = (await listTasks(connection, { serviceIds })).filter(({ serviceId }) => serviceIds.includes(serviceId));
   await printTasks(invocation, connection, tasks, filter);
   return failed ? ExitCode.failure : ExitCode.success;
+};
+
+/** Defines `tsctl service ps` and its flags. */
+export const SERVICE_PS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addTaskFilterFlag(addListFlags(command));
+  },
+  run: listServiceTasks,
 };

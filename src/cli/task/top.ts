@@ -1,11 +1,12 @@
 /** Implements `tsctl task top TASK`. */
 import { TASK_ACCESS } from "../../api/access-services.js";
+import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { renderTable } from "../render/table.js";
 import { findRunningTask } from "./running.js";
 
-export const showProcesses: Action = async (invocation) => {
+const showProcesses: Action = async (invocation) => {
   const connection = await invocation.connect();
   const { id: taskId, nodeId } = await findRunningTask(connection, invocation.args[0]!);
   const { titles, rows } = await connection.call(TASK_ACCESS.processes, { nodeId, taskId });
@@ -27,3 +28,6 @@ export const showProcesses: Action = async (invocation) => {
   }
   return undefined;
 };
+
+/** Defines `tsctl task top`. */
+export const TASK_TOP_COMMAND: CommandDefinition = { run: showProcesses };

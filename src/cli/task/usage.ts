@@ -7,6 +7,7 @@ import { TaskUsageRow } from "../../api/generated/tswarm/v1/access.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { byName, findService, listTasks, taskName } from "../../client/objects.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -24,7 +25,7 @@ const LIST_PERIOD = 5;
 
 type Sample = ReadonlyMap<string, TaskUsageRow>;
 
-export const showUsage: Action = async (invocation) => {
+const showUsage: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const services = flags.values("--service", nonEmpty);
   const isOnce = flags.isFalse("--stream");
@@ -44,6 +45,16 @@ export const showUsage: Action = async (invocation) => {
     if (isOnce) return views.every(({ usage }) => usage.error !== "") ? ExitCode.failure : ExitCode.success;
     before = now;
   }
+};
+
+/** Defines `tsctl task stats` and its flags. */
+export const TASK_STATS_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--service <service>", "the tasks of a service (may be repeated)", repeated)
+      .option("--no-stream", "show it once");
+  },
+  run: showUsage,
 };
 
 async function tasksToShow(

@@ -1,6 +1,7 @@
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { findNode, nodeName, SELF } from "../../client/objects.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -9,7 +10,7 @@ import { visible } from "../render/table.js";
 import { parseLabels } from "../values/pair.js";
 
 /** Implements `tsctl volume create [NAME]`. */
-export const createVolume: Action = async (invocation) => {
+const createVolume: Action = async (invocation) => {
   const { args, terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const [name = ""] = args;
@@ -32,4 +33,25 @@ export const createVolume: Action = async (invocation) => {
     if (wanted === undefined) terminal.writeError(`on node ${visible(nodeName(node))}; --node chooses another one\n`);
   }
   return undefined;
+};
+
+/** Defines `tsctl volume create` and its flags. */
+export const VOLUME_CREATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--node <node>", "the node that is to have it (default: that of the manager which answers)")
+      .option("-d, --driver <driver>", "volume driver (default local)")
+      .option("-o, --opt <key=value>", "option for the driver (may be repeated)", repeated)
+      .option("-l, --label <key=value>", "label (may be repeated)", repeated)
+      .addHelpText(
+        "after",
+        `
+A service makes the volumes that it mounts by itself, on each node where it runs.
+
+Examples:
+  tsctl volume create --node host2 data
+  tsctl volume create -o type=nfs -o o=addr=10.0.0.9,rw -o device=:/srv/data shared`,
+      );
+  },
+  run: createVolume,
 };

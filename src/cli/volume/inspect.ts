@@ -1,13 +1,15 @@
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { renderSections } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
 import { type FoundVolume, findVolume, nodesToAsk, volumeJson } from "./find-volumes.js";
 
 /** Implements `tsctl volume inspect VOLUME…`. */
-export const inspectVolumes: Action = async (invocation) => {
+const inspectVolumes: Action = async (invocation) => {
   const node = new FlagReader(invocation.flags).value("--node", nonEmpty);
   const connection = await invocation.connect();
   const nodes = await nodesToAsk(connection, node);
@@ -25,6 +27,14 @@ export const inspectVolumes: Action = async (invocation) => {
     }),
     describe: async (volume) => describe(volume),
   });
+};
+
+/** Defines `tsctl volume inspect` and its flags. */
+export const VOLUME_INSPECT_COMMAND: CommandDefinition = {
+  configure(command) {
+    withTemplates(command).option("--node <node>", "the node that has them, where several have volumes of these names");
+  },
+  run: inspectVolumes,
 };
 
 function describe(volume: FoundVolume): string {

@@ -1,4 +1,5 @@
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
@@ -7,7 +8,7 @@ import { printChanged } from "../render/list.js";
 import { findVolume, NoSuchVolumeError, nodesToAsk } from "./find-volumes.js";
 
 /** Implements `tsctl volume rm VOLUME…`. */
-export const removeVolumes: Action = async (invocation) => {
+const removeVolumes: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const node = flags.value("--node", nonEmpty);
   const connection = await invocation.connect();
@@ -25,4 +26,14 @@ export const removeVolumes: Action = async (invocation) => {
   });
   printChanged(invocation, removed, "name");
   return failed ? ExitCode.failure : ExitCode.success;
+};
+
+/** Defines `tsctl volume rm` and its flags. */
+export const VOLUME_RM_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--node <node>", "the node that has them, where several have volumes of these names")
+      .option("-f, --force", "do not fail for those that are not there");
+  },
+  run: removeVolumes,
 };

@@ -12,6 +12,7 @@ import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
 import { listClusters, listNetworks, listNodes, listServices, listTasks } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
+import type { CommandDefinition } from "../../command-maker.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
@@ -35,7 +36,7 @@ const COLUMNS: readonly Column<Finding>[] = [
 ];
 
 /** Implements `tsctl net check`. */
-export const checkNet: Action = async (invocation) => {
+const checkNet: Action = async (invocation) => {
   const connection = await invocation.connect();
   const [nodes, networks, services, tasks] = await Promise.all([
     listNodes(connection),
@@ -60,6 +61,14 @@ export const checkNet: Action = async (invocation) => {
   if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings });
   else print(invocation, checked.length, lost, clients);
   return findings.length === 0 ? ExitCode.success : ExitCode.failure;
+};
+
+/** Defines `tsctl net check`. */
+export const NET_CHECK_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.addHelpText("after", "\nExamples:\n  tsctl net check\n  tsctl net check --format json");
+  },
+  run: checkNet,
 };
 
 function print({ terminal }: Invocation, probes: number, lost: readonly Finding[], clients: readonly Finding[]): void {

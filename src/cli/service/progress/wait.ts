@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import type { Connection } from "../../../client/connection.js";
 import { type Awaited, untilConverged } from "../../../client/convergence/until-converged.js";
 import { CommandError, ExitCode } from "../../failure.js";
@@ -13,6 +14,15 @@ export interface WaitFlags {
   readonly detach: boolean;
   readonly quiet: boolean;
   readonly verifyMs: number;
+}
+
+/** Adds the flags of every command that changes a service and then waits for it. */
+export function addWaitFlags(command: Command): Command {
+  return command
+    .optionsGroup("Waiting:")
+    .option("-d, --detach", "do not wait until the service has converged")
+    .option("-q, --quiet", "wait without showing progress")
+    .option("--verify <duration>", "how long all tasks must run before the service counts as converged (default 1s)");
 }
 
 /** Reads --detach, --quiet and --verify. @throws UsageError */

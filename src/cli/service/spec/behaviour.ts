@@ -1,4 +1,5 @@
 /** Reads the flags that tswarm stores as labels of the service, since SwarmKit has no fields for them. */
+import type { Command } from "commander";
 import { PLATFORMS_LABEL } from "../../../api/service-labels.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
@@ -8,6 +9,22 @@ import { parsePlatforms, platformText } from "./platforms.js";
 
 export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
 export const STRATEGY_LABEL = "tswarm.placement.strategy";
+
+/** Adds the flag that chooses how the scheduler ranks nodes for this service. */
+export function addPlacementStrategyFlag(command: Command): void {
+  command.option(
+    "--placement-strategy <strategy>",
+    "spread over nodes, or binpack: fill one after the other (default the cluster's)",
+  );
+}
+
+/** Adds the flag that limits how long an update may go without progress. */
+export function addProgressDeadlineFlag(command: Command): void {
+  command.option(
+    "--update-progress-deadline <duration>",
+    "an update that makes no progress for so long has failed (default 10m, 0 never)",
+  );
+}
 
 /** Reads --update-progress-deadline, --placement-strategy and --platform. @throws UsageError */
 export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) => Record<string, string> {

@@ -1,6 +1,8 @@
+import type { Command } from "commander";
 import { type ServiceSpec, ServiceSpec as ServiceSpecCodec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { randomName } from "../../../client/random-name.js";
 import { processRuntime } from "../../../model/workload.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
@@ -10,15 +12,19 @@ import { parseEnv, parseLabels } from "../../values/pair.js";
 import { parsePublish } from "../../values/port.js";
 import { parseName } from "../../values/text.js";
 import { readBehaviourLabels } from "./behaviour.js";
+import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
-import { type FileFlag, parseFileFlag } from "./files.js";
+import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
 import type { Found } from "./found.js";
+import { addHealthFlags } from "./health.js";
 import { hasChosenPlatforms, type ImageEdit, parseImageFlag, readImageEdit, withImage } from "./image.js";
 import { readLogDriverEdit } from "./log-driver.js";
-import { readMode } from "./mode.js";
-import { readPlacement } from "./placement.js";
-import { readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import { addModeFlags, readMode } from "./mode.js";
+import { addPlacementFlags, readPlacement } from "./placement.js";
+import { addPolicyFlags, addResourceFlags, readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import { addRightsFlags } from "./rights.js";
 import {
+  addCommandFlags,
   editRuntime,
   emptyContainer,
   emptyProcess,
@@ -44,6 +50,35 @@ function nameFor(args: readonly string[]): string {
   return randomName();
 }
 
+/** Adds the flags that describe a new service, in the order of the help. */
+export function addCreateFlags(command: Command): void {
+  command
+    .option("--name <name>", "name of the service (two words without it)")
+    .option("--runtime <runtime>", "process or container (default container with --image, else process)");
+  addModeFlags(command, "create");
+  command
+    .option("-l, --label <key=value>", "label of the service (may be repeated)", repeated)
+    .optionsGroup("Networks:")
+    .option("--network <network>", "NETWORK or NETWORK,alias=NAME (may be repeated)", repeated)
+    .option(
+      "-p, --publish <port>",
+      "8080:80, 8080:80/udp, or published=8080,target=80,protocol=tcp,mode=ingress|host (may be repeated)",
+      repeated,
+    )
+    .option("--endpoint-mode <mode>", "vip or dnsrr (default vip)")
+    .optionsGroup("Command:")
+    .option("-e, --env <name=value>", "environment variable; NAME alone takes tsctl's own (may be repeated)", repeated)
+    .option("--env-file <path>", "file with environment variables, one a line (may be repeated)", repeated);
+  addCommandFlags(command);
+  addContainerFlags(command, "create");
+  addFileFlags(command, "create");
+  addRightsFlags(command, "create");
+  addHealthFlags(command);
+  addResourceFlags(command, "create");
+  addPlacementFlags(command, "create");
+  addPolicyFlags(command);
+}
+
 /**
  * Reads the command line of `service create`.
  * @param args for a process COMMAND ARG…, for a container whose image is given by --image ARG…, and with only `--runtime container` IMAGE ARG…
@@ -66,8 +101,8 @@ export function draftService(
   return {
     image,
     networks,
-    secrets: flags.values("--secret", parseFileFlag),
-    configs: flags.values("--config", parseFileFlag),
+    secrets: readFilesToAdd(flags, "secret", "create"),
+    configs: readFilesToAdd(flags, "config", "create"),
     spec: {
       ...spec,
       task: {

@@ -2,8 +2,10 @@
  * Reads the flags for devices, GPUs and all rights of the host, which a node grants only when its configuration allows it, and for when images are
  * pulled.
  */
+import type { Command } from "commander";
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../../api/container-labels.js";
 import { readExtraRights as readLabels } from "../../../model/extra-rights.js";
+import { addSwitch, repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
@@ -11,6 +13,25 @@ import { type NamedValues, withChanges } from "./named-values.js";
 
 /** Changes these rights, which are stored as labels of the container. */
 export type ExtraRightsEdit = (labels: NamedValues) => NamedValues;
+
+/** Adds the flag for the image pull policy. */
+export function addPullFlag(command: Command): void {
+  command.option("--pull <when>", "when nodes pull the image: always, missing or never");
+}
+
+/** Adds the flags for devices, GPUs and privileged containers to `create` or `update`. */
+export function addExtraRightsFlags(command: Command, of: "create" | "update"): void {
+  command.optionsGroup("Where nodes allow it:");
+  const device = "<path[:path][:rwm]>";
+  if (of === "create") command.option(`--device ${device}`, "device of the host (may be repeated)", repeated);
+  else {
+    command
+      .option(`--device-add ${device}`, "add or change a device of the host (may be repeated)", repeated)
+      .option("--device-rm <path>", "remove a device of the host (may be repeated)", repeated);
+  }
+  command.option("--gpus <gpus>", "all, a number, device=ID,ID or none");
+  addSwitch(command, of, "privileged", "all rights and devices of the host");
+}
 
 /** Reads --privileged, --device, --gpus and --pull. @throws UsageError */
 export function readExtraRights(flags: FlagReader): ExtraRightsEdit {

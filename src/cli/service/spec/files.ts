@@ -1,8 +1,12 @@
 /** Reads and changes the secrets and configs that tasks find as files. */
+import type { Command } from "commander";
 import type { ConfigReference, FileTarget, SecretReference } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
+import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { parseWhole } from "../../values/amount.js";
 import { splitPair } from "../../values/pair.js";
+import { addMountFlags } from "./mounts.js";
 
 /** A secret or a config as named on the command line. */
 export interface FileFlag {
@@ -36,6 +40,35 @@ const KEYS: Readonly<Record<string, string>> = {
   gid: "gid",
   mode: "mode",
 };
+
+/** Adds the flags for secrets, configs and mounts to `create` or `update`. */
+export function addFileFlags(command: Command, of: "create" | "update"): void {
+  command.optionsGroup("Files:");
+  for (const [name, what] of [
+    ["secret", "a secret below /run/secrets"],
+    ["config", "a config in / of a container, or below /run/configs of a process"],
+  ] as const) {
+    const how = `NAME, or source=NAME,target=FILE with uid=0, gid=0 and mode=0444`;
+    if (of === "create") {
+      command.option(`--${name} <${name}>`, `give tasks ${what}: ${how} (may be repeated)`, repeated);
+    } else {
+      command
+        .option(`--${name}-add <${name}>`, `give tasks ${what}, as --${name} of create (may be repeated)`, repeated)
+        .option(`--${name}-rm <${name}>`, `give tasks the ${name} no more (may be repeated)`, repeated);
+    }
+  }
+  addMountFlags(command, of);
+}
+
+/** Reads the secrets or configs that `create` or `update` gives to tasks. @throws UsageError */
+export function readFilesToAdd(flags: FlagReader, kind: "secret" | "config", of: "create" | "update"): FileFlag[] {
+  return flags.values(of === "create" ? `--${kind}` : `--${kind}-add`, parseFileFlag);
+}
+
+/** Reads the names or ids of the secrets or configs that `update` removes. @throws UsageError */
+export function readFilesToRemove(flags: FlagReader, kind: "secret" | "config"): string[] {
+  return flags.values(`--${kind}-rm`, nonEmpty);
+}
 
 /** Reads `NAME`, or `source=NAME,target=FILE,uid=0,gid=0,mode=0444`. @throws UsageError */
 export function parseFileFlag(text: string, flag: string): FileFlag {

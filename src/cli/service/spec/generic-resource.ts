@@ -1,9 +1,30 @@
 /** Reads generic resources, which a node's owner defines: `gpu=2`. */
+import type { Command } from "commander";
 import type { GenericResource } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { parseWhole } from "../../values/amount.js";
 import { splitPair } from "../../values/pair.js";
+
+/** Adds the flags for generic resources to `create` or `update`. */
+export function addGenericResourceFlags(command: Command, of: "create" | "update"): void {
+  if (of === "create") {
+    command.option(
+      "--generic-resource <kind=number>",
+      "resources of its own kind that a node must have left, gpu=2 (may be repeated)",
+      repeated,
+    );
+  } else {
+    command
+      .option(
+        "--generic-resource-add <kind=number>",
+        "reserve such resources, or another number (may be repeated)",
+        repeated,
+      )
+      .option("--generic-resource-rm <kind>", "reserve none of the kind any more (may be repeated)", repeated);
+  }
+}
 
 /** Reads --generic-resource, or --generic-resource-add and -rm. @returns a function that makes the new list from the old one @throws UsageError */
 export function readGenericEdit(

@@ -1,4 +1,5 @@
 /** Reads the flags for health checks, which are the same as docker's. */
+import type { Command } from "commander";
 import type { HealthConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { UsageError } from "../../failure.js";
@@ -21,6 +22,19 @@ const NONE: HealthConfig = {
 
 /** Changes a health check. @param hasImage whether the test may come from the image */
 export type HealthEdit = (current: HealthConfig | undefined, hasImage: boolean) => HealthConfig | undefined;
+
+/** Adds the flags for health checks to `create` or `update`. */
+export function addHealthFlags(command: Command): void {
+  command
+    .optionsGroup("Health:")
+    .option("--health-cmd <command>", "shell command that says by status 0 that a task is healthy")
+    .option("--health-interval <duration>", "pause between checks (default 30s)")
+    .option("--health-timeout <duration>", "a check that takes longer has failed (default 30s)")
+    .option("--health-retries <number>", "failures in a row that make a task unhealthy (default 3)")
+    .option("--health-start-period <duration>", "time to come up, in which failures do not count (default 0s)")
+    .option("--health-start-interval <duration>", "pause between checks within the start period (default 5s)")
+    .option("--no-healthcheck", "no health check, not even the image's");
+}
 
 /** Reads --health-* and --no-healthcheck. @returns undefined when none was given @throws UsageError */
 export function readHealthEdit(flags: FlagReader): HealthEdit | undefined {

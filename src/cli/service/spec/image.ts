@@ -1,4 +1,5 @@
 /** Handles the image that a service runs, and what was found out about it. */
+import type { Command } from "commander";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { PLATFORMS_LABEL } from "../../../api/service-labels.js";
@@ -25,6 +26,23 @@ export interface FoundImage {
   readonly platforms: readonly Platform[] | undefined;
   /** The credentials in the form of X-Registry-Auth; undefined to keep those that the nodes have. */
   readonly registryAuth: string | undefined;
+}
+
+/** Adds --image to `create` or `update`. */
+export function addImageFlag(command: Command, of: "create" | "update"): void {
+  command.option(
+    "--image <image>",
+    of === "create"
+      ? "run this image; what follows the flags are its arguments"
+      : "another image, or another tag of it",
+  );
+}
+
+/** Adds the flags for how the image's registry is used. */
+export function addRegistryFlags(command: Command): void {
+  command
+    .option("--with-registry-auth", "give the nodes what docker login has left here for the image's registry")
+    .option("--no-resolve-image", "do not ask the registry for the image's digest and platforms");
 }
 
 /** Reads the flags for the image. @throws UsageError */

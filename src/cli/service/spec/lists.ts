@@ -1,4 +1,6 @@
 /** Changes the lists in a command's environment that `service update` adds to and removes from, as docker does. */
+import type { Command } from "commander";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { parseAddress, parseHost } from "../../values/address.js";
@@ -21,6 +23,21 @@ interface ListEdit {
 export type ListEdits = Readonly<Record<keyof Lists, ListEdit>>;
 
 const DNS_LISTS = ["dnsNameservers", "dnsSearch", "dnsOptions"] as const;
+
+/** Adds --group-add, --group-rm and the same pair for each other list to `update`. */
+export function addListEditFlags(command: Command): void {
+  for (const [flag, value, what] of [
+    ["group", "group", "a further group"],
+    ["host", "name:address", "a line of /etc/hosts"],
+    ["dns", "address", "a name server"],
+    ["dns-search", "domain", "a search domain"],
+    ["dns-option", "option", "an option of the resolver"],
+  ] as const) {
+    command
+      .option(`--${flag}-add <${value}>`, `add ${what} (may be repeated)`, repeated)
+      .option(`--${flag}-rm <${value}>`, `remove ${what} (may be repeated)`, repeated);
+  }
+}
 
 /** Reads the changes of --group-add, --group-rm and so on. @throws UsageError */
 export function readListEdits(flags: FlagReader): ListEdits {

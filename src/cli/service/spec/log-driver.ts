@@ -1,10 +1,19 @@
 /** Reads --log-driver and --log-opt, which say where the output of containers goes. */
+import type { Command } from "commander";
 import type { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { parseLabels } from "../../values/pair.js";
 
 export type LogDriverEdit = (current: TaskSpec["logDriver"]) => TaskSpec["logDriver"];
+
+/** Adds the flags for the log driver to `create` or `update`. */
+export function addLogDriverFlags(command: Command): void {
+  command
+    .option("--log-driver <driver>", "log driver of the nodes' engines")
+    .option("--log-opt <name=value>", "option of the log driver (may be repeated)", repeated);
+}
 
 /** Reads the change. A new driver starts without options; options without a driver change those of the service's own driver. @throws UsageError */
 export function readLogDriverEdit(flags: FlagReader): LogDriverEdit {

@@ -1,4 +1,5 @@
 /** Reads and changes how many tasks a service or a job has. */
+import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { isJob } from "../../../model/service-mode.js";
 import { UsageError } from "../../failure.js";
@@ -14,6 +15,20 @@ const CHANGE_FLAGS = (["update", "rollback"] as const).flatMap((prefix) =>
   ),
 );
 const JOB_IS_NOT_UPDATED = "a job is not updated task by task: each change runs it anew";
+
+/** Adds the flags for the number of tasks. Only `create` has --mode, since the mode of a service cannot change. */
+export function addModeFlags(command: Command, of: "create" | "update"): void {
+  if (of === "create") {
+    command
+      .option("--mode <mode>", "replicated, global, replicated-job or global-job (default replicated)")
+      .option("--replicas <number>", "how many tasks; of a replicated job, how many completions (default 1)")
+      .option("--max-concurrent <number>", "tasks of a replicated job that run at once (default as --replicas)");
+  } else {
+    command
+      .option("--replicas <number>", "how many tasks; of a replicated job, how many completions")
+      .option("--max-concurrent <number>", "tasks of a replicated job that run at once");
+  }
+}
 
 /** Reads --mode, --replicas and --max-concurrent of `service create`. @throws UsageError */
 export function readMode(flags: FlagReader): Mode {

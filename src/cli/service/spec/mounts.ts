@@ -1,7 +1,9 @@
 /** Reads and changes the mounts of a task. */
 
+import type { Command } from "commander";
 import { IMAGE_VOLUME_DRIVER } from "../../../api/container-labels.js";
 import { type Mount, Mount_Type as Type } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { formatSize } from "../../values/amount.js";
@@ -14,6 +16,21 @@ export interface MountEdit {
 }
 
 const TYPES = { bind: Type.BIND, volume: Type.VOLUME, tmpfs: Type.TMPFS, cluster: Type.CLUSTER } as const;
+
+/** Adds the flags for mounts to `create` or `update`. */
+export function addMountFlags(command: Command, of: "create" | "update"): void {
+  if (of === "create") {
+    command.option(
+      "--mount <mount>",
+      "type=bind|volume|tmpfs|image,source=…,target=PATH with readonly and more, as docker's (may be repeated)",
+      repeated,
+    );
+  } else {
+    command
+      .option("--mount-add <mount>", "mount something, as --mount of create (may be repeated)", repeated)
+      .option("--mount-rm <target>", "mount nothing at this path any more (may be repeated)", repeated);
+  }
+}
 
 /** Reads --mount, or --mount-add and --mount-rm. @throws UsageError */
 export function readMountEdit(flags: FlagReader): MountEdit {

@@ -1,4 +1,6 @@
 /** Changes names with values, such as labels and kernel settings, which `service update` adds to and removes from. */
+import type { Command } from "commander";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { parseLabels, splitPair } from "../../values/pair.js";
@@ -7,6 +9,22 @@ export type NamedValues = Readonly<Record<string, string>>;
 
 /** Changes the values. @param what the word for one of them in messages */
 export type NamedValuesEdit = (current: NamedValues, what: string) => NamedValues;
+
+/** Adds `--FLAG` to `create`, or `--FLAG-add` and `--FLAG-rm` to `update`. */
+export function addNamedValueFlags(
+  command: Command,
+  of: "create" | "update",
+  flag: string,
+  value: string,
+  what: string,
+): void {
+  if (of === "create") command.option(`--${flag} <${value}>`, `${what} (may be repeated)`, repeated);
+  else {
+    command
+      .option(`--${flag}-add <${value}>`, `add or change a ${what} (may be repeated)`, repeated)
+      .option(`--${flag}-rm <${value.split("=", 1)[0]}>`, `remove a ${what} (may be repeated)`, repeated);
+  }
+}
 
 /** Reads `--label`, or `--label-add` and `--label-rm`, for the flag `--label`. @param check checks each new name @throws UsageError */
 export function readNamedValues(

@@ -1,13 +1,44 @@
 /** Reads and changes where tasks may run: constraints, preferences, and the limit per node. */
+import type { Command } from "commander";
 import type { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { PlacementPreference, Platform } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { parseWhole } from "../../values/amount.js";
 import { parseConstraint, parseSpread } from "../../values/text.js";
+import { addPlacementStrategyFlag } from "./behaviour.js";
 import { parsePlatforms } from "./platforms.js";
 
 type Placement = TaskSpec["placement"];
+
+/** Adds the flags for the placement of tasks to `create` or `update`. */
+export function addPlacementFlags(command: Command, of: "create" | "update"): void {
+  command.optionsGroup("Placement:");
+  if (of === "create") {
+    command
+      .option(
+        "--constraint <constraint>",
+        "KEY==VALUE or KEY!=VALUE, such as node.hostname==host1 (may be repeated)",
+        repeated,
+      )
+      .option("--placement-pref <preference>", "spread=node.labels.NAME (may be repeated)", repeated);
+  } else {
+    command
+      .option("--constraint-add <constraint>", "add a constraint (may be repeated)", repeated)
+      .option("--constraint-rm <constraint>", "remove a constraint (may be repeated)", repeated)
+      .option("--placement-pref-add <preference>", "add a preference, the finest (may be repeated)", repeated)
+      .option("--placement-pref-rm <preference>", "remove a preference (may be repeated)", repeated);
+  }
+  command
+    .option(
+      "--platform <os/architecture>",
+      "linux/arm64, or any (may be repeated; default those of the image)",
+      repeated,
+    )
+    .option("--replicas-max-per-node <number>", "at most so many tasks on a node (0 no limit)");
+  addPlacementStrategyFlag(command);
+}
 
 /** Reads the flags of `service create`; undefined when none was given. @throws UsageError */
 export function readPlacement(flags: FlagReader): Placement {

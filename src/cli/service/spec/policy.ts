@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import {
   RestartPolicy_RestartCondition as Condition,
   UpdateConfig_FailureAction as FailureAction,
@@ -21,8 +22,9 @@ import {
   parseWhole,
 } from "../../values/amount.js";
 import { parseDuration } from "../../values/duration.js";
-import { readGenericEdit } from "./generic-resource.js";
-import { withoutUndefined } from "./runtime.js";
+import { addProgressDeadlineFlag } from "./behaviour.js";
+import { addGenericResourceFlags, readGenericEdit } from "./generic-resource.js";
+import { addPidsLimitFlag, withoutUndefined } from "./runtime.js";
 
 const CONDITIONS = { none: Condition.NONE, "on-failure": Condition.ON_FAILURE, any: Condition.ANY } as const;
 const ORDERS = { "stop-first": Order.STOP_FIRST, "start-first": Order.START_FIRST } as const;
@@ -35,6 +37,31 @@ const ROLLBACK_ACTIONS = { pause: FailureAction.PAUSE, continue: FailureAction.C
 
 /** Changes one part of a service; undefined stays undefined when no change was requested. */
 export type Edit<T> = (current: T | undefined) => T | undefined;
+
+/** Adds to `create` or `update` the flags for what happens when tasks end, and when the service changes. */
+export function addPolicyFlags(command: Command): void {
+  command
+    .optionsGroup("Restart:")
+    .option("--restart-condition <condition>", "none, on-failure or any (default any)")
+    .option("--restart-delay <duration>", "pause before a restart (default 5s)")
+    .option("--restart-max-attempts <number>", "restarts before it gives up (0 no limit)")
+    .option("--restart-window <duration>", "time over which attempts are counted");
+  for (const [prefix, title, what] of [
+    ["update", "Update:", "an update"],
+    ["rollback", "Rollback:", "a rollback"],
+  ] as const) {
+    const actions = prefix === "update" ? "pause, continue or rollback" : "pause or continue";
+    command
+      .optionsGroup(title)
+      .option(`--${prefix}-parallelism <number>`, `tasks that ${what} replaces at once (0 all)`)
+      .option(`--${prefix}-delay <duration>`, `pause of ${what} between tasks`)
+      .option(`--${prefix}-order <order>`, "start-first or stop-first")
+      .option(`--${prefix}-failure-action <action>`, `when ${what} fails: ${actions}`)
+      .option(`--${prefix}-monitor <duration>`, "how long a new task must run to count as good")
+      .option(`--${prefix}-max-failure-ratio <ratio>`, `share of tasks that may fail, 0 to 1`);
+    if (prefix === "update") addProgressDeadlineFlag(command);
+  }
+}
 
 /** Reads --restart-*. @throws UsageError */
 export function readRestartEdit(flags: FlagReader): Edit<RestartPolicy> {
@@ -61,6 +88,21 @@ export function readUpdateEdit(flags: FlagReader, prefix: "update" | "rollback")
     order: flags.value(`--${prefix}-order`, word(ORDERS)),
   });
   return over(DEFAULT_UPDATE, given);
+}
+
+/** Adds the flags for limits and reservations to `create` or `update`. */
+export function addResourceFlags(command: Command, of: "create" | "update"): void {
+  command
+    .optionsGroup("Resources:")
+    .option("--limit-cpu <cpus>", "at most so many CPUs, 0.5 for a half")
+    .option("--limit-memory <size>", "at most so much memory, 64M or 1g");
+  addPidsLimitFlag(command);
+  command
+    .option("--memory-swap <size>", "swap beside the memory limit (default as much as that; -1 no limit)")
+    .option("--memory-swappiness <percent>", "how readily memory is swapped out, 0 to 100 (-1 the node's)")
+    .option("--reserve-cpu <cpus>", "CPUs that a node must have left")
+    .option("--reserve-memory <size>", "memory that a node must have left");
+  addGenericResourceFlags(command, of);
 }
 
 /** Reads --limit-*, --reserve-* and --generic-resource*. @throws UsageError */

@@ -1,11 +1,13 @@
 /** Reads --security-opt, which works as in `docker run` and tells the host's security modules how to treat a container. */
 import { readFileSync } from "node:fs";
+import type { Command } from "commander";
 import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmor,
   Privileges,
   Privileges_SeccompOpts_SeccompMode as Seccomp,
   Privileges_SELinuxContext as SeLinux,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 
@@ -14,6 +16,15 @@ export type PrivilegesEdit = (current: Privileges | undefined) => Privileges | u
 const HOW =
   "write no-new-privileges, seccomp=unconfined, seccomp=FILE, apparmor=unconfined, label=disable or label=type:TYPE (=default is as without)";
 const LABEL_PARTS = ["user", "role", "type", "level"] as const;
+
+/** Adds --security-opt to `create` or `update`. */
+export function addSecurityOptionFlag(command: Command): void {
+  command.option(
+    "--security-opt <option>",
+    "no-new-privileges, seccomp=unconfined|FILE, apparmor=unconfined or label=… (may be repeated)",
+    repeated,
+  );
+}
 
 /** Reads the changes. Each --security-opt changes only the option that it names. @throws UsageError */
 export function readPrivileges(flags: FlagReader): PrivilegesEdit {

@@ -1,6 +1,8 @@
 /** Reads and changes the capabilities and limits of a task. */
+import type { Command } from "commander";
 import type { ContainerSpec_Ulimit as Ulimit } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { capabilityName, ULIMITS } from "../../../api/process-rules.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
@@ -16,6 +18,21 @@ export interface RightsEdit {
   readonly capabilityAdd: readonly string[];
   readonly capabilityDrop: readonly string[];
   readonly ulimits: { readonly add: readonly Ulimit[]; readonly remove: readonly string[] };
+}
+
+/** Adds the flags for the rights of processes to `create` or `update`. */
+export function addRightsFlags(command: Command, of: "create" | "update"): void {
+  command
+    .optionsGroup("Rights:")
+    .option("--cap-add <capability>", "let root in a task do this too, NET_ADMIN, or ALL (may be repeated)", repeated)
+    .option("--cap-drop <capability>", "let root in a task do this no more (may be repeated)", repeated);
+  if (of === "create") {
+    command.option("--ulimit <name=soft:hard>", "limit of each process, nofile=1024:2048 (may be repeated)", repeated);
+  } else {
+    command
+      .option("--ulimit-add <name=soft:hard>", "add or change a limit of each process (may be repeated)", repeated)
+      .option("--ulimit-rm <name>", "remove a limit of each process (may be repeated)", repeated);
+  }
 }
 
 /** Reads --cap-add, --cap-drop and --ulimit, or --ulimit-add and --ulimit-rm. @throws UsageError */

@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import {
   type ContainerSpec,
   ContainerSpec as ContainerSpecCodec,
@@ -7,6 +8,7 @@ import type { Duration } from "../../../api/generated/google/protobuf/duration.j
 import { type ProcessSpec, ProcessSpec as ProcessSpecCodec } from "../../../api/generated/tswarm/v1/process.js";
 import { isSignal } from "../../../api/process-rules.js";
 import { processRuntime, readWorkload } from "../../../model/workload.js";
+import { repeated } from "../../command-maker.js";
 import { CommandError, UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { parseAddress, parseHost } from "../../values/address.js";
@@ -48,6 +50,27 @@ export interface RuntimeEdit {
   /** The changes that only apply to a container, and the first flag that asks for one. */
   readonly container?: ContainerEdit;
   readonly containerFlag?: string;
+}
+
+/** Adds the flags for the user, directory, name resolution and stopping of a task's command. */
+export function addCommandFlags(command: Command): void {
+  command
+    .option("-u, --user <user>", "USER or USER:GROUP, names or numbers")
+    .option("--group <group>", "further group (may be repeated)", repeated)
+    .option("-w, --dir <path>", "working directory (default /, or the image's)")
+    .option("--workdir <path>", "the same as --dir")
+    .option("--hostname <name>", "host name that the tasks see")
+    .option("--host <name:address>", "further line of /etc/hosts (may be repeated)", repeated)
+    .option("--dns <address>", "name server of its own (may be repeated)", repeated)
+    .option("--dns-search <domain>", "search domain (may be repeated)", repeated)
+    .option("--dns-option <option>", "option of the resolver (may be repeated)", repeated)
+    .option("--stop-signal <signal>", "signal that stops a task (default SIGTERM, or the image's)")
+    .option("--stop-grace-period <duration>", "time to stop before it is killed (default 10s)");
+}
+
+/** Adds --limit-pids, which the help lists under resources although the runtime specification stores it. */
+export function addPidsLimitFlag(command: Command): void {
+  command.option("--limit-pids <number>", "at most so many processes and threads (0 no limit)");
 }
 
 /** Reads the flags that create and update share. @throws UsageError */

@@ -1,5 +1,7 @@
+import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { FlagReader, nonEmpty } from "../../flag-reader.js";
 import { GLOBAL_FLAGS } from "../../settings.js";
@@ -8,17 +10,20 @@ import { type NetworkFlag, parseNetworkFlag } from "../../values/network-attachm
 import { parseEnv } from "../../values/pair.js";
 import { parsePortSelector, parsePublish } from "../../values/port.js";
 import { readBehaviourLabels } from "./behaviour.js";
+import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
-import { type FileFlag, parseFileFlag } from "./files.js";
+import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
 import { type Found, NOTHING_FOUND } from "./found.js";
+import { addHealthFlags } from "./health.js";
 import { hasChosenPlatforms, type ImageEdit, readImageEdit, withImage } from "./image.js";
-import { readListEdits } from "./lists.js";
+import { addListEditFlags, readListEdits } from "./lists.js";
 import { readLogDriverEdit } from "./log-driver.js";
-import { readModeEdit } from "./mode.js";
+import { addModeFlags, readModeEdit } from "./mode.js";
 import { readNamedValues } from "./named-values.js";
-import { readPlacementEdit } from "./placement.js";
-import { readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
-import { editRuntime, type RuntimeEdit, readArguments, readRuntimeFlags } from "./runtime.js";
+import { addPlacementFlags, readPlacementEdit } from "./placement.js";
+import { addPolicyFlags, addResourceFlags, readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import { addRightsFlags } from "./rights.js";
+import { addCommandFlags, editRuntime, type RuntimeEdit, readArguments, readRuntimeFlags } from "./runtime.js";
 
 /** A change of a service, checked as far as possible without the service. */
 export interface ServiceUpdate {
@@ -55,6 +60,37 @@ function isLeftOut(name: string, value: unknown): boolean {
   return name === "resolveImage" || (name === "healthcheck" && value === true);
 }
 
+/** Adds --force, which `update` and `plan` each describe in their own words. */
+export function addForceFlag(command: Command, description: string): void {
+  command.option("--force", description);
+}
+
+/** Adds the flags for the changes that `update` makes and `plan` predicts. */
+export function addChangeFlags(command: Command): void {
+  addModeFlags(command, "update");
+  command
+    .option("--label-add <key=value>", "add or change a label (may be repeated)", repeated)
+    .option("--label-rm <key>", "remove a label (may be repeated)", repeated)
+    .optionsGroup("Networks:")
+    .option("--publish-add <port>", "publish a port, as --publish of create (may be repeated)", repeated)
+    .option("--publish-rm <port>", "stop publishing: 80, 80/udp or 8080:80, by target port (may be repeated)", repeated)
+    .option("--network-add <network>", "join a network, as --network of create (may be repeated)", repeated)
+    .option("--network-rm <network>", "leave a network (may be repeated)", repeated)
+    .option("--endpoint-mode <mode>", "vip or dnsrr")
+    .optionsGroup("Command:")
+    .option("--env-add <name=value>", "add or change an environment variable (may be repeated)", repeated)
+    .option("--env-rm <name>", "remove an environment variable (may be repeated)", repeated);
+  addCommandFlags(command);
+  addListEditFlags(command);
+  addContainerFlags(command, "update");
+  addFileFlags(command, "update");
+  addRightsFlags(command, "update");
+  addHealthFlags(command);
+  addResourceFlags(command, "update");
+  addPlacementFlags(command, "update");
+  addPolicyFlags(command);
+}
+
 /**
  * Reads the command line of `service update`.
  * @param command the words COMMAND ARG… after the service; empty when the command stays the same
@@ -83,8 +119,8 @@ export function readServiceUpdate(
   const logDriver = readLogDriverEdit(flags);
   const mode = readModeEdit(flags);
   const placement = readPlacementEdit(flags);
-  const secretsToRemove = flags.values("--secret-rm", nonEmpty);
-  const configsToRemove = flags.values("--config-rm", nonEmpty);
+  const secretsToRemove = readFilesToRemove(flags, "secret");
+  const configsToRemove = readFilesToRemove(flags, "config");
   const resources = readResourceEdit(flags);
   const restart = readRestartEdit(flags);
   const update = readUpdateEdit(flags, "update");
@@ -92,8 +128,8 @@ export function readServiceUpdate(
   return {
     networksToAdd: flags.values("--network-add", parseNetworkFlag),
     networksToRemove: flags.values("--network-rm", nonEmpty),
-    secretsToAdd: flags.values("--secret-add", parseFileFlag),
-    configsToAdd: flags.values("--config-add", parseFileFlag),
+    secretsToAdd: readFilesToAdd(flags, "secret", "update"),
+    configsToAdd: readFilesToAdd(flags, "config", "update"),
     image: readImageEdit(flags),
     apply(spec, given = {}) {
       const found = { ...NOTHING_FOUND, ...given };

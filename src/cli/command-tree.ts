@@ -1,0 +1,147 @@
+/**
+ * Lists the commands of tsctl, and builds commander's tree from that list. An entry has only what its parent's help shows. The flags and the action are
+ * in the module that the entry loads, so that a command line pays only for the command that it names.
+ */
+import type { Command } from "commander";
+import { CLUSTER_GROUP } from "./cluster/commands.js";
+import {
+  addGlobalFlagsBelow,
+  type CommandDefinition,
+  type CommandEntry,
+  type CommandMaker,
+  commandMaker,
+  type Perform,
+  rootCommand,
+} from "./command-maker.js";
+import { COMPLETION_GROUP } from "./completion/commands.js";
+import { CONTEXT_GROUP } from "./context/commands.js";
+import { DEBUG_GROUP } from "./debug/commands.js";
+import { NET_GROUP } from "./net/commands.js";
+import { NETWORK_GROUP } from "./network/commands.js";
+import { NODE_GROUP } from "./node/commands.js";
+import { CONFIG_GROUP, SECRET_GROUP } from "./payload/commands.js";
+import { SERVICE_GROUP } from "./service/commands.js";
+import { STACK_GROUP } from "./stack/commands.js";
+import { SWARM_ENTRIES } from "./swarm/commands.js";
+import { EXEC_ENTRY, TASK_GROUP } from "./task/commands.js";
+import { VOLUME_GROUP } from "./volume/commands.js";
+
+/** The top-level commands, by their headings in the help. */
+const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
+  "Swarm:": SWARM_ENTRIES,
+  "Cluster:": [
+    NODE_GROUP,
+    SERVICE_GROUP,
+    STACK_GROUP,
+    TASK_GROUP,
+    EXEC_ENTRY,
+    NETWORK_GROUP,
+    VOLUME_GROUP,
+    SECRET_GROUP,
+    CONFIG_GROUP,
+    CLUSTER_GROUP,
+    {
+      usage: "events",
+      summary: "Show what changes in the cluster, from now on",
+      load: async () => (await import("./events/follow.js")).EVENTS_COMMAND,
+    },
+  ],
+  "Kernel:": [
+    NET_GROUP,
+    {
+      usage: "doctor",
+      summary: "Probe what this host can do, whether tswarmd answers, and how safe this node stands",
+      load: async () => (await import("./doctor/doctor.js")).DOCTOR_COMMAND,
+    },
+  ],
+  "Managers:": [
+    {
+      usage: "backup <file>",
+      summary: "Write all that the manager of this host has into one sealed file, while it runs",
+      load: async () => (await import("./backup/write.js")).BACKUP_COMMAND,
+    },
+    DEBUG_GROUP,
+  ],
+  "Other:": [
+    CONTEXT_GROUP,
+    {
+      usage: "docker-context [name]",
+      summary: "Have the docker command speak to tswarm on this node",
+      load: async () => (await import("./context/docker-context.js")).DOCKER_CONTEXT_COMMAND,
+    },
+    {
+      usage: "version",
+      summary: "Show the versions of tsctl and, when it answers, of tswarmd",
+      load: async () => (await import("./version.js")).VERSION_COMMAND,
+    },
+    COMPLETION_GROUP,
+  ],
+};
+
+const TOP_LEVEL = Object.values(SECTIONS).flat();
+
+/** The entries to declare, each with its definition if that was loaded. Groups have none, nor have commands that are only listed in a help. */
+export type LoadedCommands = ReadonlyMap<CommandEntry, CommandDefinition | undefined>;
+
+/** Loads the commands that a command line can reach. @param words the command line; without it, all commands are loaded */
+export async function loadCommands(words?: readonly string[]): Promise<LoadedCommands> {
+  const loaded = new Map<CommandEntry, CommandDefinition | undefined>();
+  const visit = async (entries: readonly CommandEntry[], rest: readonly string[] | undefined) => {
+    // When flags come first, any later word may be the command, and the help or a suggestion may need the names of all its siblings.
+    const first = entries.find((entry) => isNamed(entry, rest?.[0]));
+    for (const entry of first ? [first] : entries) {
+      loaded.set(entry, undefined);
+      const position = rest?.findIndex((word) => isNamed(entry, word)) ?? 0;
+      if (position < 0) continue;
+      if ("commands" in entry) await visit(entry.commands, rest?.slice(position + 1));
+      else loaded.set(entry, await entry.load());
+    }
+  };
+  await visit(TOP_LEVEL, words);
+  return loaded;
+}
+
+/** Builds tsctl with the commands that were loaded. */
+export function buildCommandTree(perform: Perform, loaded: LoadedCommands): Command {
+  const maker = commandMaker(perform);
+  const program = rootCommand(maker);
+  for (const [heading, entries] of Object.entries(SECTIONS)) {
+    program.commandsGroup(heading);
+    addEntries(program, maker, entries, loaded);
+  }
+  program.helpCommand("help [command]", "show help for a command");
+  addGlobalFlagsBelow(program);
+  return program;
+}
+
+/** Adds those of the entries that were loaded to a parent command, with their subcommands and flags. */
+export function addEntries(
+  parent: Command,
+  maker: CommandMaker,
+  entries: readonly CommandEntry[],
+  loaded: LoadedCommands,
+): void {
+  for (const entry of entries) {
+    if (!loaded.has(entry)) continue;
+    if ("commands" in entry) {
+      const group = maker.group(entry.name, entry.summary).aliases(entry.aliases ?? []);
+      if (entry.helpText) group.addHelpText("after", entry.helpText);
+      parent.addCommand(group);
+      addEntries(group, maker, entry.commands, loaded);
+    } else {
+      const leaf = maker.leaf(parent, entry.usage, entry.summary, async () => (await entry.load()).run);
+      leaf.aliases(entry.aliases ?? []);
+      loaded.get(entry)?.configure?.(leaf);
+    }
+  }
+}
+
+/** Returns the top-level entries that have this name or alias: one, or none. */
+export function entriesNamed(word: string): readonly CommandEntry[] {
+  return TOP_LEVEL.filter((entry) => isNamed(entry, word));
+}
+
+function isNamed(entry: CommandEntry, word: string | undefined): boolean {
+  const name = "commands" in entry ? entry.name : entry.usage.split(" ", 1)[0];
+  return word === name || (entry.aliases ?? []).some((alias) => alias === word);
+}
