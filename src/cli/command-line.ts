@@ -25,16 +25,16 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
   } catch (error) {
     return report(error, terminal);
   }
-  let complaint = "";
+  let usageMessage = "";
   configure(program, terminal, (text) => {
-    complaint = text;
+    usageMessage = text;
   });
   try {
     if (args.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: "user" });
     return exitCode;
   } catch (error) {
-    terminal.writeError((await dockerHint(error, program, words)) ?? complaint);
+    terminal.writeError((await dockerHint(error, program, words)) ?? usageMessage);
     return report(error, terminal);
   }
 }
@@ -85,7 +85,7 @@ async function perform(
 }
 
 /** Sends commander's output to the terminal, and turns its errors into exceptions with one line. */
-function configure(command: Command, terminal: Terminal, complain: (text: string) => void): void {
+function configure(command: Command, terminal: Terminal, onUsageError: (text: string) => void): void {
   command.exitOverride().configureOutput({
     writeOut: (text) => terminal.write(text),
     writeErr: (text) => terminal.writeError(text),
@@ -94,10 +94,10 @@ function configure(command: Command, terminal: Terminal, complain: (text: string
         .trim()
         .replace(/^error: /, "")
         .replace(/\s*\n\s*/g, " ");
-      complain(`tsctl: ${line}; see ${commandPath(command)} --help\n`);
+      onUsageError(`tsctl: ${line}; see ${commandPath(command)} --help\n`);
     },
   });
-  for (const child of command.commands) configure(child, terminal, complain);
+  for (const child of command.commands) configure(child, terminal, onUsageError);
 }
 
 function commandPath(command: Command): string {

@@ -3,6 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Hints } from "../client/connection.js";
 
+/** The advice that is appended to connection errors: which flag, variable or group membership helps. */
 export const HINTS: Hints = {
   timeout: " (--timeout sets another limit)",
   address: " (-s PATH or TSWARM_HOST names another socket)",

@@ -3,11 +3,11 @@ import type { Command } from "commander";
 import { GLOBAL_FLAGS } from "./settings.js";
 
 /** The commands of `docker swarm`, which are top-level commands of tsctl. */
-const OF_SWARM: ReadonlySet<string> = new Set([
+const SWARM_COMMANDS: ReadonlySet<string> = new Set([
   ...["ca", "init", "join", "join-token", "leave", "unlock", "unlock-key", "update"],
 ]);
 
-const INSTEAD: Readonly<Record<string, string>> = {
+const ALTERNATIVES: Readonly<Record<string, string>> = {
   attach: 'a program\'s output is shown by "tsctl service logs -f SERVICE", a shell is opened by "tsctl exec TASK sh"',
   build: 'images are built by "docker build" and pushed to a registry, from which all nodes pull them',
   compose: 'type "tsctl stack deploy -c compose.yaml NAME": the same files, for the whole cluster',
@@ -31,14 +31,14 @@ const INSTEAD: Readonly<Record<string, string>> = {
 };
 
 /** The flags with a value that may come before the command. */
-const VALUED: ReadonlySet<string | undefined> = new Set(
+const FLAGS_WITH_VALUE: ReadonlySet<string | undefined> = new Set(
   GLOBAL_FLAGS.filter(({ required }) => required).flatMap(({ short, long }) => [short, long]),
 );
 
 /** Returns the position of the command's first word. */
 function commandAt(args: readonly string[]): number {
   let at = 0;
-  while (args[at]?.startsWith("-")) at += VALUED.has(args[at]) ? 2 : 1;
+  while (args[at]?.startsWith("-")) at += FLAGS_WITH_VALUE.has(args[at]) ? 2 : 1;
   return at;
 }
 
@@ -51,13 +51,13 @@ export function translateDockerArguments(args: readonly string[]): readonly stri
   if (args.length === 1 && /^(?:--version|-v)$/.test(args[0]!)) return ["version"];
   // Docker and git show the help of a whole command path this way; commander's own help stops at the first word.
   if (args[at] === "help" && args.length > at + 1) return [...args.toSpliced(at, 1), "--help"];
-  return args[at] === "swarm" && OF_SWARM.has(args[at + 1] ?? "") ? args.toSpliced(at, 1) : args;
+  return args[at] === "swarm" && SWARM_COMMANDS.has(args[at + 1] ?? "") ? args.toSpliced(at, 1) : args;
 }
 
 /** Returns what to type instead of an unknown command; undefined for a command that docker does not know either. */
 export function alternativeToCommand(word: string, args: readonly string[]): string | undefined {
   if (word !== args[commandAt(args)]) return undefined;
-  return Object.hasOwn(INSTEAD, word) ? INSTEAD[word] : undefined;
+  return Object.hasOwn(ALTERNATIVES, word) ? ALTERNATIVES[word] : undefined;
 }
 
 /**

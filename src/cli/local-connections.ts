@@ -3,8 +3,8 @@ import type { Connection } from "../client/connection.js";
 import { HINTS } from "./connection-hints.js";
 import { infoSocket, nodeSocket, type Settings } from "./settings.js";
 
-/** The longest wait for a manager that starts; one that takes longer has a reason that people should see. */
-const STARTING_PATIENCE_MS = 10_000;
+/** The timeout for a local manager that starts; a longer start suggests a problem, which the user should see instead of waiting. */
+const MANAGER_START_TIMEOUT_MS = 10_000;
 
 /** Holds the connections of one run of tsctl. Each is opened once, and its modules are loaded only then. */
 export class LocalConnections {
@@ -72,7 +72,7 @@ export class LocalConnections {
     if (socket.kind !== "unix") return openConnection(socket, { timeoutMs, tls, hints: HINTS });
     const explain = async () => {
       const { whyNoManager } = await import("./no-manager.js");
-      return whyNoManager(() => this.nodeInfo(), Math.min(timeoutMs, STARTING_PATIENCE_MS));
+      return whyNoManager(() => this.nodeInfo(), Math.min(timeoutMs, MANAGER_START_TIMEOUT_MS));
     };
     // Concurrent calls share one wait.
     let reason: ReturnType<typeof explain> | undefined;

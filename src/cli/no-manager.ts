@@ -1,4 +1,4 @@
-/** Explains why no manager answers on this node, which its daemon knows. */
+/** Explains why no manager answers on this node, or why its answer may be stale. */
 
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, type NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
@@ -32,25 +32,26 @@ function noManagerError(info: NodeInfoResponse): CommandError {
   }
 }
 
+/** The interval for polling a manager that starts; the call is local and cheap, and a user hardly notices this delay. */
 const POLL_INTERVAL_MS = 200;
 
 /**
  * Waits for a manager that starts, and otherwise explains why none answers.
- * @param patienceMs the longest wait for a manager that starts, after its node was promoted or the host has booted
+ * @param timeoutMs the longest wait for a manager that starts, after its node was promoted or the host has booted
  * @returns undefined when the daemon is unreachable too, "now" when the manager has started meanwhile
  */
 export async function whyNoManager(
   nodeInfo: () => Promise<NodeInfoResponse>,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<ClientError | "now" | undefined> {
-  const giveUpAt = performance.now() + patienceMs;
+  const deadline = performance.now() + timeoutMs;
   try {
     for (;;) {
       const info = await nodeInfo();
       if (info.controlAvailable) return "now";
       const isStarting =
         info.state === LocalNodeState.NODE_ACTIVE && info.role === NodeRole.MANAGER && info.error === "";
-      if (!isStarting || performance.now() >= giveUpAt) return noManagerError(info);
+      if (!isStarting || performance.now() >= deadline) return noManagerError(info);
       await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
   } catch (error) {

@@ -2,7 +2,7 @@
 import { humanDuration, utcText } from "../api/time.js";
 import { CommandError } from "./failure.js";
 
-/** Returns an error to show after the answer itself, which is useful but not reliable. */
+/** Returns the error that follows the output when the manager answered without a quorum, so that the output may be stale. */
 export function staleError(staleMs: number, nowMs: number): CommandError {
   const since = utcText(nowMs - staleMs);
   return new CommandError(

@@ -4,31 +4,31 @@
  */
 
 /** The offset of each part from the end of that line, and its length. */
-type Places = Readonly<Record<string, readonly [start: number, length: number]>>;
+type PartIndex = Readonly<Record<string, readonly [start: number, length: number]>>;
 
 const NEWLINE = 10;
 
 export function pack(parts: ReadonlyMap<string, Uint8Array>): Buffer {
-  const places: Record<string, Places[string]> = {};
+  const index: Record<string, PartIndex[string]> = {};
   let start = 0;
   for (const [name, { length }] of parts) {
-    places[name] = [start, length];
+    index[name] = [start, length];
     start += length;
   }
-  return Buffer.concat([Buffer.from(`${JSON.stringify(places)}\n`), ...parts.values()]);
+  return Buffer.concat([Buffer.from(`${JSON.stringify(index)}\n`), ...parts.values()]);
 }
 
 /** Opens a packed file. @returns a function that finds a part by its name */
 export function unpack(packed: Buffer): (name: string) => Buffer | undefined {
   const end = packed.indexOf(NEWLINE) + 1;
-  const places = (end > 0 ? JSON.parse(packed.toString("latin1", 0, end)) : {}) as Places;
+  const index = (end > 0 ? JSON.parse(packed.toString("latin1", 0, end)) : {}) as PartIndex;
   return (name) => {
-    const [start, length] = places[name] ?? [];
+    const [start, length] = index[name] ?? [];
     return start === undefined ? undefined : packed.subarray(end + start, end + start + length!);
   };
 }
 
 /** Returns the names of all parts. */
 export function partNames(packed: Buffer): readonly string[] {
-  return Object.keys(JSON.parse(packed.toString("latin1", 0, packed.indexOf(NEWLINE))) as Places);
+  return Object.keys(JSON.parse(packed.toString("latin1", 0, packed.indexOf(NEWLINE))) as PartIndex);
 }

@@ -1,6 +1,7 @@
 import type { ReadStream } from "node:tty";
 import { CommandError, ExitCode } from "./failure.js";
 
+/** The limit on a line of input; tokens and keys are far shorter, and an endless pipe must not exhaust memory. */
 const MAX_BYTES = 4096;
 const INTERRUPT = "\u0003";
 const END = "\u0004";

@@ -23,15 +23,17 @@ export interface Settings {
   readonly format: "table" | "json";
   /** The template of --format, which is filled in for each row; undefined when --format is not a template. */
   readonly template: string | undefined;
-  /** The longest wait for one answer. */
+  /** The timeout for one RPC. */
   readonly timeoutMs: number;
-  /** The longest wait for an answer that takes as long as a node takes to join. */
+  /** The timeout for slow RPCs, such as joining a swarm. */
   readonly longTimeoutMs: number;
-  /** The longest wait for a change that takes the cluster some time; undefined unless --timeout was given. */
+  /** The timeout for a service or stack to converge; undefined unless --timeout was given. */
   readonly patienceMs: number | undefined;
 }
 
+/** The default of --timeout, which outlasts a leader election but does not let a script hang on an unresponsive manager. */
 const DEFAULT_TIMEOUT = "30s";
+/** The default timeout for init, join, leave and backup, which may have to start a manager or write a snapshot. */
 const DEFAULT_LONG_TIMEOUT_MS = 120_000;
 
 /**

@@ -37,6 +37,7 @@ export interface Terminal {
   onInterrupt(listener: () => void): () => void;
 }
 
+/** The size that is assumed when no terminal reports one: the conventional 80 by 24. */
 const FALLBACK_COLUMNS = 80;
 const FALLBACK_ROWS = 24;
 

@@ -19,8 +19,8 @@ import { keyFromFile } from "./key.js";
 
 /** The parts of the state folder to save: the node's identity, and all that its manager stores. */
 const PARTS = ["membership.json", "certificates", "manager"];
-/** The limit on attempts: the log is written to while it is copied, and a snapshot may replace a part of it meanwhile. */
-const ATTEMPTS = 5;
+/** The limit on attempts. A snapshot may replace part of the log during the copy, but is unlikely to do so several times in a row. */
+const MAX_ATTEMPTS = 5;
 
 const writeBackup: Action = async (invocation) => {
   const { terminal, settings, args } = invocation;
@@ -36,9 +36,9 @@ const writeBackup: Action = async (invocation) => {
     for (let attempt = 1; ; attempt++) {
       // The log after a new snapshot is short, and is hardly replaced while it is read.
       await connection.call(LocalManagerService.takeSnapshot, {}, settings.longTimeoutMs);
-      const problem = await writeOnce(stateDir, archive, key).catch(reasonOfChange);
+      const problem = await writeOnce(stateDir, archive, key).catch(retryReason);
       if (problem === undefined) break;
-      if (attempt === ATTEMPTS) throw new CommandError(`the log changed each time while it was copied: ${problem}`);
+      if (attempt === MAX_ATTEMPTS) throw new CommandError(`the log changed each time while it was copied: ${problem}`);
     }
     const { size } = await lstat(archive);
     await rename(archive, target);
@@ -98,7 +98,7 @@ async function writeOnce(stateDir: string, archive: string, key: Buffer): Promis
   const copy = await mkdtemp(join(stateDir, "backup-check-"));
   try {
     await unpackArchive(archive, key, copy);
-    return await damageOf(join(copy, "manager", "raft"));
+    return await findCorruption(join(copy, "manager", "raft"));
   } finally {
     await rm(copy, { recursive: true, force: true });
   }
@@ -129,14 +129,14 @@ async function addFile(writer: ArchiveWriter, stateDir: string, path: string): P
 }
 
 /** Returns the reason when a file has disappeared since it was listed, so that the backup is tried again; throws any other error. */
-function reasonOfChange(error: NodeJS.ErrnoException): string {
+function retryReason(error: NodeJS.ErrnoException): string {
   if (error.code === "ENOENT") return error.message;
   if (error.code === undefined) throw error;
   throw new CommandError(`the backup cannot be written: ${error.message}`);
 }
 
 /** Reads the copied log to its end. A log that autolock seals cannot be read, and is not checked. */
-async function damageOf(raftDir: string): Promise<string | undefined> {
+async function findCorruption(raftDir: string): Promise<string | undefined> {
   const keys = textFileAt(join(raftDir, "keys.json"));
   if ((await KeyFile.look(keys)) !== "plain") return undefined;
   const keyRing = await KeyFile.open({ file: keys, kek: undefined });

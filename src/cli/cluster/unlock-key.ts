@@ -10,9 +10,10 @@ import { printJson } from "../render/list.js";
 import { changeCluster } from "./change.js";
 import { hasAutolock } from "./list.js";
 
-/** The limit on tries while a manager receives the change; together they take some seconds. */
+/** The limit on polls until a follower has applied the change; five seconds in all is ample unless it is lagging badly. */
 const MAX_TRIES = 50;
-const PAUSE_MS = 100;
+/** The interval between those polls, which is short because a healthy follower is only a round trip behind. */
+const POLL_INTERVAL_MS = 100;
 
 /** Implements `tsctl unlock-key`. */
 export const unlockKey: Action = async (invocation) => {
@@ -58,7 +59,7 @@ export async function fetchUnlockKey(connection: Connection, since = 0): Promise
       throw new CommandError(
         'this manager lags behind the others: "tsctl unlock-key" shows the key once it has caught up',
       );
-    await sleep(PAUSE_MS);
+    await sleep(POLL_INTERVAL_MS);
   }
 }
 

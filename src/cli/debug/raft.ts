@@ -128,7 +128,7 @@ function peerColumns(nameOf: NameOf, status: ManagerStatusResponse): readonly Co
     { title: "NODE", value: (peer) => nameOf(peer.nodeId) },
     { title: "ADDRESS", value: (peer) => peer.address },
     { title: "ROLE", value: (peer) => (peer.leader ? "leader" : peer.voter ? "follower" : "learner") },
-    { title: "REACHABLE", value: (peer) => (peer.reachable ? "yes" : isHeardOf(peer, status) ? "no" : "") },
+    { title: "REACHABLE", value: (peer) => (peer.reachable ? "yes" : isDirectPeer(peer, status) ? "no" : "") },
     { title: "STATE", value: replication },
     { title: "MATCH", value: (peer) => (peer.match > 0 ? String(peer.match) : ""), align: "right" },
     { title: "LAG", value: (peer) => (peer.match > 0 ? String(peer.lag) : ""), align: "right" },
@@ -139,7 +139,7 @@ function peerColumns(nameOf: NameOf, status: ManagerStatusResponse): readonly Co
 }
 
 /** Tells whether this manager hears from a peer: followers exchange messages with the leader, and not with each other. */
-function isHeardOf(peer: RaftPeer, { role }: ManagerStatusResponse): boolean {
+function isDirectPeer(peer: RaftPeer, { role }: ManagerStatusResponse): boolean {
   return role === RaftRole.RAFT_LEADER || peer.leader || peer.self;
 }
 

@@ -35,7 +35,9 @@ export interface ContainerVerdict {
 /** The OCI runtime of tswarm's agents; see docs/containers.md. */
 const OCI_RUNTIME = "tswarm";
 const SETUP = "tswarmd engine-setup";
-const OLDEST: readonly [major: number, minor: number] = [20, 10];
+/** The oldest Docker Engine whose API the agent accepts. */
+const MIN_ENGINE_VERSION: readonly [major: number, minor: number] = [20, 10];
+/** The timeout for the engine's answer, which is short because the socket is local and a hung engine must not block the report. */
 const TIMEOUT_MS = 5000;
 
 export async function askEngine(socketPath: string): Promise<EngineAnswer> {
@@ -46,8 +48,8 @@ export async function askEngine(socketPath: string): Promise<EngineAnswer> {
     return { facts: JSON.parse(body.toString("utf8")) as EngineFacts };
   } catch (error) {
     const { code, name, message } = error as NodeJS.ErrnoException;
-    const isLate = name === "TimeoutError" || name === "AbortError";
-    return { code, reason: isLate ? `no answer within ${TIMEOUT_MS / 1000} seconds` : message };
+    const isTimeout = name === "TimeoutError" || name === "AbortError";
+    return { code, reason: isTimeout ? `no answer within ${TIMEOUT_MS / 1000} seconds` : message };
   }
 }
 
@@ -88,8 +90,9 @@ function absent(socketPath: string, { code, reason }: { readonly code: string | 
 function version(socketPath: string, { ServerVersion = "" }: EngineFacts): ContainerCheck {
   const found = `docker ${ServerVersion} at ${socketPath}`;
   const [major = 0, minor = 0] = ServerVersion.split(".").map((part) => Number.parseInt(part, 10));
-  const isOld = major < OLDEST[0] || (major === OLDEST[0] && minor < OLDEST[1]);
-  if (isOld) return check("engine", "no", `${found} is older than ${OLDEST.join(".")}`, "apt install docker.io");
+  const isOld = major < MIN_ENGINE_VERSION[0] || (major === MIN_ENGINE_VERSION[0] && minor < MIN_ENGINE_VERSION[1]);
+  if (isOld)
+    return check("engine", "no", `${found} is older than ${MIN_ENGINE_VERSION.join(".")}`, "apt install docker.io");
   return check("engine", "yes", found);
 }
 

@@ -14,6 +14,7 @@ import { type Column, renderTable } from "../render/table.js";
 import { askEngine, assessEngine, type ContainerVerdict, containerSections } from "./containers.js";
 import { runProbes, type SecurityResult } from "./security/probe.js";
 
+/** The timeout for the daemon's host checks; it exceeds the daemon's own limit of 30 seconds, so that the daemon gives up first. */
 const PROBE_TIMEOUT_MS = 40_000;
 const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";
 
@@ -39,14 +40,14 @@ const ALL_PASS = "\nnothing that was looked at stands open\n";
  * answer is reported, but is not a failure.
  */
 export const doctor: Action = async (invocation) => {
-  const isBefore = invocation.flags.beforeInstall === true;
-  const { info, daemon } = isBefore ? NOT_INSTALLED : await inspectDaemon(invocation);
+  const isPreflight = invocation.flags.beforeInstall === true;
+  const { info, daemon } = isPreflight ? NOT_INSTALLED : await inspectDaemon(invocation);
   const checks = (info && (await probeByDaemon(invocation))) ?? (await probe(invocation));
   const { usable, text } = assessHost(checks);
   const { checkFirewall } = await import("./firewall.js");
   const firewall = checkFirewall(info);
   const containers = await inspectContainers(info);
-  const security = isBefore ? await preflight() : await inspectSecurity(invocation, info);
+  const security = isPreflight ? await preflight() : await inspectSecurity(invocation, info);
   const failed = security.filter(({ state }) => state === "fail");
   const connections = trackedConnections();
   const host = { kernel: release(), node: process.version, user: process.getuid?.() ?? -1, connections };
@@ -59,7 +60,7 @@ export const doctor: Action = async (invocation) => {
       verdict: text,
       firewall,
       containers,
-      ...(isBefore ? { installation: security } : { security, secure: failed.length === 0 }),
+      ...(isPreflight ? { installation: security } : { security, secure: failed.length === 0 }),
     });
   } else {
     invocation.terminal.write(
@@ -72,16 +73,16 @@ export const doctor: Action = async (invocation) => {
       ])}\n${renderTable(COLUMNS, checks)}\n${text}\n\n${renderSections([containerSections(containers)])}`,
     );
     invocation.terminal.write(`\n${renderTable(resultColumns("FIREWALL"), firewall)}`);
-    const title = isBefore ? "INSTALLATION" : "SECURITY";
+    const title = isPreflight ? "INSTALLATION" : "SECURITY";
     if (security.length > 0) invocation.terminal.write(`\n${renderTable(resultColumns(title), security)}`);
-    const apart = (info?.networkProblems ?? []).map((remedy) => ({
+    const addressWarnings = (info?.networkProblems ?? []).map((remedy) => ({
       name: "addresses",
       state: "warn" as const,
       remedy,
     }));
-    const standing = obstacles(checks).map((check) => ({ ...check, state: "fail" as const }));
+    const blockers = obstacles(checks).map((check) => ({ ...check, state: "fail" as const }));
     invocation.terminal.write(
-      remedies([...standing, ...fullTable(connections), ...apart, ...firewall, ...security]) ||
+      remedies([...blockers, ...fullTable(connections), ...addressWarnings, ...firewall, ...security]) ||
         (security.length > 0 ? ALL_PASS : ""),
     );
   }

@@ -7,8 +7,9 @@ import { createServer } from "node:net";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { type Finding, fail, pass, type SecurityResult, unknown, warn } from "./security/probe.js";
 
+/** The default port of managers, the same as in Docker Swarm. */
 const MANAGER_PORT = 2377;
-/** The free space that the package and a manager's log need in the first months. */
+/** The free space that an installation requires: enough for the package, with room for a manager's log to grow. */
 const MIN_FREE_BYTES = 1 << 30;
 const STATE_PARENT = "/var/lib";
 

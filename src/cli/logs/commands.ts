@@ -15,7 +15,7 @@ import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
 import { LogOutput } from "./log-output.js";
 
 /** The logs to read, and the tasks among them that are known. */
-interface Wanted {
+interface LogSources {
   readonly selector: LogSelector;
   readonly tasks: readonly Task[];
 }
@@ -74,7 +74,7 @@ async function read(
   invocation: Invocation,
   flags: LogFlags,
   connection: Connection,
-  { selector, tasks }: Wanted,
+  { selector, tasks }: LogSources,
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const names = new LogNames(connection, settings.resolveNames, () => terminal.now());
@@ -84,14 +84,14 @@ async function read(
   const [first] = placed;
   if (first) await names.originOf({ serviceId: first.serviceId, nodeId: first.nodeId, taskId: first.id });
   output.expect(placed.map(({ id, serviceId, nodeId }) => names.origin({ taskId: id, serviceId, nodeId })));
-  const early = flags.until && new LinesUntil(flags.until, linesOfTail(flags.tail));
-  const reading = new LogReading(connection, selector, early ? { ...flags, tail: TAIL_ALL } : flags, {
-    show: (messages) => output.show(early ? early.take(messages) : messages),
+  const untilFilter = flags.until && new LinesUntil(flags.until, linesOfTail(flags.tail));
+  const reading = new LogReading(connection, selector, untilFilter ? { ...flags, tail: TAIL_ALL } : flags, {
+    show: (messages) => output.show(untilFilter ? untilFilter.take(messages) : messages),
     warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
     now: () => terminal.now(),
   });
   const isComplete = await reading.run();
-  if (early) await output.show(early.end());
+  if (untilFilter) await output.show(untilFilter.end());
   await output.finish();
   return !isComplete && output.count === 0 ? ExitCode.failure : ExitCode.success;
 }

@@ -4,7 +4,9 @@ import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js
 import type { LineOrigin } from "../../client/logs/log-names.js";
 import type { LogFlags } from "./log-flags.js";
 
+/** The length of a truncated id, the same as in `docker service logs`. */
 const SHORT_ID = 12;
+/** The ANSI colour codes that tell tasks apart; red is left out, since it would suggest an error. */
 const COLOURS = [36, 33, 32, 35, 34, 96, 93, 92, 95, 94];
 
 /** Formats the source of a line: "web.1.k2j4h5g6k7l8@host1". */

@@ -8,7 +8,7 @@ export class LinesUntil {
   readonly #maxLines: number | undefined;
   readonly #newest = new Map<string, LogMessage[]>();
 
-  /** @param maxLines the number of newest lines to keep for each task; undefined for all */
+  /** Creates the filter. @param maxLines the number of newest lines to keep for each task; undefined for all */
   constructor(until: Timestamp, maxLines: number | undefined) {
     this.#until = nanosOf(until);
     this.#maxLines = maxLines;

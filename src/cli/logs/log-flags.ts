@@ -61,6 +61,7 @@ export function readLogFlags({ flags, settings, terminal }: Invocation): LogFlag
   };
 }
 
+/** The upper bound of --tail, a sanity limit far above the number of lines that a node keeps. */
 const MAX_LINES = 1_000_000_000;
 
 function parseTail(text: string, flag: string): number {

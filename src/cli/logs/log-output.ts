@@ -41,7 +41,7 @@ export class LogOutput {
       parts = [];
     };
     for (const message of messages) {
-      const origin = await this.#originOf(message.context ?? NOBODY);
+      const origin = await this.#originOf(message.context ?? EMPTY_CONTEXT);
       const isError = settings.format !== "json" && message.stream === LogStream.LOG_STREAM_STDERR;
       const to: Target = isError ? "error" : "output";
       // Both targets may be the same screen, so the order between them is kept.
@@ -86,4 +86,4 @@ export class LogOutput {
   }
 }
 
-const NOBODY = { serviceId: "", nodeId: "", taskId: "" };
+const EMPTY_CONTEXT = { serviceId: "", nodeId: "", taskId: "" };

@@ -8,7 +8,7 @@ const GREEN = "\x1b[32m";
 const BOLD = "\x1b[1m";
 const PLAIN = "\x1b[0m";
 
-/** The limit on destinations, and on DNS answers, that are shown for one node unless all are asked for. */
+/** The limit on destinations, and on DNS answers, for one node without --all: about one screen, so that drift is not buried. */
 const MAX_ROWS = 40;
 
 /** Options for how much is shown, and how. */
@@ -22,7 +22,7 @@ export interface RenderOptions {
   readonly place: (text: string) => string;
 }
 
-/** The width of a wanted or found value in a table, in cells. */
+/** The width of a wanted or found value in cells, chosen so that both fit side by side on a wide terminal. */
 const VALUE_CELLS = 60;
 
 function itemColumns(full: boolean): readonly Column<ObservedItem>[] {

@@ -62,6 +62,7 @@ export const NETWORK_CREATE_COMMAND: CommandDefinition = {
   run: createNetwork,
 };
 
+/** The limit on nodes that a warning lists by name, which keeps the message short. */
 const MAX_NAMED = 3;
 
 /** Says which nodes cannot encrypt the network, and what follows; undefined when all can. */

@@ -48,7 +48,7 @@ function expiryOf({ certificate }: Node): number | undefined {
   }
 }
 
-/** The remaining time is shown in days while there are two or more, since lifetimes are set in days. */
+/** Formats a remaining lifetime, in days while there are two or more, since lifetimes are set in days. */
 function remaining(spanMs: number): string {
   return spanMs >= 2 * DAY_MS ? `${Math.floor(spanMs / DAY_MS)} days` : humanDuration(spanMs);
 }

@@ -1,4 +1,4 @@
-/** Lists the problems that keep a node's tasks from reaching machines around them, as far as the cluster knows. */
+/** Describes the problems that a node reports in its labels: subnet clashes, unsupported encryption and disk pressure. */
 import type { Network, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   DISK_PRESSURE_LABEL,
@@ -23,7 +23,7 @@ export function networkProblems(networks: readonly Network[]): (node: Node) => r
   return ({ description }) => subnetClashes(description?.engine?.labels[ROUTES_LABEL], subnets).map(describeClash);
 }
 
-/** Says by what the node encrypts networks, and why not by the others; "" for engines that do not say. */
+/** Describes which network encryptions a node supports, and why it lacks the others; "" for a node that does not run tswarm. */
 export function encryptionText({ description }: Node): string {
   if (!isTswarmAgent(description)) return "";
   const labels = description?.engine?.labels ?? {};

@@ -11,8 +11,9 @@ import { readBytes } from "../values/bytes.js";
 import { parseLabels } from "../values/pair.js";
 import { type PayloadKind, payloadKind } from "./kind.js";
 
+/** The longest name of a secret or config that the cluster accepts. */
 const MAX_NAME_LENGTH = 64;
-const UTF8_MARK = Buffer.from([0xef, 0xbb, 0xbf]);
+const UTF8_BOM = Buffer.from([0xef, 0xbb, 0xbf]);
 const CRLF = Buffer.from("\r\n");
 
 /** Defines `tsctl secret create` or `tsctl config create`. */
@@ -37,10 +38,10 @@ export function createPayload(kind: PayloadKind): Action {
     const labels = parseLabels(flags.texts("--label"), "--label");
     const data = await readBytes(path, "FILE", invocation.terminal.input.bytes, kind.maxBytes - 1);
     if (data.length === 0) throw new UsageError(`FILE: ${path === "-" ? "standard input" : path} is empty`);
-    const oddity = oddityOf(data);
-    if (oddity) {
+    const warning = encodingWarning(data);
+    if (warning) {
       const file = path === "-" ? "standard input" : path;
-      invocation.terminal.writeError(`tsctl: warning: ${visible(file)} ${oddity}; tasks get it as it is\n`);
+      invocation.terminal.writeError(`tsctl: warning: ${visible(file)} ${warning}; tasks get it as it is\n`);
     }
     const driver = flags.value("--template-driver", oneOf("golang"));
     const templating = driver === undefined ? undefined : { name: driver };
@@ -54,9 +55,9 @@ export function createPayload(kind: PayloadKind): Action {
 }
 
 /** Describes what programs on Windows put into a file and the programs of tasks hardly expect, although it may be intended. */
-function oddityOf(data: Buffer): string | undefined {
+function encodingWarning(data: Buffer): string | undefined {
   if (utf16Order(data)) return "is text in UTF-16, not in UTF-8";
-  if (data.subarray(0, 3).equals(UTF8_MARK)) return "begins with a byte order mark";
+  if (data.subarray(0, 3).equals(UTF8_BOM)) return "begins with a byte order mark";
   return data.subarray(-2).equals(CRLF) ? "ends its lines with a carriage return as well" : undefined;
 }
 

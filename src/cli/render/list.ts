@@ -73,6 +73,7 @@ export function printChanged(
   }
 }
 
+/** The limit on remarks below a list, so that they do not push the table off the screen. */
 const MAX_LINES = 10;
 
 /**
@@ -90,6 +91,7 @@ export function printRemarks(
   if (left > 0) terminal.writeError(`and ${left} more: "${command} --format json" has them all\n`);
 }
 
+/** The length of a truncated id, the same as in Docker's lists. */
 const SHORT_ID_LENGTH = 12;
 
 /** Shortens an id to what a table shows, which is enough to find the object, since ids resolve by their prefix. */

@@ -5,7 +5,7 @@ import { cutTo } from "./table.js";
 export class Redraw {
   #drawn: readonly string[] = [];
 
-  /** @param write writes to the screen; by default through standard error */
+  /** Starts with nothing drawn. @param write writes to the screen; by default through standard error */
   constructor(
     private readonly terminal: Terminal,
     private readonly write: (text: string) => void = (text) => terminal.writeError(text),

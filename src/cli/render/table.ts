@@ -9,11 +9,11 @@ export interface Column<Row> {
   readonly align?: "left" | "right";
 }
 
-/** The gap between columns, in cells. */
+/** The gap between columns in cells, the same as in Docker's lists. */
 const GAP = 3;
-/** A column that can shorten its own values is not asked to use fewer cells than these. */
+/** The least width that a column's own `narrow` function gets, which still holds a short id and its marker. */
 const MIN_SHORTENED_CELLS = 16;
-/** The least width of a column when all columns have to shrink. */
+/** The least width of a column when all columns have to shrink; with fewer cells, little but the ellipsis would remain. */
 const MIN_CELLS = 6;
 
 /**

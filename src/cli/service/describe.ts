@@ -69,7 +69,7 @@ function commandOf(workload: Workload): readonly string[] {
   return workload.kind === "container" ? [...workload.spec.command, ...workload.spec.args] : [];
 }
 
-/** Describes everything else in a task's specification. */
+/** Describes the networks, resources, placement, log driver and restart policy of a task. */
 export function taskSpecSections(task: TaskSpec | undefined, networkOf: NameOf): Section[] {
   const placement = task?.placement;
   return [

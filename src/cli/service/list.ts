@@ -124,7 +124,7 @@ function publishes(service: Service): boolean {
   return servicePorts(service).length > 0;
 }
 
-/** The width of a command line in the table, in cells. */
+/** The width of a command line in the table, in cells; a longer one would push the ports off the screen. */
 const RUNS_CELLS = 40;
 
 function runsCell(invocation: Invocation, { spec }: Service): string {

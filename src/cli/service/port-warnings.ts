@@ -1,6 +1,6 @@
 /**
  * Finds published ports that do not do what people may expect: those that programs on the nodes' hosts also listen at, which no longer get
- * connections there and are not told; and those of a node's own that lead to no task.
+ * connections there and are not told; and those in host mode that lead to no task.
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -29,7 +29,7 @@ export function takenPorts(ports: readonly PortConfig[], nodes: readonly Node[])
   return [...shadowedPorts(published, hosts)].map(([port, names]) => describeShadowedPort(port, names));
 }
 
-/** Returns a line for each port in host mode when the service is only on internal networks, whose tasks have no way out, and none in. */
+/** Returns a line for each port in host mode when the service is only on internal networks, whose tasks have no route to or from the host. */
 async function closedPorts(
   connection: Connection,
   ports: readonly PortConfig[],

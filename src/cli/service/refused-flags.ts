@@ -50,5 +50,5 @@ export function whyRefused(option: string): string | undefined {
   return Object.hasOwn(REASONS, flag) ? REASONS[flag] : undefined;
 }
 
-/** The names of these flags, for the test that compares them with docker's own list. */
+/** The Docker flags that tsctl does not have, for the test that compares tsctl's flags with Docker's. */
 export const REFUSED_FLAGS: readonly string[] = Object.keys(REASONS);

@@ -11,7 +11,7 @@ export function runtimeText(task: TaskSpec | undefined): string {
   return workload.kind === "container" ? workload.spec.image : workload.runtime;
 }
 
-/** Describes the same for a table, with a digest as short as an id, or none when it does not fit. */
+/** Describes what a task runs for a table cell, with a digest as short as an id, or none when it does not fit. */
 export function runtimeCell(task: TaskSpec | undefined, cells: number): string {
   const text = visible(runtimeText(task));
   if (readWorkload(task).kind !== "container") return cutTo(text, cells);

@@ -103,7 +103,7 @@ function leftovers(stack: string, { changes }: StackDisplay): string {
   return changes.length === 0 ? "nothing was changed" : `what was changed stays, see "tsctl stack ps ${stack}"`;
 }
 
-/** Takes the stack back. @returns what came of it, as the end of a sentence */
+/** Rolls the stack back. @returns the outcome, as the end of an error message */
 async function undo(
   connection: Connection,
   { plan, live }: PlannedStack,
@@ -122,6 +122,7 @@ async function undo(
   }
 }
 
+/** The number of log lines shown for a failed task: usually enough for its last error, without burying the deployment's own message. */
 const LOG_LINES = 10;
 
 /** Shows what the failed task has written last. @returns the reason with the task and its node */

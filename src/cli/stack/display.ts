@@ -8,7 +8,7 @@ import { visible } from "../render/table.js";
 import { progressText } from "../service/progress/display.js";
 
 export class StackDisplay {
-  /** What was done so far, in this order. */
+  /** The changes that were applied so far, in order. */
   readonly changes: Change[] = [];
   readonly #invocation: Invocation;
   readonly #isQuiet: boolean;
@@ -22,6 +22,7 @@ export class StackDisplay {
     this.#screen = invocation.terminal.isScreen && !isQuiet ? new Redraw(invocation.terminal) : undefined;
   }
 
+  /** Records a change that was applied, and prints it. */
   did(change: Change): void {
     this.changes.push(change);
     if (this.#invocation.settings.format === "json") return;
@@ -35,7 +36,7 @@ export class StackDisplay {
     this.#invocation.terminal.writeError(`tsctl: warning: ${visible(text)}\n`);
   }
 
-  /** Says what is being waited for. */
+  /** Prints a status message, unless --quiet was given. */
   tell(text: string): void {
     if (this.#isQuiet) return;
     this.#screen?.draw([]);
@@ -47,25 +48,25 @@ export class StackDisplay {
     const { terminal } = this.#invocation;
     const width = Math.max(...states.map(({ name }) => name.length));
     if (this.#screen) {
-      const room = terminal.rows() - 2;
+      const maxLines = terminal.rows() - 2;
       const open = states.filter(({ progress }) => !progress?.converged);
-      const shown = (states.length > room ? open : states).slice(0, room);
+      const shown = (states.length > maxLines ? open : states).slice(0, maxLines);
       this.#screen.draw(shown.map((state) => visible(`${state.name.padEnd(width)}   ${stateText(state)}`)));
       return;
     }
     for (const state of states) {
-      // What comes next is told once it is done.
+      // A service that is merely queued is reported once it has been deployed.
       if (!state.progress && state.waitsFor.length === 0) continue;
       const line = stateText(state);
       // A service that has run all along needs no line.
-      const isNews = this.#lines.has(state.name) || !state.progress?.converged;
-      if (isNews && this.#lines.get(state.name) !== line)
+      const shouldReport = this.#lines.has(state.name) || !state.progress?.converged;
+      if (shouldReport && this.#lines.get(state.name) !== line)
         terminal.writeError(visible(`${state.name}: ${line}`).concat("\n"));
       this.#lines.set(state.name, line);
     }
   }
 
-  /** Says what came of it, below the last state of all services. */
+  /** Prints the outcome of the command, below the last state of all services. */
   conclude(text: string): void {
     if (!this.#isQuiet) this.#invocation.terminal.writeError(`${visible(text)}\n`);
   }

@@ -6,7 +6,7 @@ import type { Action } from "../invocation.js";
 import { addListFlags, printList } from "../render/list.js";
 import { type Matchers, readFilters } from "../values/filter.js";
 
-/** A stack is what its objects' labels say: the cluster has no object for it. */
+/** A row of `stack ls`, derived from the labels of objects, since the cluster has no object for a stack. */
 interface StackRow {
   readonly name: string;
   readonly services: number;

@@ -19,8 +19,8 @@ import { readBytes } from "../values/bytes.js";
 
 const STANDARD_INPUT = "-";
 const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
-/** No Compose file is longer than this. */
-const MAX_INPUT = 16 << 20;
+/** The limit on a Compose file from standard input; it is far above real files, and keeps an endless pipe from exhausting memory. */
+const MAX_INPUT_BYTES = 16 << 20;
 
 /** Reads the files of --compose-file, and says what in them has no effect. @throws UsageError with one line */
 export async function readStack(invocation: Invocation): Promise<Stack> {
@@ -57,7 +57,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
   const input = files.includes(STANDARD_INPUT)
-    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_INPUT)
+    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_INPUT_BYTES)
     : undefined;
   const [name] = args;
   if (name !== undefined && !NAME.test(name)) {
@@ -76,7 +76,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   };
 }
 
-/** An error in a file is found before anything is sent, like one in the command line. */
+/** Runs a function that reads Compose files, and turns its errors into usage errors, since nothing has been sent yet. */
 export function readOrRefuse<T>(read: () => T): T {
   try {
     return read();
@@ -99,7 +99,7 @@ export function addStackImageFlags(command: Command, of: "deploy" | "diff"): voi
   if (of === "deploy") command.option("--with-registry-auth", "pass this host's registry credentials on to the nodes");
 }
 
-/** Compares the stack with the cluster. @throws CommandError when something stands in the way of a deployment */
+/** Compares the stack with the cluster. @throws CommandError when a conflict prevents the deployment */
 export async function planStack(invocation: Invocation, connection: Connection, stack: Stack): Promise<PlannedStack> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);

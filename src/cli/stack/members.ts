@@ -52,7 +52,7 @@ export const STACK_PS_COMMAND: CommandDefinition = {
   run: listStackTasks,
 };
 
-/** @throws CommandError when the stack has no services */
+/** Returns the services of a stack. @throws CommandError when it has none */
 async function servicesOf(connection: Connection, stack: string): Promise<readonly Service[]> {
   const found = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
   const services = found.filter(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === stack);

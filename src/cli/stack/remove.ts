@@ -26,10 +26,10 @@ const removeStacks: Action = async (invocation) => {
         did: (change) => display.did(change),
         tell: (text) => display.tell(text),
       });
-      const way = detach
+      const explanation = detach
         ? `is in use until the tasks have stopped: "tsctl stack rm ${stack}" removes it then`
         : "is in use by something else, and stays";
-      for (const { kind, name } of left) display.warn(`${kind} ${name} ${way}`);
+      for (const { kind, name } of left) display.warn(`${kind} ${name} ${explanation}`);
       isLeft ||= left.length > 0 && !detach;
     });
     return failed || isLeft ? ExitCode.failure : ExitCode.success;

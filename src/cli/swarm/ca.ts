@@ -27,7 +27,7 @@ export const ca: Action = async (invocation) => {
   const connection = await invocation.connect();
   let cluster: Cluster;
   if (change) {
-    if (isAlone(change)) checkPresent(await theCluster(connection), change.certificate);
+    if (lacksSigner(change)) checkIsCurrentRoot(await theCluster(connection), change.certificate);
     cluster = (await changeCluster(connection, (spec) => withNewRoot(spec, change))).after;
     // When the swarm keeps its root, no node gets another certificate.
     if (!flags.isSet("--detach") && isRotating(cluster)) {
@@ -90,7 +90,7 @@ function readChange(flags: FlagReader): NewRoot {
 }
 
 /** Tells whether a certificate was given without a key and without an external CA that could sign with it. */
-function isAlone({ certificate, key, externalCas }: NewRoot): boolean {
+function lacksSigner({ certificate, key, externalCas }: NewRoot): boolean {
   return certificate !== "" && key === "" && !externalCas;
 }
 
@@ -98,7 +98,7 @@ function isAlone({ certificate, key, externalCas }: NewRoot): boolean {
  * Checks that a certificate without a key is the cluster's present root, which needs none: asking for it ends a rotation to another root.
  * @throws UsageError
  */
-function checkPresent({ rootCa }: Cluster, certificate: string): void {
+function checkIsCurrentRoot({ rootCa }: Cluster, certificate: string): void {
   if (rootCa?.caCert.toString().trim() === certificate.trim()) return;
   throw new UsageError("--ca-cert: it needs --ca-key or --external-ca too, unless it is the root that the swarm has");
 }

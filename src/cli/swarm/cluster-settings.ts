@@ -68,7 +68,7 @@ export function addClusterSettingFlags(command: Command): void {
     .option("--task-history-limit <number>", "ended tasks that are kept for each slot of a service");
 }
 
-/** Reads all of them except --autolock, which has another form in init than in update. @throws UsageError */
+/** Reads all cluster settings except --autolock, which has another form in init than in update. @throws UsageError */
 export function readClusterSettings(flags: FlagReader): ClusterSettings {
   return given({
     certExpiry: flags.value("--cert-expiry", parseCertExpiry),

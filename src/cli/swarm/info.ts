@@ -52,9 +52,9 @@ export const info: Action = async (invocation) => {
 export const INFO_COMMAND: CommandDefinition = { configure: withTemplates, run: info };
 
 async function ofThisNode(invocation: Invocation): Promise<Info> {
-  const said = await invocation.nodeInfo();
-  const base = fromDaemon(said);
-  if (!said.controlAvailable || said.state === LocalNodeState.NODE_LOCKED) return base;
+  const response = await invocation.nodeInfo();
+  const base = fromDaemon(response);
+  if (!response.controlAvailable || response.state === LocalNodeState.NODE_LOCKED) return base;
   try {
     return { ...base, cluster: await clusterFacts(await invocation.connect()) };
   } catch (error) {
@@ -64,9 +64,9 @@ async function ofThisNode(invocation: Invocation): Promise<Info> {
   }
 }
 
-function fromDaemon(said: NodeInfoResponse): Info {
-  const { error, nodeId, nodeAddr, controlAvailable, managers, engine, engineProblem } = said;
-  const state = (LocalNodeState[said.state] ?? "unknown").replace("NODE_", "").toLowerCase();
+function fromDaemon(response: NodeInfoResponse): Info {
+  const { error, nodeId, nodeAddr, controlAvailable, managers, engine, engineProblem } = response;
+  const state = (LocalNodeState[response.state] ?? "unknown").replace("NODE_", "").toLowerCase();
   return { state, error, nodeId, nodeAddr, controlAvailable, managers, engine, engineProblem };
 }
 

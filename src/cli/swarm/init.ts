@@ -23,14 +23,14 @@ import { addAddressFlags, becomeMember, readAddressFlags } from "./member-alread
 export const init: Action = async (invocation) => {
   const request = readRequest(invocation.flags);
   const node = await invocation.connectNode();
-  const begun = await becomeMember(node, () =>
+  const response = await becomeMember(node, () =>
     node.call(LocalNodeService.init, request, invocation.settings.longTimeoutMs),
   );
   if (invocation.settings.format === "json") {
-    printJson(invocation, begun);
+    printJson(invocation, response);
     return undefined;
   }
-  const { nodeId, managerAddr, workerJoinToken, unlockKey, notes } = begun;
+  const { nodeId, managerAddr, workerJoinToken, unlockKey, notes } = response;
   for (const note of notes) invocation.terminal.writeError(`${note}\n`);
   invocation.terminal.write(
     `Swarm initialized: current node (${nodeId}) is now a manager.\n\n${joinAdvice("worker", workerJoinToken, managerAddr)}` +

@@ -5,6 +5,7 @@ import { type FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Terminal } from "../terminal.js";
 import { readBounded } from "../values/bounded-file.js";
 
+/** The limit on what is read of a token file; a token has about a hundred bytes, and a wrong file must not be read whole. */
 const MAX_FILE_BYTES = 4096;
 
 /** Adds the two flags that give a join token. */

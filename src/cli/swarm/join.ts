@@ -15,11 +15,11 @@ import { addJoinTokenFlags, readJoinToken } from "./join-token-source.js";
 import { parseManagers } from "./manager-address.js";
 import { addAddressFlags, becomeMember, readAddressFlags } from "./member-already.js";
 
-/** The interval at which the progress of joining is checked. */
+/** The interval for polling the progress of a join; it only delays messages, not the result. */
 const POLL_INTERVAL_MS = 500;
-/** After this time without news a message says that joining is still in progress. */
-const PATIENCE_MS = 3000;
-const GOES_ON = 'the daemon may still be trying, "tsctl info" shows whether the node has joined';
+/** The delay before "joining" is printed, so that a quick join prints only its result. */
+const PROGRESS_DELAY_MS = 3000;
+const STILL_JOINING_HINT = 'the daemon may still be trying, "tsctl info" shows whether the node has joined';
 
 /** Implements `tsctl join HOST:PORT…`. */
 export const join: Action = async (invocation) => {
@@ -40,10 +40,10 @@ export const join: Action = async (invocation) => {
   });
   try {
     const joining = becomeMember(node, () => node.call(LocalNodeService.join, request, settings.longTimeoutMs));
-    tellProgress(terminal, node, ended.signal).catch(() => undefined);
+    reportProgress(terminal, node, ended.signal).catch(() => undefined);
     const joined = await Promise.race([joining, interrupted]);
     if (joined === "interrupted") {
-      terminal.writeError(`no longer waiting: ${GOES_ON}\n`);
+      terminal.writeError(`no longer waiting: ${STILL_JOINING_HINT}\n`);
       return ExitCode.interrupted;
     }
     const role = joined.role === NodeRole.MANAGER ? "manager" : "worker";
@@ -52,7 +52,8 @@ export const join: Action = async (invocation) => {
     for (const problem of joined.networkProblems) terminal.writeError(`${visible(problem)}\n`);
     return undefined;
   } catch (error) {
-    if (error instanceof TimeoutError) throw new CommandError(`Timeout was reached before node joined; ${GOES_ON}`);
+    if (error instanceof TimeoutError)
+      throw new CommandError(`Timeout was reached before node joined; ${STILL_JOINING_HINT}`);
     throw error;
   } finally {
     ended.abort();
@@ -70,16 +71,16 @@ export const JOIN_COMMAND: CommandDefinition = {
 };
 
 /** Reports what joining waits for, each reason once. Whether it fails is reported by the call itself. */
-async function tellProgress(terminal: Terminal, node: Connection, signal: AbortSignal): Promise<void> {
+async function reportProgress(terminal: Terminal, node: Connection, signal: AbortSignal): Promise<void> {
   const beganMs = terminal.now();
-  let told = "";
+  let lastLine = "";
   for (;;) {
     await sleep(POLL_INTERVAL_MS, undefined, { signal });
     const { error } = await node.call(LocalNodeService.info, {});
     if (signal.aborted) return;
     const line = error === "" ? "joining" : `joining: ${error}`;
-    if (line === told || (error === "" && terminal.now() - beganMs < PATIENCE_MS)) continue;
+    if (line === lastLine || (error === "" && terminal.now() - beganMs < PROGRESS_DELAY_MS)) continue;
     terminal.writeError(`${visible(line)}\n`);
-    told = line;
+    lastLine = line;
   }
 }

@@ -2,7 +2,9 @@ import { formatSocketAddress } from "../../client/socket-address.js";
 import { UsageError } from "../failure.js";
 import { parseSocketAddress } from "../socket-address.js";
 
+/** The default port of managers, the same as in Docker Swarm. */
 const DEFAULT_PORT = 2377;
+/** A sanity limit on the addresses to join, far above the number of managers in a real cluster. */
 const MAX_MANAGERS = 100;
 /** Matches a label that is too long for a host name, where 63 characters are the limit (RFC 1035); join tokens are that long. */
 const LONG_LABEL = /[^.]{64}/;

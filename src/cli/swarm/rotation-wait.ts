@@ -9,11 +9,13 @@ import { nodeState } from "../render/words.js";
 import type { Terminal } from "../terminal.js";
 import { assessRotation, type RotationProgress } from "./rotation.js";
 
+/** The interval for polling the rotation, which trades a smooth progress bar against listing all nodes each time. */
 const POLL_INTERVAL_MS = 200;
-/** The limit on lagging nodes that are listed by name. */
+/** The limit on lagging nodes that are listed by name, since they share one line. */
 const MAX_NAMED = 5;
-/** Nodes that still lag this long after the last progress are listed by name. */
-const PATIENCE_MS = 5000;
+/** The time without progress after which lagging nodes are named, so that a rotation that proceeds normally names none. */
+const STALL_THRESHOLD_MS = 5000;
+/** The width of a progress bar, which fits into 80 columns with its label and counts. */
 const BAR_CELLS = 30;
 
 /**
@@ -58,7 +60,7 @@ type Show = (progress: RotationProgress) => void;
 
 function progressDisplay(terminal: Terminal): Show {
   const screen = terminal.isScreen ? new Redraw(terminal) : undefined;
-  let told: readonly string[] = [];
+  let printed: readonly string[] = [];
   let changedMs = terminal.now();
   return (progress) => {
     const { digest, certified, trusting, total, waitingFor } = progress;
@@ -67,13 +69,13 @@ function progressDisplay(terminal: Terminal): Show {
       `  rotated TLS certificates:  ${bar(certified, total, screen !== undefined)}`,
       `  rotated CA certificates:   ${bar(trusting, total, screen !== undefined)}`,
     ];
-    if (steps.some((line) => !told.includes(line))) changedMs = terminal.now();
-    const isSlow = waitingFor.length > 0 && terminal.now() - changedMs >= PATIENCE_MS;
+    if (steps.some((line) => !printed.includes(line))) changedMs = terminal.now();
+    const isSlow = waitingFor.length > 0 && terminal.now() - changedMs >= STALL_THRESHOLD_MS;
     const lines = isSlow ? [...steps, `  waiting for ${waiting(waitingFor)}`] : steps;
     if (screen) screen.draw(lines);
-    else for (const line of lines) if (!told.includes(line)) terminal.writeError(`${line}\n`);
+    else for (const line of lines) if (!printed.includes(line)) terminal.writeError(`${line}\n`);
     // The line about waiting is printed once, since it is not a step of the rotation.
-    told = screen ? steps : [...lines, ...told.filter((line) => line.startsWith("  waiting for "))];
+    printed = screen ? steps : [...lines, ...printed.filter((line) => line.startsWith("  waiting for "))];
   };
 }
 

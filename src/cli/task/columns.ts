@@ -58,7 +58,7 @@ export function taskColumns(
     { title: "NODE", value: ({ task }) => nodeCell(task, nodeOf, options.nodeStateOf) },
     { title: "DESIRED STATE", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
-    { title: "ERROR", value: ({ task }) => taskTrouble(task) },
+    { title: "ERROR", value: ({ task }) => taskError(task) },
     { title: "PORTS", value: ({ task }) => taskPorts(task).join(", ") },
   ];
   return options.withNode ? columns : columns.filter(({ title }) => title !== "NODE");
@@ -79,7 +79,7 @@ export function taskJson(task: Task, nodeOf: NameOf, nodeStateOf: NameOf): Recor
     currentState: taskState(task.status?.state ?? 0),
     since: timestampText(task.status?.timestamp),
     message: task.status?.message ?? "",
-    error: taskTrouble(task),
+    error: taskError(task),
     runs: runtimeText(task.spec),
     addresses: task.networks.flatMap(({ addresses }) => addresses),
     ports: taskPorts(task),
@@ -143,7 +143,7 @@ const PLAIN: ReadonlySet<string> = new Set(["", "created", "started", "waits for
  * Returns why a task is not where it shall be: its error; why it was evicted from its node; else what it waits for while it has no node. Empty when
  * there is no problem.
  */
-function taskTrouble({ status, annotations, desiredState }: Task): string {
+function taskError({ status, annotations, desiredState }: Task): string {
   const state = status?.state ?? TaskState.NEW;
   if (status?.err) return status.err;
   const evicted = annotations?.labels[EVICTED_LABEL];

@@ -14,7 +14,7 @@ import { findRunningTask } from "./running.js";
 type Call = Exchange<ExecInput, ExecOutput>;
 
 /** How the command is connected with this terminal. */
-interface Ends {
+interface StdioMode {
   /** Whether the command has a terminal of its own, which this one shows. */
   readonly isTerminal: boolean;
   readonly hasInput: boolean;
@@ -26,7 +26,7 @@ const execInTask: Action = async (invocation) => {
   const [argument = "", ...rest] = args;
   const command = rest[0] === "--" ? rest.slice(1) : rest;
   if (command.length === 0) throw new UsageError("there is no command to run: tsctl exec TASK COMMAND [ARG…]");
-  const ends = readEnds(flags, terminal);
+  const stdio = readEnds(flags, terminal);
   const env = parseEnv(flags.texts("--env"), "--env", terminal.env);
   const dir = flags.value("--workdir", parseDirectory) ?? "";
   const user = flags.value("--user", parseUser) ?? "";
@@ -39,11 +39,11 @@ const execInTask: Action = async (invocation) => {
     env,
     dir,
     user,
-    stdin: ends.hasInput,
-    terminal: ends.isTerminal ? sizeOf(terminal) : undefined,
+    stdin: stdio.hasInput,
+    terminal: stdio.isTerminal ? sizeOf(terminal) : undefined,
   };
   await call.send({ nodeId, part: { $case: "begin", value: begin } });
-  return await follow(call, invocation, ends);
+  return await follow(call, invocation, stdio);
 };
 
 /** Defines `tsctl exec` and its flags. */
@@ -80,7 +80,7 @@ Examples:
 export function readEnds(
   flags: FlagReader,
   { input, isOutputScreen }: Pick<Terminal, "input" | "isOutputScreen">,
-): Ends {
+): StdioMode {
   const isBoth = input.isTerminal && isOutputScreen;
   const isTerminal = flags.isSet("--tty") || (isBoth && !flags.isFalse("--tty"));
   const isInteractive = flags.isSet("--interactive");
@@ -90,8 +90,8 @@ export function readEnds(
   return { isTerminal, hasInput: isInteractive || isBoth || !(input.isTerminal || isTerminal) };
 }
 
-async function follow(call: Call, { terminal }: Invocation, ends: Ends): Promise<number> {
-  const attachment = new Attachment(call, terminal, ends);
+async function follow(call: Call, { terminal }: Invocation, stdio: StdioMode): Promise<number> {
+  const attachment = new Attachment(call, terminal, stdio);
   try {
     for await (const { part } of call.responses) {
       if (part?.$case === "started") attachment.begin();
@@ -101,8 +101,8 @@ async function follow(call: Call, { terminal }: Invocation, ends: Ends): Promise
     }
     throw new CommandError("the call ended before the command did");
   } catch (error) {
-    if (attachment.isBrokenOff) return ExitCode.interrupted;
-    if (!attachment.isBegun || !(error instanceof RpcError)) throw error;
+    if (attachment.isAborted) return ExitCode.interrupted;
+    if (!attachment.isStarted || !(error instanceof RpcError)) throw error;
     throw new CommandError(`the command was broken off: ${error.message}`);
   } finally {
     attachment.end();
@@ -112,42 +112,42 @@ async function follow(call: Call, { terminal }: Invocation, ends: Ends): Promise
 
 /** Passes typed or piped input, and the size of the screen, to the command from its start on. */
 class Attachment {
-  isBegun = false;
+  isStarted = false;
   /** Whether the command was interrupted by a second Ctrl-C, or by a first one that could not be passed on. */
-  isBrokenOff = false;
+  isAborted = false;
   #isInterrupted = false;
-  readonly #endings: (() => void)[] = [];
+  readonly #cleanups: (() => void)[] = [];
 
   constructor(
     private readonly call: Call,
     private readonly terminal: Terminal,
-    private readonly ends: Ends,
+    private readonly stdio: StdioMode,
   ) {}
 
   begin(): void {
-    const { terminal, ends } = this;
-    this.isBegun = true;
-    if (ends.isTerminal) {
+    const { terminal, stdio } = this;
+    this.isStarted = true;
+    if (stdio.isTerminal) {
       const resized = () => this.#send({ $case: "size", value: sizeOf(terminal) });
-      this.#endings.push(terminal.onResize(resized));
+      this.#cleanups.push(terminal.onResize(resized));
       // The size may have changed since the command was requested.
       resized();
-      if (ends.hasInput) this.#endings.push(terminal.input.raw());
+      if (stdio.hasInput) this.#cleanups.push(terminal.input.raw());
     }
-    this.#endings.push(terminal.onInterrupt(() => this.#interrupted()));
-    if (ends.hasInput) void this.#passInput();
+    this.#cleanups.push(terminal.onInterrupt(() => this.#interrupted()));
+    if (stdio.hasInput) void this.#passInput();
   }
 
   /** Restores the terminal. */
   end(): void {
-    for (const end of this.#endings.splice(0)) end();
+    for (const end of this.#cleanups.splice(0)) end();
   }
 
   #interrupted(): void {
     // Input that the command has not read yet would delay the signal.
-    this.isBrokenOff = this.#isInterrupted || this.call.isBlocked;
+    this.isAborted = this.#isInterrupted || this.call.isBlocked;
     this.#isInterrupted = true;
-    if (this.isBrokenOff) this.call.close();
+    if (this.isAborted) this.call.close();
     else this.#send({ $case: "signal", value: "SIGINT" });
   }
 

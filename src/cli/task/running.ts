@@ -15,6 +15,7 @@ import {
 import { CommandError } from "../failure.js";
 import { taskState } from "../render/words.js";
 
+/** The limit on tasks that an error lists by name, which keeps the message short. */
 const MAX_NAMED = 5;
 
 /**

@@ -18,9 +18,9 @@ import { nodesOf, type TaskNodes } from "./nodes.js";
 import { findRunningTask, isRunning } from "./running.js";
 import { type UsageView, usageColumns, usageJson, usageView } from "./usage-view.js";
 
-/** The time between two samples. */
+/** The time between two samples, one second as in `docker stats`. */
 const PERIOD_MS = 1000;
-/** The list of running tasks is refreshed once in this many samples. */
+/** The list of running tasks is refreshed once in this many samples, trading a short delay for less load on the manager. */
 const LIST_PERIOD = 5;
 
 type Sample = ReadonlyMap<string, TaskUsageRow>;

@@ -27,7 +27,9 @@ export interface VolumeListing {
   readonly problems: readonly string[];
 }
 
+/** The number of nodes that are called concurrently, which trades the listing's latency against load on the manager that relays the calls. */
 const NODES_AT_ONCE = 32;
+/** The limit on nodes or problems that an error lists, which keeps the message short. */
 const MAX_NAMED = 5;
 
 /** Returns the nodes to ask. @param argument names a node; without it all nodes are asked @throws CommandError */

@@ -9,18 +9,18 @@ import type { SecurityWorld } from "./world.js";
 const ROOT_FILE = "swarm-root-ca.crt";
 const CERTIFICATE_FILE = "swarm-node.crt";
 const KEY_FILE = "swarm-node.key";
-/** Certificates are renewed at the latest after this part of their lifetime. */
+/** The fraction of its lifetime by which a certificate is due for renewal, as in src/security/node-certificate/renewal-times.ts. */
 const RENEWED_BY = 0.8;
-/** Within this part of the lifetime a renewal succeeds that failed at first. */
-const PATIENCE = 0.05;
+/** The further fraction of the lifetime that passes without a warning, so that a failed renewal has time to be retried. */
+const RENEWAL_GRACE = 0.05;
 
 /** Returns the folder with the agent's certificate. */
-function agentCertificates(world: SecurityWorld): string | undefined {
-  return folderIn(world, "certificates");
+function agentCertificates(context: SecurityWorld): string | undefined {
+  return folderIn(context, "certificates");
 }
 
-function managerCertificates(world: SecurityWorld): string | undefined {
-  return folderIn(world, join("manager", "certificates"));
+function managerCertificates(context: SecurityWorld): string | undefined {
+  return folderIn(context, join("manager", "certificates"));
 }
 
 function folderIn({ info }: SecurityWorld, name: string): string | undefined {
@@ -28,8 +28,8 @@ function folderIn({ info }: SecurityWorld, name: string): string | undefined {
 }
 
 /** Reads the agent's certificate, its key and the roots as PEM; undefined when there are none. @throws when they may not be read */
-export function agentIdentity(world: SecurityWorld): { roots: string; certificate: string; key: string } | undefined {
-  const folder = agentCertificates(world);
+export function agentIdentity(context: SecurityWorld): { roots: string; certificate: string; key: string } | undefined {
+  const folder = agentCertificates(context);
   if (folder === undefined) return undefined;
   const [roots, certificate, key] = [ROOT_FILE, CERTIFICATE_FILE, KEY_FILE].map((name) => textOf(join(folder, name)));
   return roots && certificate && key ? { roots, certificate, key } : undefined;
@@ -40,17 +40,17 @@ export const agentFiles: SecurityProbe = {
   describe: "the agent's key is readable for root alone",
   remedy:
     "chown root and chmod 600 the key, chmod 644 the certificates; if others could read the key: leave and join again",
-  probe: async (world) => filesIn(agentCertificates(world), world.agent?.uid ?? 0),
+  probe: async (context) => filesIn(agentCertificates(context), context.agent?.uid ?? 0),
 };
 
 export const managerFiles: SecurityProbe = {
   name: "manager certificate files",
   describe: "the manager's key is readable for the manager's user alone",
   remedy: "chown them to the manager's user, chmod 600 the key; if others could read it: demote and promote the node",
-  probe: async (world) => {
-    const folder = managerCertificates(world);
+  probe: async (context) => {
+    const folder = managerCertificates(context);
     const owner = folder === undefined ? undefined : statOf(dirname(folder))?.uid;
-    return owner === undefined ? undefined : filesIn(folder, world.manager?.uid ?? owner);
+    return owner === undefined ? undefined : filesIn(folder, context.manager?.uid ?? owner);
   },
 };
 
@@ -78,14 +78,14 @@ export const agentExpiry: SecurityProbe = {
   describe: "the agent's certificate is valid and is renewed in time",
   remedy:
     "see that a manager can be reached and that the clocks agree; a node whose certificate has expired renews it, or joins again",
-  probe: async (world) => expiryIn(agentCertificates(world), world.nowMs),
+  probe: async (context) => expiryIn(agentCertificates(context), context.nowMs),
 };
 
 export const managerExpiry: SecurityProbe = {
   name: "manager certificate",
   describe: "the manager's certificate is valid and is renewed in time",
   remedy: "see that a manager leads and that the clocks agree; restart the manager to let it ask at once",
-  probe: async (world) => expiryIn(managerCertificates(world), world.nowMs),
+  probe: async (context) => expiryIn(managerCertificates(context), context.nowMs),
 };
 
 function expiryIn(folder: string | undefined, nowMs: number): Finding | undefined {
@@ -103,5 +103,5 @@ export function judgeValidity(notBeforeMs: number, notAfterMs: number, nowMs: nu
   if (nowMs < notBeforeMs) return fail(`it is not valid before ${new Date(notBeforeMs).toISOString()}`);
   const passed = (nowMs - notBeforeMs) / lifetimeMs;
   const text = `expires in ${humanDuration(notAfterMs - nowMs)}, ${Math.floor(passed * 100)} % of its time is over`;
-  return passed > RENEWED_BY + PATIENCE ? warn(`${text}: it should have been renewed`) : pass(text);
+  return passed > RENEWED_BY + RENEWAL_GRACE ? warn(`${text}: it should have been renewed`) : pass(text);
 }

@@ -3,11 +3,12 @@ import { join } from "node:path";
 
 /** The result of checking the files of a folder: how many there are, and what is wrong with them, each in a few words. */
 export interface FileReport {
+  /** The number of files that were checked. */
   readonly looked: number;
   readonly faults: readonly string[];
 }
 
-/** The limit on files that are checked; a larger folder is checked in part. */
+/** The limit on files that are checked, so that a huge folder cannot stall the command; a manager's log has far fewer. */
 const MAX_FILES = 10_000;
 
 /** Returns the facts about a file. @returns undefined when there is no such file @throws when access is denied */

@@ -4,19 +4,19 @@ import { listed } from "./files.js";
 import { fail, pass, type SecurityProbe, unknown } from "./probe.js";
 import type { ManagerReply, SecurityWorld } from "./world.js";
 
-/** The limit on managers that are asked, which is more than a swarm has. */
-const MAX_ASKED = 20;
-/** Beyond this difference the times in logs and of renewals are wrong; certificates are backdated by an hour. */
+/** The limit on managers that are called concurrently; it is far above the three to seven that a cluster usually has. */
+const MAX_MANAGERS = 20;
+/** The tolerated clock skew: more makes log timestamps misleading, long before it exceeds the hour by which certificates are backdated. */
 const MAX_SKEW_MS = 30_000;
 /** The difference that can appear between equal clocks, from a date in whole seconds and from the network delay. */
-const BLUR_MS = 2000;
+const SKEW_RESOLUTION_MS = 2000;
 
 export const managersReachable: SecurityProbe = {
   name: "TLS to managers",
   describe: "each known manager answers, proves itself by the swarm's root, and takes this node's certificate",
   remedy: "see to the way there (port 2377/tcp), to the clocks, and that the manager's certificate has not expired",
-  probe: async (world) => {
-    const replies = await askAll(world);
+  probe: async (context) => {
+    const replies = await askAll(context);
     if (replies.length === 0) return undefined;
     const faults = replies.filter(([, { outcome }]) => outcome !== "answered");
     if (faults.length === 0) return pass(`${replies.length} of ${replies.length} managers`);
@@ -28,8 +28,8 @@ export const clock: SecurityProbe = {
   name: "clock",
   describe: "this host's clock and the managers' agree: certificates are valid by it",
   remedy: "let the hosts keep time (systemd-timesyncd, chrony)",
-  probe: async (world) => {
-    const replies = await askAll(world);
+  probe: async (context) => {
+    const replies = await askAll(context);
     if (replies.length === 0) return undefined;
     const skews = replies.flatMap(([address, { skewMs }]) => (skewMs === undefined ? [] : [{ address, skewMs }]));
     if (skews.length === 0) return unknown("no manager says what time it is");
@@ -37,21 +37,21 @@ export const clock: SecurityProbe = {
     const seconds = Math.round(Math.abs(worst.skewMs) / 1000);
     const text = `${worst.address} is ${seconds} s ${worst.skewMs > 0 ? "ahead" : "behind"}`;
     if (Math.abs(worst.skewMs) > MAX_SKEW_MS) return fail(text);
-    return pass(Math.abs(worst.skewMs) <= BLUR_MS ? "no difference that can be seen" : text);
+    return pass(Math.abs(worst.skewMs) <= SKEW_RESOLUTION_MS ? "no difference that can be seen" : text);
   },
 };
 
 /** The managers' replies, which both probes share. */
-const asked = new WeakMap<SecurityWorld, Promise<(readonly [address: string, ManagerReply])[]>>();
+const cachedReplies = new WeakMap<SecurityWorld, Promise<(readonly [address: string, ManagerReply])[]>>();
 
-function askAll(world: SecurityWorld): Promise<(readonly [address: string, ManagerReply])[]> {
-  const { managers = [], nodeId = "", state } = world.info ?? {};
+function askAll(context: SecurityWorld): Promise<(readonly [address: string, ManagerReply])[]> {
+  const { managers = [], nodeId = "", state } = context.info ?? {};
   // A locked manager serves no requests, and this node knows when its own manager is locked.
   const serving = managers.filter((one) => state !== LocalNodeState.NODE_LOCKED || one.nodeId !== nodeId);
-  const addresses = [...new Set(serving.map(({ addr }) => addr))].slice(0, MAX_ASKED);
+  const addresses = [...new Set(serving.map(({ addr }) => addr))].slice(0, MAX_MANAGERS);
   const known =
-    asked.get(world) ??
-    Promise.all(addresses.map(async (address) => [address, await world.ask(address, "root", "agent")] as const));
-  asked.set(world, known);
+    cachedReplies.get(context) ??
+    Promise.all(addresses.map(async (address) => [address, await context.ask(address, "root", "agent")] as const));
+  cachedReplies.set(context, known);
   return known;
 }

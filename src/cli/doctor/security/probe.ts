@@ -3,6 +3,7 @@ import type { SecurityWorld } from "./world.js";
 
 export type FindingState = "pass" | "warn" | "fail" | "unknown";
 
+/** The outcome of one security check. */
 export interface Finding {
   readonly state: FindingState;
   /** What was checked, and what was found. */
@@ -15,7 +16,7 @@ export interface SecurityProbe {
   /** What a person should do when the check does not pass. */
   readonly remedy: string;
   /** Runs the check. @returns undefined when it does not apply to this node */
-  readonly probe: (world: SecurityWorld) => Promise<Finding | undefined>;
+  readonly probe: (context: SecurityWorld) => Promise<Finding | undefined>;
 }
 
 export interface SecurityResult extends Finding {
@@ -30,12 +31,12 @@ export const fail = (reason: string): Finding => ({ state: "fail", reason });
 export const unknown = (reason: string): Finding => ({ state: "unknown", reason });
 
 /** Runs the probes one after the other. A probe that itself fails is reported as such, and the others still run. */
-export async function runProbes(probes: readonly SecurityProbe[], world: SecurityWorld): Promise<SecurityResult[]> {
+export async function runProbes(probes: readonly SecurityProbe[], context: SecurityWorld): Promise<SecurityResult[]> {
   const results: SecurityResult[] = [];
   for (const { name, describe, remedy, probe } of probes) {
     let finding: Finding | undefined;
     try {
-      finding = await probe(world);
+      finding = await probe(context);
     } catch (error) {
       finding = unknown((error as Error).message);
     }

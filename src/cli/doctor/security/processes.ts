@@ -14,6 +14,7 @@ export interface LocalProcess {
   readonly listeners: readonly string[];
 }
 
+/** The marks of listening sockets in /proc/net: __SO_ACCEPTCON of linux/net.h, and TCP_LISTEN of net/tcp_states.h. */
 const LISTENING_UNIX = 0x10000;
 const LISTENING_TCP = "0A";
 

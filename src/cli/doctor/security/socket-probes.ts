@@ -22,9 +22,9 @@ export const socketModes: SecurityProbe = {
       if (!stats) continue;
       const folder = statOf(dirname(path));
       // A user who may not enter the folder cannot open what is in it.
-      const isShut = folder !== undefined && (folder.mode & others & 0o011) === 0;
+      const isFolderClosed = folder !== undefined && (folder.mode & others & 0o011) === 0;
       found.push(`${path} ${octal(stats.mode)}`);
-      if ((stats.mode & others) !== 0 && !isShut) faults.push(`${path} has mode ${octal(stats.mode)}`);
+      if ((stats.mode & others) !== 0 && !isFolderClosed) faults.push(`${path} has mode ${octal(stats.mode)}`);
     }
     if (found.length === 0) return undefined;
     return faults.length > 0 ? fail(listed(faults)) : pass(found.join(", "));
@@ -38,15 +38,15 @@ export const listeners: SecurityProbe = {
   probe: async ({ info, agent, manager }) => {
     if (!info || (!agent && !manager))
       return info ? unknown("the processes cannot be seen: run tsctl as root") : undefined;
-    const ofAgent = (agent?.listeners ?? []).filter(isOpen);
-    const ofManager = (manager?.listeners ?? []).filter(isOpen);
+    const ofAgent = (agent?.listeners ?? []).filter(isExposed);
+    const ofManager = (manager?.listeners ?? []).filter(isExposed);
     if (ofAgent.length > 0) return warn(`the agent listens at ${ofAgent.join(", ")}`);
     if (ofManager.length > 1) return warn(`the manager listens at ${ofManager.join(", ")}`);
     return pass(ofManager.length === 0 ? "none" : `the manager's ${ofManager[0]}`);
   },
 };
 
-function isOpen(address: string): boolean {
+function isExposed(address: string): boolean {
   return !/^(127\.|\[0:0:0:0:0:0:0:1\])/.test(address);
 }
 

@@ -15,23 +15,24 @@ import { agentIdentity } from "./certificate-probes.js";
 import { processAt } from "./processes.js";
 import type { ManagerReply, SecurityWorld } from "./world.js";
 
-const ASK_TIMEOUT_MS = 10_000;
+/** The timeout for a call to a manager: enough for a TLS handshake on a slow link, without an unreachable one delaying the report for long. */
+const CALL_TIMEOUT_MS = 10_000;
 
 /** Collects the facts about this node. @param info the daemon's answer, undefined when it does not answer */
 export async function thisNode(invocation: Invocation, info: NodeInfoResponse | undefined): Promise<SecurityWorld> {
   const { socket } = invocation.settings;
   if (socket.kind !== "unix") throw new UsageError("a manager elsewhere cannot be looked at: leave out --socket");
   const sockets = localSockets(info?.controlSocket || socket.path);
-  const world: SecurityWorld = {
+  const context: SecurityWorld = {
     nowMs: invocation.terminal.now(),
     sockets,
     info,
     agent: processAt(sockets.node),
     manager: processAt(sockets.control),
     ...(info?.controlAvailable ? await swarmOf(invocation) : NO_SWARM),
-    ask: (address, what, as) => askManager(address, what, as === "agent" ? () => agentIdentity(world) : undefined),
+    ask: (address, what, as) => askManager(address, what, as === "agent" ? () => agentIdentity(context) : undefined),
   };
-  return world;
+  return context;
 }
 
 const NO_SWARM = { swarm: undefined, swarmError: "" };
@@ -61,7 +62,7 @@ export async function askManager(
     channel = new Channel(parseSocketAddress(`tcp://${address}`, "manager"), tls);
     const { path } = what === "root" ? CAService.getRootCaCertificate : ControlService.listNodes;
     // Both requests are empty messages.
-    const { serverTimeMs } = await channel.call(path, Buffer.alloc(0), ASK_TIMEOUT_MS);
+    const { serverTimeMs } = await channel.call(path, Buffer.alloc(0), CALL_TIMEOUT_MS);
     return { outcome: "answered", reason: "", skewMs: skewTo(serverTimeMs) };
   } catch (error) {
     if (error instanceof CallFailure)

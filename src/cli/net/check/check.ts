@@ -22,11 +22,14 @@ import { seenClients } from "./clients.js";
 import { type Checked, describeSubject, diagnose, type Finding, isGood } from "./diagnose.js";
 import { type ClusterFacts, type PlannedProbe, planProbes } from "./plan.js";
 
-/** The size of a packet that passes on every path. */
+/** The size of a packet that rules out MTU problems: every IPv4 host must accept 576 bytes (RFC 791). */
 const SHORT_BYTES = 576;
-const PROBES_AT_ONCE = 2048;
+/** The number of probes in one request, which stays below the 4096 that an agent accepts. */
+const PROBE_BATCH_SIZE = 2048;
+/** The timeout for one request, which is long because an agent runs 64 probes at a time and each lost one takes three seconds. */
 const PROBE_TIMEOUT_MS = 60_000;
-const SETTLING_MS = 2000;
+/** The delay before failed datagram probes are repeated, which gives all nodes time to learn that a task is stopping. */
+const RETRY_DELAY_MS = 2000;
 
 const COLUMNS: readonly Column<Finding>[] = [
   { title: "FROM", value: ({ from }) => from },
@@ -51,11 +54,11 @@ const checkNet: Action = async (invocation) => {
   if (terminal.isScreen) terminal.writeError(`sending ${plan.length} probes …\n`);
   const results = await send(connection, plan);
   const first = plan.map((one, at) => ({ ...one, result: results[at]! }));
-  const checked = await followUp(connection, facts, await settled(connection, first));
+  const checked = await followUp(connection, facts, await retryDatagramProbes(connection, first));
   const clients = await seenClients(facts, checked, (probes) => send(connection, probes));
-  const isWhole = checked.every(isGood);
-  const observations = isWhole ? [] : (await observe(connection)).nodes;
-  const [cluster] = isWhole ? [] : await listClusters(connection);
+  const allPassed = checked.every(isGood);
+  const observations = allPassed ? [] : (await observe(connection)).nodes;
+  const [cluster] = allPassed ? [] : await listClusters(connection);
   const lost = diagnose(checked, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT);
   const findings = [...lost, ...clients];
   if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings });
@@ -104,8 +107,8 @@ async function send(
   }
   await Promise.all(
     [...byNode].map(async ([nodeId, entries]) => {
-      for (let start = 0; start < entries.length; start += PROBES_AT_ONCE) {
-        const some = entries.slice(start, start + PROBES_AT_ONCE);
+      for (let start = 0; start < entries.length; start += PROBE_BATCH_SIZE) {
+        const some = entries.slice(start, start + PROBE_BATCH_SIZE);
         const answers = await ask(
           connection,
           nodeId,
@@ -138,10 +141,10 @@ async function ask(connection: Connection, nodeId: string, probes: readonly Prob
 }
 
 /** Repeats failed datagram probes after a moment: a task may just have been told to stop, and other nodes learn of it slightly later. */
-async function settled(connection: Connection, checked: readonly Checked[]): Promise<readonly Checked[]> {
+async function retryDatagramProbes(connection: Connection, checked: readonly Checked[]): Promise<readonly Checked[]> {
   const early = checked.filter((one) => one.subject.kind === "datagrams" && !isGood(one));
   if (early.length === 0) return checked;
-  await sleep(SETTLING_MS);
+  await sleep(RETRY_DELAY_MS);
   const results = await send(connection, early);
   return checked.map((one) => (early.includes(one) ? { ...one, result: results[early.indexOf(one)]! } : one));
 }

@@ -5,7 +5,7 @@ import { isRunning } from "../../task/running.js";
 import type { Checked, Finding } from "./diagnose.js";
 import type { ClusterFacts, PlannedProbe } from "./plan.js";
 
-/** The limit on tasks that are asked; in a service with more tasks, the connection may have ended at another one. */
+/** The limit on tasks that are asked for each port; it bounds the probes, at the risk of missing the connection in a larger service. */
 const MAX_TASKS = 64;
 
 /** Compares client addresses. @returns a finding for each published port whose task saw another address than the client's */

@@ -8,6 +8,7 @@ import { wireguardPort } from "../../../model/data-path.js";
 import { isDrifted, itemState } from "../drift.js";
 import type { PlannedProbe, Subject } from "./plan.js";
 
+/** A planned probe together with its result. */
 export interface Checked extends PlannedProbe {
   readonly result: ProbeResult;
   readonly followUp?: FollowUp;
@@ -21,6 +22,7 @@ export interface FollowUp {
   readonly hostAnswers: boolean;
 }
 
+/** A problem that `net check` reports, as one row of its table. */
 export interface Finding {
   readonly from: string;
   readonly to: string;
@@ -30,13 +32,9 @@ export interface Finding {
   readonly remedy: string;
 }
 
-const NARROW_REMEDY =
-  "lower the MTU of the hosts' links, or make networks with --opt com.docker.network.driver.mtu=BYTES";
+const MTU_REMEDY = "lower the MTU of the hosts' links, or make networks with --opt com.docker.network.driver.mtu=BYTES";
 
-/**
- * The least lifetime that a half-closed connection must have left: answers that take longer are rare, and the lifetime runs down while the kernel is
- * asked.
- */
+/** The least conntrack lifetime of a half-closed connection: the hour that nodes configure, less ten seconds for the probe itself. */
 const HALF_CLOSED_SECONDS = 3590;
 
 export function describeSubject(subject: Subject): string {
@@ -65,20 +63,21 @@ export function describeSubject(subject: Subject): string {
 export function isGood({ subject, result }: Checked): boolean {
   if (subject.kind === "name") return result.found === subject.expected;
   if (subject.kind === "virtual") return [Outcome.PROBE_ANSWERED, Outcome.PROBE_REFUSED].includes(result.outcome);
-  if (subject.kind === "half-closed") return isRemembered(result);
+  if (subject.kind === "half-closed") return isStillTracked(result);
   if (subject.kind === "datagrams") {
-    return result.outcome === Outcome.PROBE_ANSWERED && lostWays(subject.stopped, result).length === 0;
+    return result.outcome === Outcome.PROBE_ANSWERED && staleDestinations(subject.stopped, result).length === 0;
   }
   if (subject.kind === "port" && subject.port.endsWith("/udp")) return result.outcome === Outcome.PROBE_SILENT;
   return result.outcome === Outcome.PROBE_ANSWERED;
 }
 
 /** Tells whether a half-closed connection is still tracked; a connection that is not tracked at all cannot be forgotten either. */
-function isRemembered({ outcome, seconds }: ProbeResult): boolean {
+function isStillTracked({ outcome, seconds }: ProbeResult): boolean {
   return outcome === Outcome.PROBE_SILENT || (outcome === Outcome.PROBE_ANSWERED && seconds >= HALF_CLOSED_SECONDS);
 }
 
-function lostWays(stopped: readonly string[], { found }: ProbeResult): readonly string[] {
+/** Returns the addresses of stopping tasks to which datagrams are still forwarded. */
+function staleDestinations(stopped: readonly string[], { found }: ProbeResult): readonly string[] {
   return found.split(" ").filter((address) => stopped.includes(address));
 }
 
@@ -92,19 +91,19 @@ export function diagnose(
   observations: readonly NodeObservation[],
   dataPathPort: number,
 ): readonly Finding[] {
-  const world = new Diagnosis(checked, observations, dataPathPort);
+  const diagnosis = new Diagnosis(checked, observations, dataPathPort);
   const failed = checked.filter((one) => !isGood(one));
   // The probe with two connections at once says nothing about a port that does not even answer one.
   const dead = new Set(failed.flatMap(({ subject }) => (subject.kind === "port" ? [subject.port] : [])));
   return failed
     .filter(({ subject }) => subject.kind !== "same-port" || !dead.has(subject.port))
-    .map((one) => ({ from: one.from, to: one.to, what: describeSubject(one.subject), ...world.causeOf(one) }));
+    .map((one) => ({ from: one.from, to: one.to, what: describeSubject(one.subject), ...diagnosis.causeOf(one) }));
 }
 
 type Cause = Pick<Finding, "found" | "remedy">;
 
 /** How a tunnel's packets get from host to host. */
-interface Way {
+interface Transport {
   /** The traffic paths through a host's own firewall that these packets take. */
   readonly trafficPaths: readonly TrafficPathName[];
   /** What a firewall sees of them. */
@@ -152,14 +151,14 @@ class Diagnosis {
           "balance services by nf_tables: tswarmd --load-balancer nftables",
         );
       case "datagrams":
-        return this.#lost(one, `they go on to ${lostWays(subject.stopped, result).join(", ")}, which stops`);
+        return this.#lost(one, `they go on to ${staleDestinations(subject.stopped, result).join(", ")}, which stops`);
     }
   }
 
   #tunnel(one: Checked): Cause {
     const { result, followUp } = one;
     if (result.outcome === Outcome.PROBE_TOO_LONG || followUp?.shortPasses) {
-      return { found: `packets of ${result.bytes} bytes are lost, short ones are not`, remedy: NARROW_REMEDY };
+      return { found: `packets of ${result.bytes} bytes are lost, short ones are not`, remedy: MTU_REMEDY };
     }
     if (followUp && !followUp.hostAnswers) {
       return {
@@ -167,9 +166,9 @@ class Diagnosis {
         remedy: `look at the hosts' network: ping ${one.to}`,
       };
     }
-    const { trafficPaths, packets, advice = "" } = this.#wayOf(one.subject);
-    const shut = trafficPaths.map((name) => this.#firewall(one, name)).find((cause) => cause !== undefined);
-    if (shut) return shut;
+    const { trafficPaths, packets, advice = "" } = this.#transportOf(one.subject);
+    const blocked = trafficPaths.map((name) => this.#firewall(one, name)).find((cause) => cause !== undefined);
+    if (blocked) return blocked;
     const open = this.#openTunnelBeside(one);
     const found = open
       ? `nothing comes through the tunnel, though that of ${describeSubject(open)} is open: ${packets} is dropped on the way`
@@ -177,7 +176,7 @@ class Diagnosis {
     return this.#lost(one, found, `let ${packets} pass between the hosts, both ways${advice}`);
   }
 
-  #wayOf(subject: Subject): Way {
+  #transportOf(subject: Subject): Transport {
     switch (subject.kind === "tunnel" ? subject.encryption : undefined) {
       case "ipsec":
         return { trafficPaths: ["IPsec", "tunnels"], packets: "IP protocol 50 (ESP)", advice: ESP_ADVICE };
@@ -190,11 +189,11 @@ class Diagnosis {
 
   /** Finds a tunnel between the same nodes that works, and whose packets are of another kind. */
   #openTunnelBeside({ nodeId, toNodeId, subject }: Checked): Subject | undefined {
-    const { packets } = this.#wayOf(subject);
+    const { packets } = this.#transportOf(subject);
     const beside = this.#checked.find(
       (other) =>
         other.subject.kind === "tunnel" &&
-        this.#wayOf(other.subject).packets !== packets &&
+        this.#transportOf(other.subject).packets !== packets &&
         [other.nodeId, other.toNodeId].includes(nodeId) &&
         [other.nodeId, other.toNodeId].includes(toNodeId) &&
         isGood(other),
@@ -214,8 +213,8 @@ class Diagnosis {
     }
     if (one.result.outcome === Outcome.PROBE_RESET)
       return this.#lost(one, "a segment that comes late ends connections");
-    const shut = this.#firewall(one, "to tasks");
-    if (shut) return shut;
+    const blocked = this.#firewall(one, "to tasks");
+    if (blocked) return blocked;
     const tunnel = this.#checked.find(
       (other) =>
         other.subject.kind === "tunnel" && !isGood(other) && [other.nodeId, other.toNodeId].includes(one.toNodeId),
@@ -224,11 +223,11 @@ class Diagnosis {
       const { remedy } = this.#tunnel(tunnel);
       return { found: `no answer: the tunnel between ${tunnel.from} and ${tunnel.to} is shut`, remedy };
     }
-    const besideIt = this.#checked.find(
+    const localProbe = this.#checked.find(
       (other) =>
         other !== one && other.toNodeId === one.toNodeId && other.nodeId === one.toNodeId && isSamePort(other, port),
     );
-    if (besideIt && isGood(besideIt) && one.nodeId !== one.toNodeId) {
+    if (localProbe && isGood(localProbe) && one.nodeId !== one.toNodeId) {
       return {
         found: "no answer, though the host has one for its neighbours",
         remedy: `let TCP port ${port.split("/")[0]} pass between the hosts`,
@@ -239,8 +238,8 @@ class Diagnosis {
 
   #firewall({ nodeId, toNodeId = nodeId }: Checked, path: TrafficPathName): Cause | undefined {
     for (const id of new Set([toNodeId, nodeId])) {
-      const shut = this.#items.get(id)?.find(({ kind, key }) => kind === "firewall" && key === path);
-      if (shut) return { found: shut.found, remedy: shut.remedy };
+      const blocked = this.#items.get(id)?.find(({ kind, key }) => kind === "firewall" && key === path);
+      if (blocked) return { found: blocked.found, remedy: blocked.remedy };
     }
     return undefined;
   }

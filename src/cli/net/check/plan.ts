@@ -63,7 +63,7 @@ export interface ClusterFacts {
   readonly tasks: readonly Task[];
 }
 
-/** The number of other nodes that each node probes: those after it in the order of their names, so that all are probed equally often. */
+/** The number of other nodes that each node probes, its successors by name: a full mesh up to nine nodes, and linear growth beyond. */
 const PEERS = 8;
 /** The discard port, where no program needs to listen: a refusal proves the path as well. */
 const ANY_PORT = 9;
@@ -95,10 +95,10 @@ class Planner {
 
   /** Plans probes between the ingress sandboxes of all nodes, and between tasks on the other networks. */
   tunnels(network: Network): void {
-    const ends = this.#endsOn(network);
+    const ends = this.#endpointsOn(network);
     const encryption = encryptionOf(network.spec?.driverConfig?.options);
     const subject = { kind: "tunnel", network: networkName(network), ...(encryption && { encryption }) } as const;
-    for (const [from, to] of rounds(ends)) {
+    for (const [from, to] of ringPairs(ends)) {
       this.#add(from, to.node, subject, { kind: ProbeKind.PROBE_ECHO, address: to.address });
     }
     for (const end of ends) this.#halfClosed(end, `network ${subject.network}`);
@@ -132,14 +132,14 @@ class Planner {
     }
   }
 
-  #halfClosed(end: End, at: string): void {
+  #halfClosed(end: Endpoint, at: string): void {
     this.#add(end, undefined, { kind: "half-closed", at }, { kind: ProbeKind.PROBE_HALF_CLOSED });
   }
 
   /** Plans probes of services from one task on each node, as that task would reach them. */
   services(network: Network, services: readonly Service[]): void {
     const name = networkName(network);
-    for (const end of this.#endsOn(network)) {
+    for (const end of this.#endpointsOn(network)) {
       for (const service of services) {
         const virtual = service.endpoint?.virtualIps.find(({ networkId }) => networkId === network.id)?.addr;
         if (!virtual || virtual.includes(":") || !this.#runs(service)) continue;
@@ -193,11 +193,11 @@ class Planner {
         const address = node.status?.addr || node.description?.engine?.labels[TUNNEL_ADDRESS_LABEL];
         return address ? [{ node, address, sandbox: "" }] : [];
       });
-      for (const [from, to] of rounds(hosts)) {
+      for (const [from, to] of ringPairs(hosts)) {
         if (answers(to.node))
           this.#add(from, to.node, subject, { kind, address: to.address, port: port.publishedPort });
       }
-      const [asker, one, another] = hosts;
+      const [client, one, another] = hosts;
       if (
         port.publishMode !== PublishMode.HOST &&
         kind === ProbeKind.PROBE_CONNECT &&
@@ -207,7 +207,7 @@ class Planner {
         const { service, port: text } = subject;
         const both = { kind: ProbeKind.PROBE_SAME_PORT, address: one!.address, otherAddress: another.address };
         this.#add(
-          asker!,
+          client!,
           another.node,
           { kind: "same-port", service, port: text },
           { ...both, port: port.publishedPort },
@@ -223,7 +223,7 @@ class Planner {
     }
   }
 
-  #add(from: End, to: Node | undefined, subject: Subject, probe: Partial<Probe>): void {
+  #add(from: Endpoint, to: Node | undefined, subject: Subject, probe: Partial<Probe>): void {
     const { node, sandbox } = from;
     this.probes.push({
       nodeId: node.id,
@@ -249,8 +249,8 @@ class Planner {
   }
 
   /** Returns one endpoint on each node that is on the network. */
-  #endsOn(network: Network): readonly End[] {
-    return this.#nodes.flatMap((node): readonly End[] => {
+  #endpointsOn(network: Network): readonly Endpoint[] {
+    return this.#nodes.flatMap((node): readonly Endpoint[] => {
       if (network.spec?.ingress) {
         const own = node.attachments.find((one) => one.network?.id === network.id)?.addresses[0];
         return own ? [{ node, sandbox: "ingress", address: bareAddress(own) }] : [];
@@ -269,13 +269,14 @@ function isToStop({ desiredState }: Task): boolean {
   return desiredState > TaskState.RUNNING;
 }
 
-interface End {
+interface Endpoint {
   readonly node: Node;
   readonly sandbox: string;
   readonly address: string;
 }
 
-function rounds<T extends { readonly node: Node }>(ends: readonly T[]): readonly (readonly [T, T])[] {
+/** Pairs each endpoint with its successors on a ring that is ordered by node name. */
+function ringPairs<T extends { readonly node: Node }>(ends: readonly T[]): readonly (readonly [T, T])[] {
   const sorted = [...ends].sort((a, b) => (nodeName(a.node) < nodeName(b.node) ? -1 : 1));
   const steps = Array.from({ length: Math.min(PEERS, sorted.length - 1) }, (_, step) => step + 1);
   return sorted.flatMap((from, at) => steps.map((step) => [from, sorted[(at + step) % sorted.length]!] as const));

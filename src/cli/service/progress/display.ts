@@ -13,10 +13,10 @@ export interface Display {
   end(line: string): void;
 }
 
-/** With more slots than this, only the total is shown. */
+/** The limit on lines for single slots, so that the display fits on a terminal of 24 rows. */
 const MAX_SLOT_LINES = 20;
-/** A display that cannot redraw prints a reason once it has lasted this long. */
-const REASON_PATIENCE_MS = 1000;
+/** A display that cannot redraw prints a reason only once it has lasted this long, which keeps transient states out of logs. */
+const REASON_DELAY_MS = 1000;
 
 /** Returns a display that redraws its lines on a screen, or one that only appends lines, for files and pipes. */
 export function progressDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Display {
@@ -78,7 +78,7 @@ function screenDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf):
 function logDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Display {
   let total = "";
   /** For each slot, the reason, the time since when it holds, and whether it was printed. */
-  const reasons = new Map<string, { readonly reason: string; readonly sinceMs: number; told: boolean }>();
+  const reasons = new Map<string, { readonly reason: string; readonly sinceMs: number; isPrinted: boolean }>();
   return {
     show(progress) {
       const now = progressText(progress);
@@ -91,9 +91,9 @@ function logDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Di
         const known = reasons.get(slot.key);
         const reason = slot.reason.replace(ATTEMPT_BEFORE, "");
         if (known?.reason !== reason) {
-          reasons.set(slot.key, { reason, sinceMs: terminal.now(), told: false });
-        } else if (!known.told && terminal.now() - known.sinceMs >= REASON_PATIENCE_MS) {
-          known.told = true;
+          reasons.set(slot.key, { reason, sinceMs: terminal.now(), isPrinted: false });
+        } else if (!known.isPrinted && terminal.now() - known.sinceMs >= REASON_DELAY_MS) {
+          known.isPrinted = true;
           terminal.writeError(`${slotLine(slot, serviceName, nodeOf)}\n`);
         }
       }

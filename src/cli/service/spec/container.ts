@@ -13,9 +13,10 @@ import { addSecurityOptionFlag, readPrivileges } from "./privileges.js";
 
 export type ContainerEdit = (container: ContainerSpec) => ContainerSpec;
 
+/** The bound of oom_score_adj in both directions; see proc(5). */
 const MAX_OOM_SCORE = 1000;
 /** Matches the kernel settings that each container has for itself; the others belong to the host, and every engine rejects them. */
-const OWN_SYSCTLS =
+const NAMESPACED_SYSCTLS =
   /^(?:net\..+|fs\.mqueue\..+|kernel\.(?:msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced))$/;
 
 /** Adds to `create` or `update` the flags that only apply to containers: Docker's, and some that users have long asked for in a swarm. */
@@ -66,7 +67,7 @@ export function readContainerEdit(flags: FlagReader): ContainerEdit {
 }
 
 function checkSysctl(name: string, flag: string): void {
-  if (OWN_SYSCTLS.test(name)) return;
+  if (NAMESPACED_SYSCTLS.test(name)) return;
   throw new UsageError(
     `${flag}: ${name} is a setting of the whole host, or none: containers have net.*, fs.mqueue.* and those of IPC`,
   );

@@ -11,7 +11,7 @@ import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
 import { type NamedValues, withChanges } from "./named-values.js";
 
-/** Changes these rights, which are stored as labels of the container. */
+/** Changes the container labels that store devices, GPUs, privileged mode and the pull policy. */
 export type ExtraRightsEdit = (labels: NamedValues) => NamedValues;
 
 /** Adds the flag for the image pull policy. */

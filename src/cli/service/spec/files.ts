@@ -30,6 +30,7 @@ export interface Files {
   readonly configs: readonly ConfigReference[];
 }
 
+/** The largest user or group id; chown(2) reserves the next one, (uid_t) -1. */
 const MAX_ID = 2 ** 32 - 2;
 const READ_BY_ALL = 0o444;
 const KEYS: Readonly<Record<string, string>> = {

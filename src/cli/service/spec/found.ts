@@ -12,6 +12,7 @@ export interface Found {
   readonly image: FoundImage | undefined;
 }
 
+/** The references of a command line that names no other object. */
 export const NOTHING_FOUND: Found = {
   attachments: [],
   left: [],

@@ -10,6 +10,7 @@ import { formatDuration, parseDuration } from "../../values/duration.js";
 const FLAGS = ["cmd", "interval", "timeout", "retries", "start-period", "start-interval"].map(
   (name) => `--health-${name}`,
 );
+/** The largest value of the int32 field that stores the retries. */
 const MAX_RETRIES = 2 ** 31 - 1;
 const NONE: HealthConfig = {
   test: ["NONE"],
