@@ -3,11 +3,11 @@
 import { type Command, CommanderError } from "commander";
 import { ClientError } from "../client/failure.js";
 import type { Perform } from "./command-maker.js";
+import { buildCommandTree, loadCommands } from "./command-tree.js";
 import { alternativeToCommand, alternativeToOption, translateDockerArguments } from "./docker-compatibility.js";
 import { CommandError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
 import { LocalConnections } from "./local-connections.js";
-import { buildPart } from "./program-part.js";
 import { visible } from "./render/table.js";
 import { readSettings } from "./settings.js";
 import type { Terminal } from "./terminal.js";
@@ -19,17 +19,22 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
     exitCode = await perform(command, action, terminal, args);
   };
   const words = translateDockerArguments(args);
-  const program = (await buildPart(act, words[0])) ?? (await import("./program.js")).buildProgram(act);
-  let complaint = "";
+  let program: Command;
+  try {
+    program = buildCommandTree(act, await loadCommands(words));
+  } catch (error) {
+    return report(error, terminal);
+  }
+  let usageMessage = "";
   configure(program, terminal, (text) => {
-    complaint = text;
+    usageMessage = text;
   });
   try {
     if (args.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: "user" });
     return exitCode;
   } catch (error) {
-    terminal.writeError((await dockerHint(error, program, words)) ?? complaint);
+    terminal.writeError((await dockerHint(error, program, words)) ?? usageMessage);
     return report(error, terminal);
   }
 }
@@ -80,7 +85,7 @@ async function perform(
 }
 
 /** Sends commander's output to the terminal, and turns its errors into exceptions with one line. */
-function configure(command: Command, terminal: Terminal, complain: (text: string) => void): void {
+function configure(command: Command, terminal: Terminal, onUsageError: (text: string) => void): void {
   command.exitOverride().configureOutput({
     writeOut: (text) => terminal.write(text),
     writeErr: (text) => terminal.writeError(text),
@@ -89,10 +94,10 @@ function configure(command: Command, terminal: Terminal, complain: (text: string
         .trim()
         .replace(/^error: /, "")
         .replace(/\s*\n\s*/g, " ");
-      complain(`tsctl: ${line}; see ${commandPath(command)} --help\n`);
+      onUsageError(`tsctl: ${line}; see ${commandPath(command)} --help\n`);
     },
   });
-  for (const child of command.commands) configure(child, terminal, complain);
+  for (const child of command.commands) configure(child, terminal, onUsageError);
 }
 
 function commandPath(command: Command): string {

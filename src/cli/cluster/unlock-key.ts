@@ -3,15 +3,17 @@ import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import type { Connection } from "../../client/connection.js";
 import { theCluster } from "../../client/objects.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { changeCluster } from "./change.js";
 import { hasAutolock } from "./list.js";
 
-/** The limit on tries while a manager receives the change; together they take some seconds. */
+/** The limit on polls until a follower has applied the change; five seconds in all is ample unless it is lagging badly. */
 const MAX_TRIES = 50;
-const PAUSE_MS = 100;
+/** The interval between those polls, which is short because a healthy follower is only a round trip behind. */
+const POLL_INTERVAL_MS = 100;
 
 /** Implements `tsctl unlock-key`. */
 export const unlockKey: Action = async (invocation) => {
@@ -33,6 +35,14 @@ export const unlockKey: Action = async (invocation) => {
   return undefined;
 };
 
+/** Defines `tsctl unlock-key` and its flags. */
+export const UNLOCK_KEY_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--rotate", "make a new key first").option("-q, --quiet", "print the key alone");
+  },
+  run: unlockKey,
+};
+
 /**
  * Returns the unlock key.
  * @param since the version of the cluster with which the key was made, since the manager that answers may be behind
@@ -49,7 +59,7 @@ export async function fetchUnlockKey(connection: Connection, since = 0): Promise
       throw new CommandError(
         'this manager lags behind the others: "tsctl unlock-key" shows the key once it has caught up',
       );
-    await sleep(PAUSE_MS);
+    await sleep(POLL_INTERVAL_MS);
   }
 }
 

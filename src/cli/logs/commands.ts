@@ -6,15 +6,16 @@ import { ClientError } from "../../client/failure.js";
 import { LogNames } from "../../client/logs/log-names.js";
 import { LogReading } from "../../client/logs/log-reading.js";
 import { findService, findTask, listTasks } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { LinesUntil } from "./lines-until.js";
-import { type LogFlags, readLogFlags } from "./log-flags.js";
+import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
 import { LogOutput } from "./log-output.js";
 
 /** The logs to read, and the tasks among them that are known. */
-interface Wanted {
+interface LogSources {
   readonly selector: LogSelector;
   readonly tasks: readonly Task[];
 }
@@ -31,6 +32,17 @@ export const serviceLogs: Action = async (invocation) => {
   return await read(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
 };
 
+/** Defines `tsctl service logs` and its flags. */
+export const SERVICE_LOGS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addLogFlags(command).addHelpText(
+      "after",
+      "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web",
+    );
+  },
+  run: serviceLogs,
+};
+
 /** Implements `tsctl task logs TASK…`. */
 export const taskLogs: Action = async (invocation) => {
   const flags = readLogFlags(invocation);
@@ -39,6 +51,9 @@ export const taskLogs: Action = async (invocation) => {
   const selector = { serviceIds: [], nodeIds: [], taskIds: tasks.map(({ id }) => id) };
   return await read(invocation, flags, connection, { selector, tasks });
 };
+
+/** Defines `tsctl task logs` and its flags. */
+export const TASK_LOGS_COMMAND: CommandDefinition = { configure: addLogFlags, run: taskLogs };
 
 async function serviceOrTask(
   connection: Connection,
@@ -59,7 +74,7 @@ async function read(
   invocation: Invocation,
   flags: LogFlags,
   connection: Connection,
-  { selector, tasks }: Wanted,
+  { selector, tasks }: LogSources,
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const names = new LogNames(connection, settings.resolveNames, () => terminal.now());
@@ -69,14 +84,14 @@ async function read(
   const [first] = placed;
   if (first) await names.originOf({ serviceId: first.serviceId, nodeId: first.nodeId, taskId: first.id });
   output.expect(placed.map(({ id, serviceId, nodeId }) => names.origin({ taskId: id, serviceId, nodeId })));
-  const early = flags.until && new LinesUntil(flags.until, linesOfTail(flags.tail));
-  const reading = new LogReading(connection, selector, early ? { ...flags, tail: TAIL_ALL } : flags, {
-    show: (messages) => output.show(early ? early.take(messages) : messages),
+  const untilFilter = flags.until && new LinesUntil(flags.until, linesOfTail(flags.tail));
+  const reading = new LogReading(connection, selector, untilFilter ? { ...flags, tail: TAIL_ALL } : flags, {
+    show: (messages) => output.show(untilFilter ? untilFilter.take(messages) : messages),
     warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
     now: () => terminal.now(),
   });
   const isComplete = await reading.run();
-  if (early) await output.show(early.end());
+  if (untilFilter) await output.show(untilFilter.end());
   await output.finish();
   return !isComplete && output.count === 0 ? ExitCode.failure : ExitCode.success;
 }

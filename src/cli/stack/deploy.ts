@@ -7,18 +7,19 @@ import { prune } from "../../stacks/deploy/prune.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
 import { RolloutError } from "../../stacks/deploy/rollout.js";
 import { lastLines, type TaskFailure } from "../../stacks/deploy/task-failure.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { namesOf } from "../names.js";
 import { visible } from "../render/table.js";
-import { readWaitFlags } from "../service/progress/wait.js";
+import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
-import { type PlannedStack, planStack, readStack } from "./load.js";
+import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readStack } from "./load.js";
 import { driftLines } from "./plan-text.js";
 
 /** Implements `tsctl stack deploy STACK`. */
-export const deployStack: Action = async (invocation) => {
+const deployStack: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const waiting = readWaitFlags(invocation.flags);
   const rollsBack = flags.isSet("--rollback-on-failure");
@@ -71,6 +72,27 @@ export const deployStack: Action = async (invocation) => {
   }
 };
 
+/** Defines `tsctl stack deploy` and its flags. */
+export const STACK_DEPLOY_COMMAND: CommandDefinition = {
+  configure(command) {
+    addStackFileFlags(command);
+    addStackImageFlags(command, "deploy");
+    command
+      .option("--prune", "afterwards remove what the stack has and the files do not")
+      .option("--rollback-on-failure", "when a service fails, take the whole stack back to what it was")
+      .option("--no-wait-order", "start all services at once, whatever depends_on says, as docker does");
+    addWaitFlags(command).addHelpText(
+      "after",
+      `
+Examples:
+  tsctl stack deploy -c compose.yaml shop
+  tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
+  tsctl stack diff -c compose.yaml shop`,
+    );
+  },
+  run: deployStack,
+};
+
 function summary(stack: string, { changes }: StackDisplay, isDetached: boolean): string {
   if (changes.length === 0) return `nothing to change: the stack ${stack} is what its files say`;
   return isDetached ? `not waiting: "tsctl stack ps ${stack}" shows how far it is` : `the stack ${stack} has converged`;
@@ -81,7 +103,7 @@ function leftovers(stack: string, { changes }: StackDisplay): string {
   return changes.length === 0 ? "nothing was changed" : `what was changed stays, see "tsctl stack ps ${stack}"`;
 }
 
-/** Takes the stack back. @returns what came of it, as the end of a sentence */
+/** Rolls the stack back. @returns the outcome, as the end of an error message */
 async function undo(
   connection: Connection,
   { plan, live }: PlannedStack,
@@ -100,6 +122,7 @@ async function undo(
   }
 }
 
+/** The number of log lines shown for a failed task: usually enough for its last error, without burying the deployment's own message. */
 const LOG_LINES = 10;
 
 /** Shows what the failed task has written last. @returns the reason with the task and its node */

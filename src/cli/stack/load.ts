@@ -1,5 +1,6 @@
 /** Reads the stack that a command line names, and plans its deployment. */
 import { readFileSync } from "node:fs";
+import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
@@ -8,6 +9,7 @@ import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stac
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
 import type { Stack } from "../../stacks/stack.js";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -17,8 +19,8 @@ import { readBytes } from "../values/bytes.js";
 
 const STANDARD_INPUT = "-";
 const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
-/** No Compose file is longer than this. */
-const MAX_INPUT = 16 << 20;
+/** The limit on a Compose file from standard input; it is far above real files, and keeps an endless pipe from exhausting memory. */
+const MAX_INPUT_BYTES = 16 << 20;
 
 /** Reads the files of --compose-file, and says what in them has no effect. @throws UsageError with one line */
 export async function readStack(invocation: Invocation): Promise<Stack> {
@@ -26,6 +28,22 @@ export async function readStack(invocation: Invocation): Promise<Stack> {
   const stack = readOrRefuse(() => loadStack(request));
   for (const warning of stack.warnings) invocation.terminal.writeError(`tsctl: warning: ${visible(warning)}\n`);
   return stack;
+}
+
+/** Adds the flags that say which files a stack is made of. */
+export function addStackFileFlags(command: Command): Command {
+  return command
+    .option(
+      "-c, --compose-file <path>",
+      "Compose file, - for standard input; later files are merged over earlier ones (may be repeated)",
+      repeated,
+    )
+    .option(
+      "--env-file <path>",
+      "file with variables for the Compose files, in place of .env (may be repeated)",
+      repeated,
+    )
+    .option("--profile <profile>", "also services of this profile; * for all (may be repeated)", repeated);
 }
 
 /** Reads which files, variables and profiles a stack is made of. @throws UsageError */
@@ -39,7 +57,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
   const input = files.includes(STANDARD_INPUT)
-    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_INPUT)
+    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_INPUT_BYTES)
     : undefined;
   const [name] = args;
   if (name !== undefined && !NAME.test(name)) {
@@ -58,7 +76,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   };
 }
 
-/** An error in a file is found before anything is sent, like one in the command line. */
+/** Runs a function that reads Compose files, and turns its errors into usage errors, since nothing has been sent yet. */
 export function readOrRefuse<T>(read: () => T): T {
   try {
     return read();
@@ -72,7 +90,16 @@ export interface PlannedStack {
   readonly live: LiveObjects;
 }
 
-/** Compares the stack with the cluster. @throws CommandError when something stands in the way of a deployment */
+/** Adds the flags for how images are resolved. Only `deploy` passes credentials on to the nodes. */
+export function addStackImageFlags(command: Command, of: "deploy" | "diff"): void {
+  command.option(
+    "--resolve-image <when>",
+    "look the digests of images up: always, changed (only images that the file has changed) or never (default always)",
+  );
+  if (of === "deploy") command.option("--with-registry-auth", "pass this host's registry credentials on to the nodes");
+}
+
+/** Compares the stack with the cluster. @throws CommandError when a conflict prevents the deployment */
 export async function planStack(invocation: Invocation, connection: Connection, stack: Stack): Promise<PlannedStack> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);

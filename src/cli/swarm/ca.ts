@@ -4,6 +4,7 @@ import { CAConfig, type ExternalCA } from "../../api/generated/docker/swarmkit/v
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
 import { theCluster } from "../../client/objects.js";
 import { changeCluster } from "../cluster/change.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -26,7 +27,7 @@ export const ca: Action = async (invocation) => {
   const connection = await invocation.connect();
   let cluster: Cluster;
   if (change) {
-    if (isAlone(change)) checkPresent(await theCluster(connection), change.certificate);
+    if (lacksSigner(change)) checkIsCurrentRoot(await theCluster(connection), change.certificate);
     cluster = (await changeCluster(connection, (spec) => withNewRoot(spec, change))).after;
     // When the swarm keeps its root, no node gets another certificate.
     if (!flags.isSet("--detach") && isRotating(cluster)) {
@@ -46,6 +47,25 @@ export const ca: Action = async (invocation) => {
     terminal.write(root.endsWith("\n") ? root : `${root}\n`);
   }
   return ExitCode.success;
+};
+
+/** Defines `tsctl ca` and its flags. */
+export const CA_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--rotate", "give the swarm another root; the cluster makes one unless --ca-cert is given")
+      .option("--ca-cert <path>", "PEM file with the certificate of the new root")
+      .option("--ca-key <path>", "PEM file with its key")
+      .option("--cert-expiry <duration>", "how long certificates of nodes are valid")
+      .option(
+        "--external-ca <ca>",
+        "protocol=cfssl,url=URL,cacert=FILE: who signs for the new root (may be repeated)",
+        repeated,
+      )
+      .option("-d, --detach", "do not wait until all nodes have certificates of the new root")
+      .option("-q, --quiet", "wait without showing progress");
+  },
+  run: ca,
 };
 
 interface NewRoot {
@@ -70,7 +90,7 @@ function readChange(flags: FlagReader): NewRoot {
 }
 
 /** Tells whether a certificate was given without a key and without an external CA that could sign with it. */
-function isAlone({ certificate, key, externalCas }: NewRoot): boolean {
+function lacksSigner({ certificate, key, externalCas }: NewRoot): boolean {
   return certificate !== "" && key === "" && !externalCas;
 }
 
@@ -78,7 +98,7 @@ function isAlone({ certificate, key, externalCas }: NewRoot): boolean {
  * Checks that a certificate without a key is the cluster's present root, which needs none: asking for it ends a rotation to another root.
  * @throws UsageError
  */
-function checkPresent({ rootCa }: Cluster, certificate: string): void {
+function checkIsCurrentRoot({ rootCa }: Cluster, certificate: string): void {
   if (rootCa?.caCert.toString().trim() === certificate.trim()) return;
   throw new UsageError("--ca-cert: it needs --ca-key or --external-ca too, unless it is the root that the swarm has");
 }

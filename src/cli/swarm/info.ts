@@ -8,8 +8,10 @@ import { localManager } from "../../client/manager-status.js";
 import { listNodes, theCluster } from "../../client/objects.js";
 import type { Struct } from "../../model/template/values.js";
 import { hasAutolock } from "../cluster/list.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import type { Action, Invocation } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
 import { containersText, engineOf, NO_ENGINE } from "../node/containers.js";
 import { fillTemplate } from "../render/format-template.js";
 import { printJson } from "../render/list.js";
@@ -46,10 +48,13 @@ export const info: Action = async (invocation) => {
   return undefined;
 };
 
+/** Defines `tsctl info` and its flags. */
+export const INFO_COMMAND: CommandDefinition = { configure: withTemplates, run: info };
+
 async function ofThisNode(invocation: Invocation): Promise<Info> {
-  const said = await invocation.nodeInfo();
-  const base = fromDaemon(said);
-  if (!said.controlAvailable || said.state === LocalNodeState.NODE_LOCKED) return base;
+  const response = await invocation.nodeInfo();
+  const base = fromDaemon(response);
+  if (!response.controlAvailable || response.state === LocalNodeState.NODE_LOCKED) return base;
   try {
     return { ...base, cluster: await clusterFacts(await invocation.connect()) };
   } catch (error) {
@@ -59,9 +64,9 @@ async function ofThisNode(invocation: Invocation): Promise<Info> {
   }
 }
 
-function fromDaemon(said: NodeInfoResponse): Info {
-  const { error, nodeId, nodeAddr, controlAvailable, managers, engine, engineProblem } = said;
-  const state = (LocalNodeState[said.state] ?? "unknown").replace("NODE_", "").toLowerCase();
+function fromDaemon(response: NodeInfoResponse): Info {
+  const { error, nodeId, nodeAddr, controlAvailable, managers, engine, engineProblem } = response;
+  const state = (LocalNodeState[response.state] ?? "unknown").replace("NODE_", "").toLowerCase();
   return { state, error, nodeId, nodeAddr, controlAvailable, managers, engine, engineProblem };
 }
 
