@@ -79,6 +79,8 @@ function serveUdp(udp: UdpSocket, options: SandboxListenerOptions): void {
   });
   udp.on("error", report);
   udp.on("message", (query, client) => {
+    // Source port 0 means that no reply is expected (RFC 768), and Node throws when asked to send there.
+    if (client.port === 0) return;
     const response = options.answer(query, "udp");
     if (response === undefined) return;
     if (!(response instanceof Promise)) {

@@ -104,7 +104,8 @@ async function listenUdp(port: number): Promise<Listener> {
     // At the limit, the oldest client is dropped.
     if (clients.size >= MAX_CLIENTS) forget(clients.keys().next().value!);
     const socket = createSocket("udp4");
-    socket.on("message", (answer) => server.send(answer, from.port, from.address));
+    // Source port 0 means that no reply is expected (RFC 768), and Node throws when asked to send there.
+    if (from.port !== 0) socket.on("message", (answer) => server.send(answer, from.port, from.address));
     socket.on("error", () => forget(key));
     clients.set(key, { socket, timer: setTimeout(() => forget(key), CLIENT_IDLE_MS) });
     return socket;
