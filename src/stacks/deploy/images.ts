@@ -2,6 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasChosenPlatforms } from "../../api/service-labels.js";
 import { ClientError } from "../../client/failure.js";
 import { credentialsFor, type RegistryCredentials, registryAuth } from "../../client/image/credentials.js";
 import type { ImageFacts } from "../../client/image/image-facts.js";
@@ -40,23 +41,27 @@ export async function withImages(
     const image = containerOf(spec.task)?.image;
     if (image === undefined) return [name, spec] as const;
     const present = live.find((service) => nameOf(service) === spec.annotations?.name);
-    const chosen = await chooseImage(image, present, options.resolve, lookUps);
+    const chosen = await chooseImage(image, unchangedImage(spec, present?.spec), options.resolve, lookUps);
     return [name, withImage(spec, chosen, await lookUps.auth(image))] as const;
   });
   return new Map(await Promise.all(found));
 }
 
+/** Returns the image that a service runs, if the file names the same image as at the last deployment. */
+function unchangedImage(wanted: ServiceSpec, present: ServiceSpec | undefined): ResolvedImage | undefined {
+  const image = containerOf(present?.task)?.image;
+  if (!present || image === undefined) return undefined;
+  // The labels have the image as it was written, without the tag and digest that were added since.
+  if (present.annotations?.labels[IMAGE_LABEL] !== wanted.annotations?.labels[IMAGE_LABEL]) return undefined;
+  return { image, platforms: hasChosenPlatforms(present) ? [] : (present.task?.placement?.platforms ?? []) };
+}
+
 async function chooseImage(
   image: string,
-  present: Service | undefined,
+  kept: ResolvedImage | undefined,
   resolve: Resolve,
   lookUps: ImageLookUps,
 ): Promise<ResolvedImage> {
-  const task = present?.spec?.task;
-  const running = containerOf(task)?.image;
-  // The label has the image as the file had it at the last deployment.
-  const isUnchanged = running !== undefined && present?.spec?.annotations?.labels[IMAGE_LABEL] === image;
-  const kept = isUnchanged ? { image: running, platforms: task?.placement?.platforms ?? [] } : undefined;
   if (kept && resolve !== "always") return kept;
   if (resolve === "never") return { image, platforms: [] };
   const facts = await lookUps.find(image, kept !== undefined);
@@ -67,7 +72,9 @@ async function chooseImage(
 function withImage(spec: ServiceSpec, { image, platforms }: ResolvedImage, auth: string | undefined): ServiceSpec {
   const task = spec.task!;
   const container = containerOf(task)!;
-  const placement = { constraints: [], preferences: [], maxReplicas: 0, ...task.placement, platforms };
+  const placement = hasChosenPlatforms(spec)
+    ? task.placement
+    : { constraints: [], preferences: [], maxReplicas: 0, ...task.placement, platforms };
   const pullOptions = auth === undefined ? container.pullOptions : { registryAuth: auth };
   return {
     ...spec,

@@ -38,3 +38,21 @@ for (const [what, tag, resolve, expected, warns] of ROWS) {
     t.is(warnings.length, warns ? 1 : 0, warnings.join());
   });
 }
+
+const OFFLINE = { resolve: "never", withAuth: false, env: {}, timeoutMs: 5000, warn: () => {} } as const;
+
+for (const image of ["nginx", "docker.io/library/nginx:latest"]) {
+  test(`an unchanged image that is written as ${image} keeps its digest`, async (t) => {
+    const stack = shop(`services: { web: { image: "${image}" } }`);
+    const specs = await withImages(stack, deployed(stack, pinned).services, OFFLINE);
+    t.is(containerOf(specs.get("web")?.task)?.image, `nginx:latest${DIGEST}`);
+  });
+}
+
+test("the platform of the file restricts placement for as long as the file names it", async (t) => {
+  const onArm = shop("services: { web: { image: nginx:1, platform: linux/arm64 } }");
+  const created = await withImages(onArm, [], OFFLINE);
+  t.deepEqual(created.get("web")?.task?.placement?.platforms, [{ os: "linux", architecture: "arm64" }]);
+  const updated = await withImages(shop("services: { web: { image: nginx:1 } }"), deployed(onArm).services, OFFLINE);
+  t.deepEqual(updated.get("web")?.task?.placement?.platforms, []);
+});

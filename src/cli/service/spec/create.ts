@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { type ServiceSpec, ServiceSpec as ServiceSpecCodec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { hasChosenPlatforms } from "../../../api/service-labels.js";
 import { randomName } from "../../../client/random-name.js";
 import { processRuntime } from "../../../model/workload.js";
 import { repeated } from "../../command-maker.js";
@@ -17,7 +18,7 @@ import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
 import type { Found } from "./found.js";
 import { addHealthFlags } from "./health.js";
-import { hasChosenPlatforms, type ImageEdit, parseImageFlag, readImageEdit, withImage } from "./image.js";
+import { type ImageEdit, parseImageFlag, readImageEdit, withImage } from "./image.js";
 import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readMode } from "./mode.js";
 import { addPlacementFlags, readPlacement } from "./placement.js";

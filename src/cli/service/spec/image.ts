@@ -1,8 +1,7 @@
 /** Handles the image that a service runs, and what was found out about it. */
 import type { Command } from "commander";
-import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import type { ContainerSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { PLATFORMS_LABEL } from "../../../api/service-labels.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../../model/image-reference.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
@@ -60,11 +59,6 @@ export function parseImageFlag(text: string, flag: string): string {
   const image = parseImage(text);
   if (!image) throw new UsageError(`${flag}: "${text}" ${imageProblem(text)}`);
   return familiarText(withDefaultTag(image));
-}
-
-/** Tells whether the user has chosen the platforms. */
-export function hasChosenPlatforms({ annotations }: ServiceSpec): boolean {
-  return annotations?.labels[PLATFORMS_LABEL] !== undefined;
 }
 
 /** Returns the task with the image that was found. @param isChosen whether the user has chosen the platforms, which are then kept */

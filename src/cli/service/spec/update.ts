@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { hasChosenPlatforms } from "../../../api/service-labels.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { FlagReader, nonEmpty } from "../../flag-reader.js";
@@ -15,7 +16,7 @@ import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
 import { type Found, NOTHING_FOUND } from "./found.js";
 import { addHealthFlags } from "./health.js";
-import { hasChosenPlatforms, type ImageEdit, readImageEdit, withImage } from "./image.js";
+import { type ImageEdit, readImageEdit, withImage } from "./image.js";
 import { addListEditFlags, readListEdits } from "./lists.js";
 import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readModeEdit } from "./mode.js";
