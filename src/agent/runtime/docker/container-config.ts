@@ -187,6 +187,9 @@ function extraRights({ privileged, devices, gpus }: ExtraRights): object {
   };
 }
 
+/** These settings are pointers in the Engine API: 0 and false override a default of the host or the engine. */
+const NULLABLE_SETTINGS: ReadonlySet<string> = new Set(["MemorySwappiness", "Init"]);
+
 /** Leaves out empty strings, lists and objects, 0 and false, so that the engine's defaults apply. */
 function withoutEmpty(values: Readonly<Record<string, unknown>>): object {
   const isEmpty = (value: unknown) =>
@@ -195,5 +198,9 @@ function withoutEmpty(values: Readonly<Record<string, unknown>>): object {
     value === 0 ||
     value === false ||
     (typeof value === "object" && value !== null && Object.keys(value).length === 0);
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => !isEmpty(value)));
+  return Object.fromEntries(
+    Object.entries(values).filter(([key, value]) =>
+      NULLABLE_SETTINGS.has(key) ? value !== undefined : !isEmpty(value),
+    ),
+  );
 }

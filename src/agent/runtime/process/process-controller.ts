@@ -197,7 +197,7 @@ export class ProcessController implements TaskController {
   }
 
   #checkRunning(): void {
-    if (!this.#supervision.runningSupervisor()) this.#fail("the task does not run");
+    if (!this.#supervision.runningSupervisor()) throw new TaskError(`${this.#task.label}: the task does not run`, true);
   }
 
   async #checkHost(): Promise<HostFacts> {
@@ -328,7 +328,7 @@ export class ProcessController implements TaskController {
   }
 
   #setupFailed(): never {
-    const messages = this.#supervision.files.setupMessages() || "its supervisor ended without a word";
+    const messages = this.#supervision.files.setupMessages() || "its supervisor exited without reporting a status";
     this.#fail(`cannot set up the task's sandbox: ${messages}`);
   }
 
