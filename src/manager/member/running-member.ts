@@ -184,7 +184,13 @@ export class RunningMember {
         leaderlessMs: () => raft.leaderlessMs,
       },
       authorities: this.#external,
-      clusterPorts: clusterPorts(remotePort, defaults.dataPathPort),
+      // The VXLAN port was chosen when the cluster was created, and may differ from this manager's flag.
+      get clusterPorts() {
+        return clusterPorts(
+          remotePort,
+          store.view((read) => read.all("cluster"))[0]?.VXLANUDPPort || defaults.dataPathPort,
+        );
+      },
       log,
     });
   }

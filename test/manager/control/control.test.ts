@@ -210,6 +210,9 @@ test("the port that managers really listen on cannot be published", async (t) =>
   const create = (...ports: object[]) => cluster.createService(processService("bad", 1, { endpoint: { ports } }));
   await refusedAs(t, create(port(24_242)), INVALID_ARGUMENT, /^port 24242\/tcp is used by the cluster itself/);
   await refusedAs(t, create(port(5789, UDP)), INVALID_ARGUMENT, /^port 5789\/udp is used by the cluster itself/);
+  // The cluster may have been created by a manager with another flag.
+  await cluster.manager.store.update((tx) => tx.update("cluster", { ...tx.all("cluster")[0]!, VXLANUDPPort: 6789 }));
+  await refusedAs(t, create(port(6789, UDP)), INVALID_ARGUMENT, /^port 6789\/udp is used by the cluster itself/);
 });
 
 test("updates: stale versions, names and modes; history of specifications; rollback", async (t) => {

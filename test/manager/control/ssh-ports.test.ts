@@ -27,7 +27,13 @@ test("the nodes' SSH port can be published only with the label, or when it is pu
   const refusal =
     /port 22 is where sshd of a node listens: publish another, or give the service the label tswarm\.takes-ssh-port=yes$/;
   await t.throwsAsync(create("bad"), { message: refusal });
-  await t.notThrowsAsync(create("host", {}, [port(22, HOST)]), "one host alone, which the scheduler chooses");
+  const host = await create("host", {}, [port(22, HOST)]);
+  const ports = host.spec!.endpoint!.ports.map((one) => ({ ...one, publishMode: 0 }));
+  await t.throwsAsync(
+    cluster.updateService(host.id, (spec) => ({ ...spec, endpoint: { ...spec.endpoint!, ports } })),
+    { message: refusal },
+    "a port in host mode must not move to ingress mode",
+  );
   await t.notThrowsAsync(create("udp", {}, [port(22, UDP)]));
   await t.notThrowsAsync(create("meant", { labels: { "tswarm.takes-ssh-port": "yes" } }, [port(2222)]));
 });

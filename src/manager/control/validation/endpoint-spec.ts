@@ -109,10 +109,9 @@ export function checkRemoteLogin(
   read: StoreReader,
 ): void {
   if (annotations?.labels[SSH_PORT_TAKEN_LABEL] !== undefined) return;
-  const before = new Set((known?.endpoint?.ports ?? []).map(portKey));
-  const added = (endpoint?.ports ?? []).filter(
-    (port) => port.protocol === Protocol.TCP && port.publishMode === PublishMode.INGRESS && !before.has(portKey(port)),
-  );
+  const isIngressTcp = (port: PortConfig) => port.protocol === Protocol.TCP && port.publishMode === PublishMode.INGRESS;
+  const before = new Set((known?.endpoint?.ports ?? []).filter(isIngressTcp).map(portKey));
+  const added = (endpoint?.ports ?? []).filter((port) => isIngressTcp(port) && !before.has(portKey(port)));
   if (added.length === 0) return;
   const ssh = read
     .all("node")
