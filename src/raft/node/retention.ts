@@ -10,13 +10,18 @@ export interface RetentionLimits {
 
 /** The sizes of the newest applied entries, as far back as any retention rule may need them. */
 export class EntrySizes {
-  readonly #limit: number;
+  readonly #limits: RetentionLimits;
   #sizes: number[] = [];
   /** The index of the newest entry. */
   #last = 0;
 
   constructor(limits: RetentionLimits) {
-    this.#limit = Math.max(limits.keepEntries, limits.keepEntriesForFollowers);
+    this.#limits = limits;
+  }
+
+  /** The number of sizes to remember. It is read each time, because the limits can change while the member runs. */
+  get #limit(): number {
+    return Math.max(this.#limits.keepEntries, this.#limits.keepEntriesForFollowers);
   }
 
   /** Adds the entries up to an index. @param bytes the total size of the entries since the previous call, which is divided evenly among them */

@@ -77,7 +77,7 @@ export class WriteQueue {
     this.#waitingBytes -= bytes;
     const merged = this.#merge(this.#taken);
     if (mustSync) {
-      const content = this.#isDeferred ? { hardState: this.#hardState, ...merged } : merged;
+      const content = this.#isDeferred ? { ...merged, hardState: this.#hardState } : merged;
       this.#isDeferred = false;
       return { content, rolls };
     }

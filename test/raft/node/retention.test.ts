@@ -60,3 +60,11 @@ test("entry sizes determine the oldest index within a byte limit", (t) => {
   sizes.restart(9000);
   t.is(sizes.lowestWithin(0), 1);
 });
+
+test("the size limit still holds after the number of kept entries was raised", (t) => {
+  const limits = { ...LIMITS, keepEntries: 10, keepEntriesForFollowers: 10 };
+  const sizes = new EntrySizes(limits);
+  limits.keepEntries = 1000;
+  for (let index = 1; index <= 1000; index++) sizes.add(index, 10);
+  t.is(sizes.lowestWithin(5000), 501);
+});

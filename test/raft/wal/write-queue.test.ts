@@ -88,3 +88,13 @@ test("a failure rejects what is under way and what waits", async (t) => {
   for (const outcome of outcomes) await t.throwsAsync(outcome, { message: "no space" });
   t.is(queue.take(), undefined);
 });
+
+test("a deferred commit index is also written with a group of several appends", (t) => {
+  const queue = new WriteQueue(1000, none);
+  queue.add({ entries: [], hardState: hardState(1, 5) }, false, false);
+  queue.take();
+  queue.settle();
+  queue.add({ entries: entries(6, 6) }, true, false);
+  queue.add({ entries: entries(7, 7) }, true, false);
+  t.deepEqual(queue.take()!.content!.hardState, hardState(1, 5));
+});
