@@ -22,9 +22,6 @@ const PARTS = [
 /** The characters that X.680 permits in a PrintableString. */
 const PRINTABLE = /^[A-Za-z0-9 '()+,./:=?-]*$/;
 
-/** The most attributes that are kept, which is more than any name has. */
-const MAX_ATTRIBUTES = 32;
-
 export function encodeName(parts: NameParts): Buffer {
   return sequence(
     ...PARTS.flatMap(([id, part]) => {
@@ -46,21 +43,19 @@ function directoryString(value: string): Buffer {
 export function readName(reader: DerReader): { readonly der: Buffer; readonly parts: NameParts } {
   const value = reader.next(TAG.sequence);
   const names = reader.inside(value);
-  const found = new Map<string, (string | undefined)[]>();
-  for (let count = 0; !names.isAtEnd; count++) {
+  const found = new Map<string, string | undefined>();
+  while (!names.isAtEnd) {
     const group = names.enter(TAG.set);
     do {
       const attribute = group.enter(TAG.sequence);
       const id = attribute.oid();
       const text = textOf(attribute.next());
       attribute.end();
-      if (count < MAX_ATTRIBUTES) found.set(id, [...(found.get(id) ?? []), text]);
+      // A repeated attribute is ambiguous, so it counts as absent.
+      if (PARTS.some(([known]) => known === id)) found.set(id, found.has(id) ? undefined : text);
     } while (!group.isAtEnd);
   }
-  const parts = PARTS.map(([id, part]) => {
-    const values = found.get(id) ?? [];
-    return [part, values.length === 1 ? values[0] : undefined] as const;
-  });
+  const parts = PARTS.map(([id, part]) => [part, found.get(id)] as const);
   return { der: value.whole, parts: Object.fromEntries(parts) };
 }
 
