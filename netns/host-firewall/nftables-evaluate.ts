@@ -139,7 +139,13 @@ function lookUp(
     registers.load(destination, typeof element === "object" ? element.value : undefined);
     return element === undefined && key ? false : undefined;
   }
-  if (!key || element === "unclear") return undefined;
+  if (!key || element === "unclear") {
+    // Any element may match, and a packet that may pass must not be reported as stopped.
+    const mayPass = found?.elements.some(
+      ({ verdict }) => verdict && verdict.kind !== "drop" && verdict.kind !== "continue",
+    );
+    return mayPass ? { kind: "accept" } : undefined;
+  }
   return element?.verdict ?? false;
 }
 

@@ -14,6 +14,7 @@ import { judgeValidity } from "../../src/cli/doctor/security/certificate-probes.
 import { type FindingState, runProbes } from "../../src/cli/doctor/security/probe.js";
 import { SECURITY_PROBES } from "../../src/cli/doctor/security/probes.js";
 import { processAt, readStatus, tcpListeners, unixInode } from "../../src/cli/doctor/security/processes.js";
+import { listeners } from "../../src/cli/doctor/security/socket-probes.js";
 import { askManager } from "../../src/cli/doctor/security/this-node.js";
 import type { SecurityWorld } from "../../src/cli/doctor/security/world.js";
 import type { CertifiedKey } from "../../src/security/pki/certified-key.js";
@@ -482,4 +483,9 @@ test("every security probe is documented", (t) => {
     rows.filter(([name]) => probes.some(([known]) => known === name)),
     probes,
   );
+});
+
+test("a listener on the loopback address of either family is not exposed", async (t) => {
+  const world = { info: {}, agent: { listeners: ["127.0.0.1:9323", "[::1]:9323"] } } as unknown as SecurityWorld;
+  t.is((await listeners.probe(world))?.state, "pass");
 });

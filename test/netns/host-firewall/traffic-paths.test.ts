@@ -136,3 +136,23 @@ for (const [title, needs, script, found] of FIREWALLS) {
     },
   );
 }
+
+for (const [verdict, isBlocked] of [
+  ["accept", false],
+  ["drop", true],
+] as const) {
+  kernelTest(
+    `a verdict map by source address that can only ${verdict} is judged by that verdict`,
+    { needs: ["nftables"] },
+    (t) => {
+      using network = makeNetwork();
+      const chain = `type filter hook input priority filter; policy drop; ip saddr vmap { 192.0.2.7 : ${verdict} };`;
+      shell(network.router, `nft 'table ip guard { chain input { ${chain} }; }'`);
+      const paths = inNamespace(network.router, () => checkTrafficPaths(TRAFFIC));
+      t.is(
+        paths.some(({ obstacles }) => obstacles.length > 0),
+        isBlocked,
+      );
+    },
+  );
+}

@@ -47,7 +47,7 @@ export const listeners: SecurityProbe = {
 };
 
 function isExposed(address: string): boolean {
-  return !/^(127\.|\[0:0:0:0:0:0:0:1\])/.test(address);
+  return !/^(127\.|\[::1\])/.test(address);
 }
 
 export const strangersRefused: SecurityProbe = {

@@ -24,8 +24,8 @@ import { type ClusterFacts, type PlannedProbe, planProbes } from "./plan.js";
 
 /** The size of a packet that rules out MTU problems: every IPv4 host must accept 576 bytes (RFC 791). */
 const SHORT_BYTES = 576;
-/** The number of probes in one request, which stays below the 4096 that an agent accepts. */
-const PROBE_BATCH_SIZE = 2048;
+/** The number of probes in one request. If all are lost they take 48 s, which is within {@link PROBE_TIMEOUT_MS}. */
+const PROBE_BATCH_SIZE = 1024;
 /** The timeout for one request, which is long because an agent runs 64 probes at a time and each lost one takes three seconds. */
 const PROBE_TIMEOUT_MS = 60_000;
 /** The delay before failed datagram probes are repeated, which gives all nodes time to learn that a task is stopping. */
