@@ -18,7 +18,7 @@ export interface ManagerHealth {
 /** Creates the handlers of the gRPC service. */
 export function healthService(health: () => ManagerHealth, log: Log) {
   const check = unary(({ service }: HealthCheckRequest) => {
-    const isHealthy = CHECKS[service];
+    const isHealthy = Object.hasOwn(CHECKS, service) ? CHECKS[service] : undefined;
     if (!isHealthy) throw notFound(`unknown service ${service}`);
     return { status: isHealthy(health()) ? ServingStatus.SERVING : ServingStatus.NOT_SERVING };
   }, log);

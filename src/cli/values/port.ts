@@ -27,7 +27,7 @@ function parseShort(text: string, flag: string): PortConfig[] {
     );
   }
   const protocol = PROTOCOLS[protocolName.toLowerCase()];
-  if (rest.length > 0 || protocol === undefined) {
+  if (rest.length > 0 || typeof protocol !== "number") {
     throw new UsageError(`${flag}: "${text}" has no known protocol: write tcp, udp or sctp after the slash`);
   }
   const targets = parseRange(parts.at(-1)!, text, flag);

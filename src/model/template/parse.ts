@@ -199,8 +199,8 @@ class Parser {
       return { kind: "variable", name: text, at };
     }
     if (kind === "word") {
-      const value = { true: true, false: false, nil: null }[text];
-      if (value !== undefined) return { kind: "constant", value, at };
+      if (text === "nil") return { kind: "constant", value: null, at };
+      if (text === "true" || text === "false") return { kind: "constant", value: text === "true", at };
       if (this.#functions.has(text)) return { kind: "function", name: text, at };
       return this.#fail(`there is no function ${text}: there are ${[...this.#functions].sort().join(", ")}`, token);
     }

@@ -9,6 +9,6 @@ const ARM: Readonly<Record<string, string>> = { arm: "armv7l", "arm/v7": "armv7l
 /** Reads `linux/amd64`; undefined for anything else. */
 export function readPlatform(text: string): Platform | undefined {
   const [, os = "", name = ""] = /^([a-z]+)\/([a-z0-9_]+(?:\/v\d)?)$/.exec(text.toLowerCase()) ?? [];
-  const architecture = ARCHITECTURES[name] ?? ARM[name] ?? name;
+  const architecture = [ARCHITECTURES, ARM].find((names) => Object.hasOwn(names, name))?.[name] ?? name;
   return os === "" || architecture.includes("/") ? undefined : { os, architecture };
 }

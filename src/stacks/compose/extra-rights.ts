@@ -16,7 +16,7 @@ export function readRightsLabels(service: Field, name: string, notes: Notes): Re
   const gpus = service.get("gpus") ?? reserved;
   const request = gpus && readGpus(gpus);
   const pull = service.get("pull_policy");
-  const policy = pull && PULL_POLICIES[pull.text()];
+  const policy = pull && Object.hasOwn(PULL_POLICIES, pull.text()) ? PULL_POLICIES[pull.text()] : undefined;
   if (pull && policy === undefined) notes.ignore(`pull_policy: ${pull.text()}`, name);
   return { ...(request && { [GPUS_LABEL]: request }), ...(policy && { [PULL_LABEL]: policy }) };
 }

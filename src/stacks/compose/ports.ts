@@ -80,7 +80,7 @@ function readShort(field: Field, service: string, notes: Notes): PortConfig[] {
   const publishedPorts = published === undefined || published === "" ? [0] : rangeOf(published, 0);
   if (!targets || !publishedPorts) throw field.wrong(`is no port: ${SYNTAX_HINT}`);
   const protocol = PROTOCOLS[protocolName.toLowerCase() as keyof typeof PROTOCOLS];
-  if (protocol === undefined) throw field.wrong("has no known protocol: write tcp, udp or sctp after the slash");
+  if (typeof protocol !== "number") throw field.wrong("has no known protocol: write tcp, udp or sctp after the slash");
   warnOfAddress(ipv6 ?? ipv4, text, service, notes);
   const pairs =
     targets.length === 1 || publishedPorts[0] === 0

@@ -107,6 +107,7 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["{{.Storage.constructor}}", /^there is no/],
   ["{{.Labels.nope}}", /^\.Labels has no entry nope \(index \.Labels "nope" is empty then\)$/],
   ["{{foo}}", /^there is no function foo: there are and, eq, /],
+  ["{{constructor}}", /^there is no function constructor/],
   ["{{$x}}", /no variable \$x/],
   ["{{if true}}{{$x := 2}}{{end}}{{$x}}", /no variable \$x/],
   ["{{}}", /a value is missing/],

@@ -97,7 +97,8 @@ export const serviceHandlers: Handlers = {
   "POST /services/{id}/update": async (cluster, call) => {
     const serviceVersion = versionOf(call, "service");
     const rollback = ROLLBACKS[call.query.get("rollback") ?? ""];
-    if (rollback === undefined) throw new ApiError(400, `unrecognized rollback option ${call.query.get("rollback")}`);
+    if (typeof rollback !== "number")
+      throw new ApiError(400, `unrecognized rollback option ${call.query.get("rollback")}`);
     const connection = cluster.manager();
     const spec = await readSpec(call, connection);
     const current = await findService(connection, call.params.id!);
