@@ -3,21 +3,17 @@
  * the host: after a power failure nothing that they describe is left. So they are replaced as a whole and not synced, which would slow down every
  * start of a task, and one that the power failure has damaged counts as missing.
  */
-import { readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
+import { readFileSync, statSync } from "node:fs";
 import { bootTimeMs } from "../host/boot-time.js";
-
-const MODE = 0o600;
+import { replaceFile, replaceFileSync } from "../security/at-rest/replace-file.js";
 
 export function replaceStateFileSync(path: string, contents: string | Uint8Array): void {
-  writeFileSync(`${path}.new`, contents, { mode: MODE });
-  renameSync(`${path}.new`, path);
+  replaceFileSync(path, contents, { durable: false });
 }
 
 /** Replaces a file; only one call for the same file may be in progress at a time. */
 export async function replaceStateFile(path: string, contents: string | Uint8Array): Promise<void> {
-  await writeFile(`${path}.new`, contents, { mode: MODE });
-  await rename(`${path}.new`, path);
+  await replaceFile(path, contents, { durable: false });
 }
 
 /**

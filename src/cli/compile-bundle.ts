@@ -3,8 +3,9 @@
  * fits only the version of Node.js that made it. It contains the functions that run when a command finds no manager; of the other parts, only the
  * top-level code.
  */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { replaceFileSync } from "../security/at-rest/replace-file.js";
 import { CODE, loadBundle, PARTS } from "./bundle.js";
 import { pack, partNames } from "./packed-parts.js";
 
@@ -20,9 +21,7 @@ process.stderr.write = (_text: unknown, ...rest: unknown[]) => {
 process.on("exit", () => {
   const codeOf = (name: string) => (bundle.scripts.get(name) ?? bundle.compile(name)).createCachedData();
   const codes = new Map(partNames(readFileSync(PARTS)).map((name) => [name, codeOf(name)]));
-  const unfinished = `${CODE}.new`;
-  writeFileSync(unfinished, pack(codes));
-  renameSync(unfinished, CODE);
+  replaceFileSync(CODE, pack(codes), { mode: 0o644 });
   process.exitCode = 0;
 });
 await bundle.program.run();

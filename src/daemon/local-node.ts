@@ -59,7 +59,6 @@ export class LocalNode implements LocalNodeHost {
   /** The node while it enters a cluster, which may still fail. */
   #entering: ClusterNode | undefined;
   #isPending = false;
-  #error = "";
   #onPlanned: () => void = () => {};
   /** Resolves once the node knows from its state folder whether it is a member: callers may be faster than the start. */
   readonly #planned = new Promise<void>((resolve) => {
@@ -116,7 +115,7 @@ export class LocalNode implements LocalNodeHost {
   async info(): Promise<NodeInfoResponse> {
     await this.#planned;
     const state = this.#isPending ? LocalNodeState.NODE_PENDING : LocalNodeState.NODE_ACTIVE;
-    return nodeInfo(this.#context, this.#node, { state, error: this.#error });
+    return nodeInfo(this.#context, this.#node, { state, error: "" });
   }
 
   init(request: InitClusterRequest): Promise<InitClusterResponse> {
@@ -291,7 +290,6 @@ export class LocalNode implements LocalNodeHost {
     await node.drain();
     await node.stopForGood();
     this.#node = undefined;
-    this.#error = "";
     await leaveCluster(state, node.membership, log);
     log("this node has left its cluster");
   }

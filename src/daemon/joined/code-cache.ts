@@ -2,8 +2,9 @@
  * Files with V8's code cache of a program. V8 itself checks only its own version, its flags and the length of the source, and trusts the rest. So the
  * first line names what the cache was made for and by, with checksums of the source and of the cache.
  */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
+import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 
 const NEWLINE = 10;
 
@@ -26,7 +27,8 @@ export function readCodeCache(path: string, source: Uint8Array): Buffer | undefi
 
 /** Replaces the file in one step, because programs may start meanwhile. */
 export function writeCodeCache(path: string, source: Uint8Array, code: Uint8Array): void {
-  const unfinished = `${path}.new`;
-  writeFileSync(unfinished, Buffer.concat([Buffer.from(`${firstLine(source, code)}\n`), code]));
-  renameSync(unfinished, path);
+  replaceFileSync(path, Buffer.concat([Buffer.from(`${firstLine(source, code)}\n`), code]), {
+    mode: 0o644,
+    durable: false,
+  });
 }
