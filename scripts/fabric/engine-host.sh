@@ -6,9 +6,10 @@
 set -eu
 folder=$1 name=$2 group=$3
 shims=/run/containerd # where containerd's shims put their sockets, whatever the engine's folders are
+plugins=/run/docker   # where dockerd makes a folder for plugins, likewise
 
 hostname "$name"
-mkdir -p "$folder"/{etc,shims,sys}
+mkdir -p "$folder"/{etc,plugins,shims,sys}
 
 # Mounts do not propagate to the machine, except for the names of network namespaces in /run/netns, which stay shared.
 awk '/ shared:/ && $5 !~ /^\/run\/netns(\/|$)/ { print $5 }' /proc/self/mountinfo | xargs --no-run-if-empty --max-args=1 mount --make-slave
@@ -31,9 +32,11 @@ mount --bind "$folder/hosts" /etc/hosts
 echo "nameserver 203.0.113.53" >"$folder/resolv.conf"
 mount --bind "$folder/resolv.conf" "$(readlink -f /etc/resolv.conf)"
 
-# The lock shows that an engine uses the folder; the last engine removes it.
+# The lock shows that an engine uses the two mount points; the last engine removes them.
 until mkdir -p $shims && exec 9<$shims && flock --shared 9 && [ $shims -ef /proc/self/fd/9 ]; do sleep 0.1; done
 mount --bind "$folder/shims" $shims
+mkdir -p $plugins
+mount --bind "$folder/plugins" $plugins
 
 # Daemons share the mount namespace, and what runs in containers is in the control group.
 find_processes() {
@@ -58,8 +61,8 @@ while read -r; do
   echo ended
 done
 end_processes
-umount --lazy $shims
-! flock --exclusive --nonblock 9 || rmdir $shims 2>/dev/null || true
+umount --lazy $plugins $shims
+! flock --exclusive --nonblock 9 || rmdir $plugins $shims 2>/dev/null || true
 # With cgroup version 2 the cgroups are directly below the mount point, with version 1 below one folder per hierarchy. A cgroup is busy for a moment
 # after its last process.
 for groups in /sys/fs/cgroup/"$group" /sys/fs/cgroup/*/"$group"; do
