@@ -100,6 +100,27 @@ install() { # list
   [ -z "$missing" ] || fail "still missing after the installation: $missing"
 }
 
+build() {
+  if ! node scripts/setup/dependencies.mjs; then
+    say "installs npm packages"
+    npm ci --include=dev --ignore-scripts --no-progress --loglevel=error </dev/null || fail "npm ci failed"
+  fi
+
+  if node scripts/setup/build-state.mjs; then
+    say "the build is up to date"
+  else
+    say "builds"
+    node scripts/setup/build-state.mjs --building
+    npm run --silent build </dev/null || fail "the build failed"
+    node scripts/setup/build-state.mjs --built
+  fi
+}
+
+# The build needs none of Debian's packages, so both take a core each. After a failure the build is awaited, so that nothing keeps running.
+build &
+building=$!
+trap wait EXIT
+
 case $mode in
 run) install "$packages_to_run" ;;
 demo)
@@ -118,17 +139,5 @@ esac
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
 case $mode in test | systems) mkdir -p /lib/modules ;; esac
 
-if ! node scripts/setup/dependencies.mjs; then
-  say "installs npm packages"
-  npm ci --include=dev --ignore-scripts --no-progress --loglevel=error </dev/null || fail "npm ci failed"
-fi
-
-if node scripts/setup/build-state.mjs; then
-  say "everything is there, the build is up to date"
-else
-  say "builds"
-  node scripts/setup/build-state.mjs --building
-  npm run --silent build </dev/null || fail "the build failed"
-  node scripts/setup/build-state.mjs --built
-  say "ready"
-fi
+wait "$building"
+say "ready"
