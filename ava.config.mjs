@@ -1,11 +1,11 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 
 /**
  * `npm test` has a quarter of an hour on two cores. What takes minutes of a whole cluster, and repeats in large what other tests do in small, runs by
- * `npm run long`; what needs whole machines by `npm run systems`.
+ * `npm run soak`; what needs whole machines by `npm run systems`.
  */
 const SERIES = {
-  long: [
+  soak: [
     "identity-rotation",
     "identity-storm",
     "leader-loss",
@@ -16,8 +16,22 @@ const SERIES = {
   ].map((name) => `build/test/cluster/${name}.test.js`),
   systems: ["build/test/systems/**/*.test.js"],
 };
-/** `npm test` tries some of their cases, `npm run long` all. */
-const DEEPER = ["build/test/daemon/flows.test.js"];
+/** `npm test` tries a few of their seeds and cases, `npm run soak` many: see test/soak.ts. */
+const DEEPER = [
+  "agent/crash/*",
+  "agent/dns/mutation",
+  "cluster/address-change",
+  "daemon/flows",
+  "native-bindings/*/{codec,message,mutation}",
+  "overlay/{crash,plan-convergence}",
+  "raft/core/exploration",
+  "raft/storage/crash",
+  "{simulation,simulation-orchestration}/simulation",
+].map((name) => `build/test/${name}.test.js`);
+/** The released state folder has private keys, so it is kept beside the repository, and a clone without it leaves its test out. */
+const unavailable = existsSync(new URL("../shared/released", import.meta.url))
+  ? []
+  : ["build/test/daemon/released-state.test.js"];
 const chosen = process.env.TEST_SERIES;
 
 /** In `npm test`, files that only compute are joined: see scripts/joined/join-tests.ts. */
@@ -57,8 +71,11 @@ function rank(path) {
 
 export default {
   files: chosen
-    ? [...SERIES[chosen], ...(chosen === "long" ? DEEPER : [])]
-    : ["build/test/**/*.test.js", ...[...Object.values(SERIES).flat(), ...replaced].map((path) => `!${path}`)],
+    ? [...SERIES[chosen], ...(chosen === "soak" ? DEEPER : [])]
+    : [
+        "build/test/**/*.test.js",
+        ...[...Object.values(SERIES).flat(), ...replaced, ...unavailable].map((path) => `!${path}`),
+      ],
   sortTestFiles: (one, other) => rank(one) - rank(other) || (one < other ? -1 : 1),
   // One more than there are cores: whole clusters often wait for something.
   concurrency: 3,

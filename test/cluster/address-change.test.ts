@@ -1,6 +1,7 @@
 /** Tests a host whose address changes while everything runs: the cluster follows, and its published ports and tasks stay reachable. */
 import test from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { IS_SOAK } from "../soak.js";
 import { answersAt, running, webServer, withCluster } from "./with-cluster.js";
 
 interface NodeRow {
@@ -26,10 +27,12 @@ test("a manager's host, and then the leader's, gets another address", async (t) 
     t.is(tasks.length, 3);
     const leader = await cluster.untilLeader();
     const follower = hosts.find((host) => host !== leader)!;
-    for (const [host, address] of [
+    const moves = [
       [follower, "192.168.99.71"],
       [leader, "192.168.99.72"],
-    ] as const) {
+    ] as const;
+    // The leader comes back as a follower, so its move alone covers most of both.
+    for (const [host, address] of IS_SOAK ? moves : moves.slice(1)) {
       moveTo(cluster, host, address);
       addresses.set(host, address);
       await cluster.until(`${host} says where it is now`, () =>

@@ -11,7 +11,7 @@ import { CallFailedError, ManagerClient } from "./manager-client.js";
 import { withCluster } from "./with-cluster.js";
 
 const MANAGERS = ["host1", "host2", "host3"];
-const KILLS = Number(process.env.LEADER_KILLS ?? 8);
+const KILLS = Number(process.env.LEADER_KILLS ?? 20);
 const CLIENTS_PER_MANAGER = 2;
 /** Between two calls of a client: the load shall not be what is tested. */
 const THINK_MS = 20;

@@ -120,12 +120,19 @@ export class DaemonHosts {
   readonly #fabric: HostFabric;
 
   /** @param tag at most 6 characters, of this test alone @param program tswarmd */
-  constructor(t: ExecutionContext, tag: string, count: number, managerUser = "nobody", program = DAEMON) {
+  constructor(
+    t: ExecutionContext,
+    tag: string,
+    count: number,
+    managerUser = "nobody",
+    program = DAEMON,
+    subnet = "192.168.98",
+  ) {
     this.directory = mkdtempSync(join(tmpdir(), `tswarmd-${tag}-`));
     // The managers' user goes through to its own folders.
     chmodSync(this.directory, 0o711);
     const names = Array.from({ length: count }, (_, index) => `h${index + 1}`);
-    this.#fabric = HostFabric.create({ tag, hosts: names, subnet: "192.168.98" });
+    this.#fabric = HostFabric.create({ tag, hosts: names, subnet });
     this.hosts = this.#fabric.hosts.map((host) => new DaemonHost(host, this.directory, managerUser, program));
     t.teardown(async () => {
       if (!t.passed) for (const host of this.hosts) t.log(host.log.split("\n").slice(-25).join("\n"));

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
+import { until } from "../../scripts/fabric/patience.js";
 import { EngineApiListener } from "../../src/daemon/engine-api/engine-api-listener.js";
 import { listenUnix } from "../../src/daemon/engine-api/listening-socket.js";
 
@@ -52,7 +53,7 @@ test("connections are answered while the thread that serves them begins, ends an
     await wait(IDLE_MS - 6 + at);
     t.is(await ask(), 200);
   }
-  while (door.isServed) await wait(10);
+  await until("the API's thread ends", () => !door.isServed);
   t.is(await ask(), 200);
   await close();
   t.deepEqual(readdirSync(folder), []);

@@ -7,6 +7,7 @@ import test, { type ExecutionContext } from "ava";
 import { nodeStates, removeNode } from "../../scripts/fabric/control-client.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { type InitClusterResponse, LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
+import { IS_SOAK } from "../soak.js";
 import { type DaemonHost, DaemonHosts, succeeds, until } from "./daemon-host.js";
 
 const asRoot = process.getuid?.() === 0 ? test.serial : test.serial.skip;
@@ -193,9 +194,9 @@ async function removed(t: ExecutionContext, one: DaemonHost, two: DaemonHost, jo
 /** From one look for a step to the next: it is over soon. */
 const MOMENT_MS = 2;
 
-/** A crash at each takes seconds: `npm run long` tries all, `npm test` every other one. */
+/** A crash at each takes seconds: `npm run soak` tries all, `npm test` every other one. */
 const chosen = <Step>(steps: readonly Step[]): readonly Step[] =>
-  process.env.TEST_SERIES === "long" ? steps : steps.filter((_, index) => index % 2 === 1);
+  IS_SOAK ? steps : steps.filter((_, index) => index % 2 === 1);
 
 /** Parts of the state folder in the order in which they come to be. */
 const STEPS: readonly (readonly [string, (host: DaemonHost) => boolean])[] = [

@@ -3,11 +3,11 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
 import { Engine } from "../../scripts/fabric/engine.js";
 import { HostFabric } from "../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { until } from "../../scripts/fabric/patience.js";
 import { processesOf, tracesOnMachine } from "../leaks/traces.js";
 
 const IMAGE = makeImage({
@@ -35,7 +35,11 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
     docker("run", "--detach", "--name", "stays", "--publish", "8080:80", "greeter", "sleep", "1000000");
     writeFileSync(engine.configFile, '{"runtimes":{"other":{"path":"/usr/sbin/runc"}}}');
     engine.reload();
-    while (!docker("info", "--format", "{{json .Runtimes}}").includes("other")) await wait(50);
+    await until(
+      "the engine has the new runtime",
+      () => docker("info", "--format", "{{json .Runtimes}}").includes("other"),
+      { lookMs: 50 },
+    );
 
     const killed = engine.pid;
     await engine.kill();

@@ -1,6 +1,7 @@
 /**
  * Parsers meet damaged bytes: each mutant of a sample ends in a value or in an error of the expected kind, never in another.
  */
+import { MUTANTS } from "../soak.js";
 
 export interface MutationOptions {
   /** Sound messages; mutants are made of them. */
@@ -18,11 +19,11 @@ export interface MutationCount {
 }
 
 /**
- * Feeds mutants to the parser; 100,000 unless told otherwise.
+ * Feeds mutants to the parser; {@link MUTANTS} unless told otherwise.
  * @throws Error with the mutant in hexadecimal when the parser throws another error than expected
  */
 export function parseMutants(options: MutationOptions): MutationCount {
-  const { samples, parse, isExpected, mutants = 100_000, seed = 1 } = options;
+  const { samples, parse, isExpected, mutants = MUTANTS, seed = 1 } = options;
   if (samples.length === 0) throw new Error("no samples to mutate");
   const random = randomNumbers(seed);
   let refused = 0;

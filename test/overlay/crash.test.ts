@@ -11,11 +11,12 @@ import { listNamespaces } from "../../netns/namespace.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { probe } from "../kernel/probes.js";
+import { rounds } from "../soak.js";
 import { HostBed, pings, pings6, run } from "./host-bed.js";
 import { sampleCluster } from "./sample-cluster.js";
 
 const HAS_IPV6 = probe("ipv6") === undefined;
-const KILLS = Number(process.env.TSWARM_OVERLAY_KILLS ?? 10);
+const KILLS = Number(process.env.TSWARM_OVERLAY_KILLS ?? rounds(5, 50));
 /** Longest time that a child may work before it is killed: some five rounds through all states. */
 const MAX_LIFE_MS = 400;
 

@@ -8,11 +8,12 @@ import { plan } from "../../overlay/plan.js";
 import { describeStep } from "../../overlay/steps.js";
 import { wantedProblems } from "../../overlay/validation.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
+import { rounds } from "../soak.js";
 import { arbitraryWanted } from "./arbitrary-wanted.js";
 import { ModelKernel } from "./model-kernel.js";
 
 const NODE = "nodeofthemodel";
-const RUNS = Number(process.env.TSWARM_PROPERTY_RUNS ?? 400);
+const RUNS = Number(process.env.TSWARM_PROPERTY_RUNS ?? rounds(200, 2000));
 
 test("random wanted states are valid", (t) => {
   fc.assert(fc.property(arbitraryWanted, (wanted) => wantedProblems(wanted, NODE).length === 0));

@@ -117,7 +117,7 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   t.regex(await bed.run('script -qec "tsctl exec web tty" /dev/null </dev/null'), /\/dev\/pts\/\d+/);
   t.regex(await bed.run("tsctl task top web"), /^root +\d+ .* node -e /m);
 
-  // A daemon that dies without a word takes nothing along.
+  // Tasks survive a daemon that is killed.
   await bed.run(`kill -KILL ${daemon}`);
   await bed.until(
     `[ "$(systemctl show -p MainPID --value tswarmd.service)" != ${daemon} ] && systemctl is-active tswarmd.service`,

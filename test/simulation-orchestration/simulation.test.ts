@@ -1,8 +1,9 @@
 /** Orchestrators in fake worlds, each from a seed: see simulate.ts for what happens to them, rules.ts for what must be true. */
 import test from "ava";
+import { rounds } from "../soak.js";
 import { type Outcome, simulate } from "./simulate.js";
 
-const SEEDS = 60;
+const SEEDS = rounds(30, 600);
 const SEEDS_OF_A_TEST = 30;
 
 for (let first = 1; first <= SEEDS; first += SEEDS_OF_A_TEST) {

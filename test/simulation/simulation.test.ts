@@ -3,11 +3,12 @@
  * npm run sim -- --seeds 20000.
  */
 import test from "ava";
+import { rounds } from "../soak.js";
 import { DEFAULT_OPTIONS, planOf } from "./plan.js";
 import { type Outcome, simulate } from "./simulate.js";
 import { simulateAndTell } from "./tell.js";
 
-const SEEDS = 30;
+const SEEDS = rounds(30, 300);
 const SEEDS_OF_A_TEST = 15;
 
 const outcomes: Outcome[] = [];

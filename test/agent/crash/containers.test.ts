@@ -11,11 +11,12 @@ import test from "ava";
 import { askEngine } from "../../../scripts/fabric/engine-api.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { rounds } from "../../soak.js";
 import { EngineProxy } from "../runtime/docker/engine-proxy.js";
 import { EngineBed } from "../runtime/engine-bed.js";
 import { randomNumbers } from "./random-state.js";
 
-const SEQUENCES = Number(process.env.SEQUENCES ?? 5);
+const SEQUENCES = Number(process.env.SEQUENCES ?? rounds(5, 50));
 const SEED = Number(process.env.SEED ?? 1);
 /** Of one agent, before it is killed: of all requests, or of those that change something. An agent that is done earlier is killed then. */
 const MAX_REQUESTS = { all: 20, changes: 4 };

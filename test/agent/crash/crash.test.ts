@@ -8,9 +8,10 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
+import { rounds } from "../../soak.js";
 import { randomNumbers, randomState } from "./random-state.js";
 
-const CRASHES = Number(process.env.CRASHES ?? 8);
+const CRASHES = Number(process.env.CRASHES ?? rounds(8, 100));
 const SEED = Number(process.env.SEED ?? 1);
 /** A run is checked to its end after so many crashes. */
 const CHECK_EVERY = 4;

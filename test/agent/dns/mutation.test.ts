@@ -6,12 +6,11 @@ import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { isBadQuery, readQuery } from "../../../src/agent/dns/query.js";
 import { decide } from "../../../src/agent/dns/resolver.js";
 import { readUpstreamAnswer } from "../../../src/agent/dns/upstream-message.js";
+import { MUTANTS } from "../../soak.js";
 import { anyMessage } from "./arbitraries.js";
 import { firstOf, query, shopNames } from "./sandbox.js";
 
-const MUTANTS = 100_000;
-
-test("100,000 mutated messages end in a message or a DnsFormatError, and never upset the resolver", (t) => {
+test("mutated messages end in a message or a DnsFormatError, and never upset the resolver", (t) => {
   const originals = fc.sample(anyMessage, { numRuns: 300, seed: 20 }).map(encodeMessage);
   originals.push(
     query("web"),

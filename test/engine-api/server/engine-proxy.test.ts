@@ -2,6 +2,7 @@
 import { createServer } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
+import { until } from "../../../scripts/fabric/patience.js";
 import { serve } from "./served.js";
 
 test("requests go to the engine as they are, bodies of any length included, and its answers come back", async (t) => {
@@ -37,7 +38,7 @@ test("the engine's response is streamed with backpressure, and cancelled when th
   await wait(300);
   t.true(sent < 10_000_000, `${sent} bytes for a client that does not read`);
   socket.destroy();
-  while (!isClosed) await wait(5);
+  await until("the engine's connection is closed", () => isClosed);
   t.pass();
 });
 

@@ -10,6 +10,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
+import { until } from "../../../scripts/fabric/patience.js";
 import { localSockets } from "../../../src/api/local-sockets.js";
 
 const PORT = 2376;
@@ -73,9 +74,11 @@ check("docker steers the swarm at the same address, and shows its tasks as conta
   const create = ["service", "create", "--detach", "--no-resolve-image", "--name", "web", "--network", "shop"];
   t.regex(docker(...create, IMAGE, ...command), /^\w{25}$/);
   const label = "label=com.docker.swarm.service.name=web";
-  while (docker("ps", "--quiet", "--filter", label) === "") await wait(100);
+  await until("the container runs", () => docker("ps", "--quiet", "--filter", label) !== "", { lookMs: 100 });
   t.regex(docker("ps", "--filter", label, "--format", "{{.Names}}"), /^web\.1\.\w{25}$/);
-  while (!docker("service", "logs", "--raw", "web").includes("it runs")) await wait(100);
+  await until("its output is logged", () => docker("service", "logs", "--raw", "web").includes("it runs"), {
+    lookMs: 100,
+  });
   t.regex(docker("service", "ps", "web"), /web\.1 .*host1 +Running/);
 
   const networks = docker("network", "ls", "--format", "{{.Name}} {{.Scope}}").split("\n");
@@ -99,11 +102,13 @@ check("/info and /version have both halves, and events of both come in one strea
   });
   docker("config", "create", "greeting", "/etc/hostname");
   docker("run", "--rm", IMAGE, "true");
-  while (!text.includes('"greeting"') || !text.includes('"die"')) await wait(20);
+  await until("both events arrive", () => text.includes('"greeting"') && text.includes('"die"'));
   (events as Readable).destroy();
   // docker cuts the present time to whole seconds.
   const past = ["events", "--since", String(begunS), "--until", "0s", "--filter", "type=container"];
-  while (!docker(...past).includes("container die")) await wait(200);
+  await until("the container's exit is among past events", () => docker(...past).includes("container die"), {
+    lookMs: 200,
+  });
   t.pass();
 });
 

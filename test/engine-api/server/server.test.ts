@@ -2,6 +2,7 @@
 import { PassThrough } from "node:stream";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
+import { until } from "../../../scripts/fabric/patience.js";
 import { ApiError } from "../../../src/engine-api/route.js";
 import { ByteBudget } from "../../../src/engine-api/server/byte-budget.js";
 import { merged, wholeLines } from "../../../src/engine-api/server/event-routes.js";
@@ -126,7 +127,7 @@ test("connections beyond the limit are rejected until others close", async (t) =
   const silent = await Promise.all(Array.from({ length: 2000 }, open));
   t.like(await ask("GET", "/_ping"), { status: 503 });
   for (const socket of silent) socket.destroy();
-  while (api.connections > 0) await wait(5);
+  await until("all connections are closed", () => api.connections === 0);
   t.like(await ask("GET", "/_ping"), { status: 200 });
 });
 
@@ -157,7 +158,7 @@ test("a stream is sent in chunks as it comes, no faster than it is read, and end
   await wait(200);
   t.true(made < 500, `${made} parts for a client that does not read`);
   socket.destroy();
-  while (!isEnded) await wait(5);
+  await until("the request ends", () => isEnded);
   t.true(made < 500);
 });
 

@@ -117,7 +117,7 @@ test("an entry without its tuples is refused", (t) => {
   t.throws(() => parseConntrackEntry(Buffer.alloc(4)), { instanceOf: NetlinkFormatError });
 });
 
-test("100,000 mutated entries are read or refused as malformed, nothing else", (t) => {
+test("mutated entries are read or refused as malformed, nothing else", (t) => {
   const count = parseMutants({
     samples: fc
       .sample(entry, { numRuns: 50, seed: 3 })

@@ -155,7 +155,7 @@ test("an extended ack's text and offset are parsed, whether or not it echoes the
   }
 });
 
-test("100,000 mutated datagrams are read or refused as malformed, nothing else", (t) => {
+test("mutated datagrams are read or refused as malformed, nothing else", (t) => {
   const writer = new MessageWriter();
   writer.begin(16, 0x605).zeroes(16).attrString(3, "br0");
   const nest = writer.nestBegin(18);

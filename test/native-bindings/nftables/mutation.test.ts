@@ -13,6 +13,7 @@ import {
   parseSet,
   parseTable,
 } from "../../../native-bindings/nftables/object-reader.js";
+import { MUTANTS } from "../../soak.js";
 
 const { cases, dumps } = JSON.parse(
   readFileSync(new URL("../../../../test/data/nftables/captures.json", import.meta.url), "utf8"),
@@ -31,8 +32,7 @@ const PARSERS: Readonly<Record<number, (message: NetlinkMessage) => unknown>> = 
   [nft.NFT_MSG_NEWGEN]: parseGeneration,
 };
 
-test("100,000 mutated messages end in an object or a NetlinkFormatError", (t) => {
-  const MUTANTS = 100_000;
+test("mutated messages end in an object or a NetlinkFormatError", (t) => {
   const random = randomNumbers(0x7f4a7c15);
   let refused = 0;
   for (let round = 0; round < MUTANTS; round++) {

@@ -45,7 +45,7 @@ const PARSERS: readonly (readonly [name: string, samples: readonly Buffer[], par
 ];
 
 for (const [name, samples, parse] of PARSERS) {
-  test(`100,000 mutated ${name} are read or refused as malformed, nothing else`, (t) => {
+  test(`mutated ${name} are read or refused as malformed, nothing else`, (t) => {
     const count = parseMutants({
       samples: [...samples, ...captured],
       parse,

@@ -3,10 +3,11 @@
  * members, and are whole again at the end. `EXPLORE_SEEDS=1-1000` explores more.
  */
 import test from "ava";
+import { rounds } from "../../soak.js";
 import { Explorer } from "./explorer.js";
 
 const STEPS = 8_000;
-const [FIRST, LAST] = (process.env.EXPLORE_SEEDS ?? "1-50").split("-").map(Number) as [number, number];
+const [FIRST, LAST] = (process.env.EXPLORE_SEEDS ?? `1-${rounds(50, 500)}`).split("-").map(Number) as [number, number];
 
 test("the safety properties of figure 3 hold under random faults, and the group makes progress once they end", (t) => {
   const seen = { elections: 0, applied: 0, crashes: 0, snapshots: 0, reads: 0 };

@@ -1,4 +1,6 @@
 /** The compliance suite for log storages. */
+
+import { isDeepStrictEqual } from "node:util";
 import test from "ava";
 import type { LogStorage } from "../../../src/raft/storage/log-storage.js";
 import { SnapshotMissingError } from "../../../src/raft/storage/log-storage.js";
@@ -128,12 +130,13 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
       for (const chunk of chunks) await sink.write(chunk);
       await t.throwsAsync(chunksOf(storage, 5), { instanceOf: SnapshotMissingError });
       await sink.commit();
-      t.deepEqual(await chunksOf(storage, 5), chunks);
+      // AVA takes seconds to compare large buffers.
+      t.true(isDeepStrictEqual(await chunksOf(storage, 5), chunks));
       t.is(storage.stats().snapshotIndex, 5);
       await storage.close();
       const next = await bed.open();
       t.deepEqual((await next.load()).snapshot, snapshotAt(5));
-      t.deepEqual(await chunksOf(next, 5), chunks);
+      t.true(isDeepStrictEqual(await chunksOf(next, 5), chunks));
       await next.close();
     },
   ],

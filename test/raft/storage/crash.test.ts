@@ -1,8 +1,9 @@
 import test from "ava";
+import { rounds } from "../../soak.js";
 import { CrashStory } from "./crash-story.js";
 
 /** More by hand: CRASH_SEEDS=1000-1100. */
-const [FIRST, LAST] = (process.env.CRASH_SEEDS ?? "1-12").split("-").map(Number) as [number, number];
+const [FIRST, LAST] = (process.env.CRASH_SEEDS ?? `1-${rounds(12, 120)}`).split("-").map(Number) as [number, number];
 
 for (let seed = FIRST; seed <= LAST; seed++) {
   test(`seed ${seed}: power fails after every change of the disk in turn, and nothing that was acknowledged is lost`, async (t) => {

@@ -1,6 +1,7 @@
 /** The health of containers, as the engine checks it, and where it does not. */
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../../../scripts/fabric/image.js";
+import { until } from "../../../../scripts/fabric/patience.js";
 import type { HealthMonitor, TaskController } from "../../../../src/agent/runtime/contract.js";
 import { systemClock } from "../../../../src/agent/worker/clock.js";
 import { EngineBed } from "../engine-bed.js";
@@ -66,14 +67,14 @@ check("the image's own check counts; a task that recovers stays, one that does n
   void monitor!.unhealthy.then(() => {
     isUnhealthy = true;
   });
-  while (notYet.length === 0) await systemClock.pause(50);
+  await until("a first check is reported", () => notYet.length > 0);
   t.regex(notYet[0]!, /^task: not healthy yet: the last check ended with 1: cat: can't open '\/good'/);
   run("touch /good");
   await monitor!.healthy;
   run("rm /good");
-  while (failures() === 0) await systemClock.pause(50);
+  await until("a check fails", () => failures() > 0);
   run("touch /good");
-  while (failures() > 0) await systemClock.pause(50);
+  await until("the task recovers", () => failures() === 0);
   t.false(isUnhealthy);
 
   const impatient = await begin(t);

@@ -3,10 +3,10 @@ import { execFile, execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 import { promisify } from "node:util";
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../../../scripts/fabric/image.js";
+import { until } from "../../../../scripts/fabric/patience.js";
 import { TaskError } from "../../../../src/agent/runtime/contract.js";
 import { EngineClient } from "../../../../src/agent/runtime/docker/engine-client.js";
 import { ImageStore } from "../../../../src/agent/runtime/docker/image-store.js";
@@ -135,7 +135,9 @@ check("tasks that want the same image share one pull, and it ends when none want
     t.is(await done, reason);
   }
   // The engine, too, gives up.
-  while (!/Not continuing with pull .* context canceled/.test(readFileSync(bed.engine.logFile, "utf8"))) await wait(50);
+  await until("the engine cancels the pull", () =>
+    /Not continuing with pull .* context canceled/.test(readFileSync(bed.engine.logFile, "utf8")),
+  );
   way.heal();
   const later = executor.controller(bed.task({ image }));
   await later.prepare(never, () => {});

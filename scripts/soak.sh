@@ -7,4 +7,4 @@ cd "$(dirname "$0")/.."
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 bash scripts/setup.sh test
-TEST_SERIES=long LEADER_KILLS="${LEADER_KILLS:-20}" exec node_modules/.bin/ava "$@"
+TEST_SERIES=soak exec node_modules/.bin/ava "$@"

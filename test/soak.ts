@@ -1,0 +1,12 @@
+/** Sizes tests for `npm test`, which has a quarter of an hour, or for `npm run soak`. Files that use this module are listed in ava.config.mjs. */
+
+/** Whether the tests run by `npm run soak`. */
+export const IS_SOAK: boolean = process.env.TEST_SERIES === "soak";
+
+/** Returns how many seeds, kills or rounds a test tries: `few` in `npm test`, `many` in `npm run soak`. */
+export function rounds(few: number, many: number): number {
+  return IS_SOAK ? many : few;
+}
+
+/** The number of damaged messages that each parser is given. The smaller one still has thousands that parse and thousands that do not. */
+export const MUTANTS: number = rounds(20_000, 100_000);
