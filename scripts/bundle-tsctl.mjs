@@ -8,6 +8,7 @@ import { build, transform } from "esbuild";
 const root = resolve(import.meta.dirname, "..");
 const folder = join(root, "build/src/cli");
 const { pack } = await import(pathToFileURL(join(folder, "packed-parts.js")).href);
+const { withoutAliases } = await import(pathToFileURL(join(root, "build/scripts/compat/moved-exports.js")).href);
 
 /**
  * Replaces `import.meta.url`, by which modules find files beside them, with the original URL, since the bundle is in another place. Packages that are
@@ -18,7 +19,7 @@ const ownAddresses = {
   setup({ onLoad }) {
     onLoad({ filter: /[\\/]build[\\/].*\.js$/ }, ({ path }) => {
       const place = JSON.stringify(relative(folder, path));
-      const text = readFileSync(path, "utf8").replaceAll("createRequire(import.meta.url)", "require");
+      const text = withoutAliases(readFileSync(path, "utf8")).replaceAll("createRequire(import.meta.url)", "require");
       return { contents: text.replaceAll("import.meta.url", `__addressOf(${place})`), loader: "js" };
     });
   },
@@ -32,6 +33,14 @@ const noPrograms = {
       /[\\/]commander[\\/]/.test(importer) ? { path: "none", namespace: "no-programs" } : undefined,
     );
     onLoad({ filter: /./, namespace: "no-programs" }, () => ({ contents: "module.exports = {};", loader: "js" }));
+  },
+};
+
+/** An incremental build finds the last build's aliases in the modules, and tsctl has no use for them. */
+const noAliases = {
+  name: "no-aliases",
+  setup({ onLoad }) {
+    onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: withoutAliases(readFileSync(path, "utf8")), loader: "js" }));
   },
 };
 
@@ -70,6 +79,7 @@ await build({
   format: "cjs",
   external: ["./run.js"],
   define: { "import.meta.dirname": "__dirname" },
+  plugins: [noAliases],
 });
 chmodSync(program, 0o755);
 rmSync(join(folder, "tsctl.code"), { force: true });

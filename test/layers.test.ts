@@ -114,6 +114,11 @@ const LAYERS: readonly Layer[] = [
     ],
     reason: "the daemon connects all other parts, and needs no client",
   },
+  {
+    folder: "src/compat",
+    imports: [...KERNEL, "src/api", "src/model", "src/store", "src/agent", "src/manager", "src/client", "src/cli"],
+    reason: "the adapters serve programs written against a release, so no layer lists them",
+  },
 ];
 
 const files = projectFiles().filter((path) => path.endsWith(".ts"));

@@ -2,6 +2,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { readMovedExports } from "../scripts/compat/moved-exports.js";
 import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
 
 const MAX_LINES = 500;
@@ -36,6 +37,10 @@ test("no dead files: every module is imported or started", (t) => {
   const imported = new Set(
     code.filter((path) => path.endsWith(".ts")).flatMap((path) => importsOf(path).map((one) => one.target)),
   );
+  // Adapters are imported by the aliases that the build writes.
+  for (const target of Object.values(readMovedExports(PROJECT)).flatMap((moves) => Object.values(moves))) {
+    if (target.startsWith("src/compat/")) imported.add(target.replace(/#.*/, ".ts"));
+  }
   const texts = files
     .filter((path) => /\.(ts|mjs|sh|json|md)$/.test(path))
     .map((path) => ({ path, text: sourceText(path) }));

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
+import { withoutAliases } from "../compat/moved-exports.js";
 import { JOINED, writeJoinedCopy } from "./joined-copy.js";
 import { NODE_PROGRAM } from "./node-program.js";
 
@@ -57,7 +58,7 @@ async function joinModules(contents: string, resolveDir: string, file: string): 
         name: "own-addresses",
         setup({ onLoad }) {
           onLoad({ filter: /[\\/]build[\\/].*\.js$/ }, ({ path }) => ({
-            contents: readFileSync(path, "utf8")
+            contents: withoutAliases(readFileSync(path, "utf8"))
               .replaceAll(CHILD, (_, child: string) => {
                 children.add(join(dirname(path), child));
                 return JSON.stringify(join(JOINED, child));

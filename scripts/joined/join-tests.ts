@@ -6,6 +6,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { withoutAliases } from "../compat/moved-exports.js";
 import { BUILD, JOINED, KERNEL_TEST, OWN_TEST, TESTS, writeJoinedCopy } from "./joined-copy.js";
 
 /** The generated wire types import gRPC only for its types, so they do not count as using it. */
@@ -21,7 +22,7 @@ const known = new Map<string, readonly string[]>();
 function specifiersOf(module: string): readonly string[] {
   let found = known.get(module);
   if (!found) {
-    found = [...readFileSync(module, "utf8").matchAll(IMPORT)].map((match) => match[1]!);
+    found = [...withoutAliases(readFileSync(module, "utf8")).matchAll(IMPORT)].map((match) => match[1]!);
     known.set(module, found);
   }
   return found;

@@ -2,6 +2,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { readMovedExports } from "../compat/moved-exports.js";
 import { debianChangelog } from "./changelog.js";
 import { moduleLicences } from "./licences.js";
 
@@ -84,11 +85,12 @@ exec "$home/bin/node" ${flags === "" ? "" : `${flags} `}"$home/build/${program}"
 `;
 }
 
-/** Copies compiled modules, except for those whose source was removed. */
+/** Copies compiled modules, except for those whose source was removed and which no release had. */
 function copyBuilt(project: string, part: string, home: string): void {
+  const moved = readMovedExports(project);
   for (const path of filesIn(join(project, "build", part))) {
-    const source = join(project, part, path.replace(/\.js$/, ".ts"));
-    if (!path.endsWith(".js") || !existsSync(source)) continue;
+    const module = join(part, path.replace(/\.js$/, ""));
+    if (!path.endsWith(".js") || !(module in moved || existsSync(join(project, `${module}.ts`)))) continue;
     const text = readFileSync(join(project, "build", part, path), "utf8");
     // Programs are started by their launchers, so the modules need not be executable.
     write(home, join("build", part, path), Buffer.from(text.replace(/^#!.*\n/, "")));
