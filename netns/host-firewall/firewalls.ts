@@ -54,7 +54,7 @@ function iptablesFirewalls(
   if (typeof commands === "string") return [];
   const baseChain = hook.toUpperCase();
   return [...readIptables(commands, "ip", ["filter", "mangle", "security"])]
-    .filter(([, { policies }]) => policies.has(baseChain))
+    .filter(([, { policies }]) => policies?.has(baseChain))
     .map(([table, saved]) => ({
       ...iptablesFirewall(withOurs(saved, bridge), baseChain, (chain) =>
         chain.startsWith(`${DEFAULT_CHAIN_PREFIX}-FILTER-`),

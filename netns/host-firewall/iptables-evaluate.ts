@@ -39,7 +39,7 @@ export function iptablesFirewall(
       [...table.chains].map(([name, rules]) => [name, isLeftOut(name) ? [] : rules.map((words) => rule(name, words))]),
     ),
     baseChain,
-    policy: table.policies.get(baseChain) === "DROP" ? "drop" : "accept",
+    policy: table.policies?.get(baseChain) === "DROP" ? "drop" : "accept",
   };
 }
 

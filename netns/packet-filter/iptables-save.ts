@@ -15,7 +15,7 @@ export interface SavedTable {
   /** The rules of each chain as the words after `-A CHAIN`, including chains without rules. */
   readonly chains: ReadonlyMap<string, readonly (readonly string[])[]>;
   /** The policy of each built-in chain, `ACCEPT` or `DROP`. */
-  readonly policies: ReadonlyMap<string, string>;
+  readonly policies?: ReadonlyMap<string, string>;
 }
 
 export type SavedTables = ReadonlyMap<string, SavedTable>;

@@ -14,7 +14,7 @@ const LOCKED =
   'Swarm is encrypted and needs to be unlocked before it can be used. Please use "tsctl unlock" to unlock it.';
 
 /** Turns the node's state into the error of a command that needs a manager. */
-function noManagerError(info: NodeInfoResponse): CommandError {
+export function noManagerError(info: NodeInfoResponse): CommandError {
   switch (info.state) {
     case LocalNodeState.NODE_INACTIVE:
       return new CommandError(NO_MEMBER);

@@ -56,7 +56,7 @@ export function buildProgram(perform: Perform): Command {
   return program;
 }
 
-function addVersionCommand(program: Command, maker: CommandMaker): void {
+export function addVersionCommand(program: Command, maker: CommandMaker): void {
   maker.leaf(
     program,
     "version",
@@ -80,7 +80,7 @@ function addEventsCommand(program: Command, maker: CommandMaker): void {
   );
 }
 
-function addDoctorCommand(program: Command, maker: CommandMaker): void {
+export function addDoctorCommand(program: Command, maker: CommandMaker): void {
   maker
     .leaf(
       program,

@@ -61,7 +61,7 @@ async function serverVersion(connection: Connection): Promise<ServerVersion> {
 }
 
 /** Returns the version of this package. */
-function clientVersion(): string {
+export function clientVersion(): string {
   const text = readFileSync(new URL("../../../package.json", import.meta.url), "utf8");
   return String((JSON.parse(text) as { version: unknown }).version);
 }

@@ -17,7 +17,7 @@ const GROUP_MODE = 0o660;
 const CLOSE_LIMIT_MS = 1000;
 
 /** Thrown when another daemon listens on the socket or when it cannot be created, with a message of one line. */
-class LocalServerError extends Error {
+export class LocalServerError extends Error {
   override readonly name = "LocalServerError";
 }
 
@@ -37,12 +37,12 @@ export interface LocalService {
  */
 export async function serveLocally(
   path: string,
-  services: readonly LocalService[],
+  services: LocalService | readonly LocalService[],
   owner: ManagerUser | undefined,
   log: Log,
 ): Promise<LocalServer> {
   // The folder may belong to the manager, so a link that it puts in the socket's place is not followed.
-  return serve(path, services, () => owner && lchownSync(path, owner.uid, owner.gid), log);
+  return serve(path, [services].flat(), () => owner && lchownSync(path, owner.uid, owner.gid), log);
 }
 
 /**

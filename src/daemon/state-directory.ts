@@ -17,7 +17,7 @@ import {
 import { join } from "node:path";
 import { tryLock } from "../../native-bindings/libc.js";
 
-class StateDirectoryError extends Error {
+export class StateDirectoryError extends Error {
   override readonly name = "StateDirectoryError";
 }
 

@@ -40,7 +40,7 @@ export const slotKey = (serviceId: string, slot: number) => `${serviceId}/${slot
 export const portKey = ({ publishedPort, protocol }: Pick<PortConfig, "publishedPort" | "protocol">) =>
   `${publishedPort}/${protocol}`;
 /** Returns the slot of a global service's task, which is its node. */
-const nodeSlotKey = (serviceId: string, nodeId: string) => `${serviceId}/${nodeId}`;
+export const nodeSlotKey = (serviceId: string, nodeId: string) => `${serviceId}/${nodeId}`;
 
 const named = (object: {
   readonly spec: { readonly annotations: { readonly name: string } | undefined } | undefined;
@@ -123,7 +123,7 @@ export const UNIQUE_NAMES: ReadonlySet<Kind> = new Set([
 ]);
 
 /** Returns the slot of a task, which is a number in a replicated service and the node in a global one. */
-function taskSlotKey(task: Task): string {
+export function taskSlotKey(task: Task): string {
   return task.slot === 0 ? nodeSlotKey(task.serviceId, task.nodeId) : slotKey(task.serviceId, task.slot);
 }
 

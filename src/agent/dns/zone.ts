@@ -16,7 +16,7 @@ import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
 
 /** Docker uses the same value: a virtual address stays the same for as long as the service exists. */
-const SERVICE_TTL_SECONDS = 600;
+export const SERVICE_TTL_SECONDS = 600;
 /** This is short because tasks come and go, and resolvers in programs cache an answer for this long. */
 export const TASK_TTL_SECONDS = 5;
 

@@ -6,7 +6,7 @@ import type { OutputFile } from "./output-file.js";
 import { type Mark, offsetSince, timeOf } from "./time-marks.js";
 
 /** Longer lines come in pieces: a piece that does not end in a line break continues in the next one. */
-const MAX_LINE_BYTES = 16 * 1024;
+export const MAX_LINE_BYTES = 16 * 1024;
 const CHUNK_BYTES = 32 * 1024;
 const SEARCH_BYTES = 64 * 1024;
 const LINE_BREAK = 10;

@@ -178,7 +178,7 @@ function overlayPort({ nodeId }: DataPlaneOptions): OverlayPort {
  * destination of its first packet: one that began before its port was published, or when the port belonged to another service, would keep
  * its old path for as long as its sender continues.
  */
-function forgetUdpFlows(destinationPorts: ReadonlySet<number>): void {
+export function forgetUdpFlows(destinationPorts: ReadonlySet<number>): void {
   using socket = ConntrackSocket.open();
   socket.deleteMatching(
     ({ original }) =>

@@ -87,7 +87,7 @@ export function nodeWanted(state: NodeNetworkState, rows: RowTable): NodeWanted 
 }
 
 /** Returns the networks that have an interface on this node. */
-function usedNetworks(state: NodeNetworkState): ReadonlySet<NetworkFacts> {
+export function usedNetworks(state: NodeNetworkState): ReadonlySet<NetworkFacts> {
   const used = new Set<NetworkFacts>();
   const add = (id: string) => {
     const facts = state.networks.get(id);
@@ -134,7 +134,7 @@ function narrowestPath(networkId: string, { nodeId, underlayMtu }: NodeNetworkSt
 }
 
 /** Returns the endpoints of a network on other nodes. @param hasIpv6 whether to include the IPv6 addresses */
-function remoteEndpoints(
+export function remoteEndpoints(
   networkId: string,
   nodeId: string,
   rows: RowTable,
@@ -180,7 +180,7 @@ export function ingressAttachment(task: LocalTask, networks: ReadonlyMap<string,
   return undefined;
 }
 
-function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
+export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
   const gatewayPrefix = hasWayOut(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
   const names = interfaceNames(task.attachments.length, gatewayPrefix !== undefined);
   const ingress = ingressAttachment(task, state.networks);

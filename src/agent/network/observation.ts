@@ -177,6 +177,6 @@ function concerns(one: ObservedItem, request: ObserveRequest, plane: DataPlane):
   return task?.attachments.some((attachment) => attachment.networkId === request.networkId) ?? false;
 }
 
-function placeName(plane: DataPlane, sandboxId: string): string {
+export function placeName(plane: DataPlane, sandboxId: string): string {
   return plane.wanted.tasks.get(sandboxId)?.name ?? sandboxId;
 }

@@ -5,7 +5,7 @@ import { RESOLVER_ADDRESS } from "../dns/port.js";
 import type { ResolverConfig } from "../dns/resolv-conf.js";
 
 /** Returns the text of resolv.conf. @param host the host's settings, which apply where the service has none */
-export function resolvConf(task: Task, host: ResolverConfig): string {
+export function resolvConf(task: Task, host: ResolverConfig = { search: [], options: [] }): string {
   const { dns } = readWorkload(task.spec).settings;
   // A single "." says that nothing is to be appended to names.
   const search = (dns.search.length > 0 ? dns.search : host.search).filter((domain) => domain !== ".");

@@ -28,7 +28,7 @@ export function destinations(endpoints: Iterable<Endpoint>): readonly Destinatio
 }
 
 /** Returns the same with IPv6 addresses, without the backends that have none. */
-function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
+export function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
   return [...endpoints]
     .filter((endpoint) => isDestination(endpoint) && isIpv6(endpoint.address6))
     .map((endpoint) => ({ address: endpoint.address6, weight: weightOf(endpoint) }))

@@ -98,6 +98,11 @@ export class Managers {
     this.#endRenewals();
     this.#channels.close();
   }
+
+  /** @deprecated Use {@link ofSession}. */
+  logBroker(): BrokerConnection {
+    return this.ofSession();
+  }
 }
 
 function isReady(channel: Channel): boolean {

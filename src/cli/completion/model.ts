@@ -108,7 +108,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Returns the words that a flag or an argument accepts. @param name the name of a flag, `--format`, or of an argument, `role` */
-function wordsOf(name: string): readonly string[] | undefined {
+export function wordsOf(name: string): readonly string[] | undefined {
   return WORDS[name];
 }
 

@@ -49,7 +49,7 @@ export function jsonLine(message: LogMessage, origin: LineOrigin): string {
 }
 
 /** Formats a time as RFC 3339 in UTC, with nanoseconds. */
-function timeText(time: Timestamp | undefined): string {
+export function timeText(time: Timestamp | undefined): string {
   const { seconds = 0, nanos = 0 } = time ?? {};
   return `${new Date(seconds * 1000).toISOString().slice(0, 19)}.${String(nanos).padStart(9, "0")}Z`;
 }

@@ -62,7 +62,7 @@ async function find(invocation: Invocation, image: string, edit: ImageEdit): Pro
 }
 
 /** Looks up the secrets and configs that flags name. @throws CommandError when one is unknown */
-async function filesOf(
+export async function filesOf(
   connection: Connection,
   secrets: readonly FileFlag[],
   configs: readonly FileFlag[],
@@ -90,7 +90,7 @@ async function filesOf(
 }
 
 /** Looks up the networks that flags name. @throws CommandError when one is unknown, UsageError when one is named twice */
-async function attachmentsOf(
+export async function attachmentsOf(
   connection: Connection,
   networks: readonly NetworkFlag[],
   flag: string,

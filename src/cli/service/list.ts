@@ -132,10 +132,10 @@ async function countTasks(connection: Connection, services: readonly Service[]):
 
 export type Counts = Pick<ServiceStatus, "runningTasks" | "desiredTasks" | "completedTasks">;
 
-const NO_COUNTS: Counts = { runningTasks: 0, desiredTasks: 0, completedTasks: 0 };
+export const NO_COUNTS: Counts = { runningTasks: 0, desiredTasks: 0, completedTasks: 0 };
 
 /** Describes how many tasks run, in the words of `docker service ls`: `3/3`, `1/3 (0/3 completed)`, `2/2 (max 1 per node)`. */
-function replicasText({ spec }: Service, counts: Counts): string {
+export function replicasText({ spec }: Service, counts: Counts): string {
   const { runningTasks, desiredTasks, completedTasks } = counts;
   const running = `${runningTasks}/${desiredTasks}`;
   switch (spec?.mode?.$case) {

@@ -143,7 +143,7 @@ const PLAIN: ReadonlySet<string> = new Set(["", "created", "started", "waits for
  * Returns why a task is not where it shall be: its error; why it was evicted from its node; else what it waits for while it has no node. Empty when
  * there is no problem.
  */
-function taskTrouble({ status, annotations, desiredState }: Task): string {
+export function taskTrouble({ status, annotations, desiredState }: Task): string {
   const state = status?.state ?? TaskState.NEW;
   if (status?.err) return status.err;
   const evicted = annotations?.labels[EVICTED_LABEL];

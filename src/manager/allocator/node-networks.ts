@@ -96,4 +96,14 @@ export class NodeNetworks {
     }
     return isLast ? [place.nodeId] : NONE;
   }
+
+  /** @deprecated Use {@link handleNode}. */
+  seeNode(node: Node, read: Pick<StoreReader, "find">): boolean {
+    return this.handleNode(node, read);
+  }
+
+  /** @deprecated Use {@link handleTask}. */
+  seeTask(task: Task): readonly string[] {
+    return this.handleTask(task);
+  }
 }

@@ -2,8 +2,8 @@
 import { AllocationError } from "./allocation-error.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
-const FIRST_VNI = 4096;
-const LAST_VNI = 2 ** 24 - 1;
+export const FIRST_VNI = 4096;
+export const LAST_VNI = 2 ** 24 - 1;
 
 export class VxlanIds {
   readonly #taken = new SparseBitmap(LAST_VNI + 1);

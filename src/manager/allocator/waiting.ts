@@ -55,4 +55,9 @@ export class Waiting {
   *waitingFor(kind: Blocker["kind"], id: string): Iterable<string> {
     yield* this.#byBlocker.get(kind)?.get(id) ?? [];
   }
+
+  /** @deprecated Use {@link blockers}. */
+  hindrances(kind: Blocker["kind"]): Iterable<string> {
+    return this.blockers(kind);
+  }
 }

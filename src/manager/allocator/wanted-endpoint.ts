@@ -25,7 +25,7 @@ export function taskNetworkIds(service: Service, ingressId: string | undefined):
 export function virtualIpNetworkIds(
   service: Service,
   ingressId: string | undefined,
-  localIds: ReadonlySet<string>,
+  localIds: ReadonlySet<string> = new Set(),
 ): readonly string[] {
   const mode = service.spec?.endpoint?.mode ?? Mode.VIP;
   return mode === Mode.VIP ? taskNetworkIds(service, ingressId).filter((id) => !localIds.has(id)) : [];
@@ -35,7 +35,7 @@ export function virtualIpNetworkIds(
 export function isEndpointComplete(
   service: Service,
   ingressId: string | undefined,
-  localIds: ReadonlySet<string>,
+  localIds: ReadonlySet<string> = new Set(),
 ): boolean {
   const { endpoint } = service;
   if (!endpoint || (publishesOnIngress(service) && ingressId === undefined)) return false;

@@ -174,6 +174,11 @@ export class AssignmentFeed {
     this.#sequence++;
     return { type, appliesTo, resultsIn: String(this.#sequence), changes };
   }
+
+  /** @deprecated Use {@link hasUpdates}. */
+  get hasNews(): boolean {
+    return this.hasUpdates;
+  }
 }
 
 function give(object: Task): FeedChange {

@@ -33,7 +33,7 @@ export interface DispatcherOptions {
   /** The id of the node that this manager runs on. */
   readonly managerNodeId: string;
   /** Returns the address at which other nodes reach this manager at present, for example "10.0.0.1:4242". */
-  readonly managerAddress: () => string;
+  readonly managerAddress: string | (() => string);
 }
 
 /** An arrival is a node's request for a session that has not been established yet. */
@@ -74,10 +74,10 @@ export class Dispatcher {
   #patience: (() => void) | undefined;
 
   constructor(options: DispatcherOptions) {
-    const { store, clock, random, managerNodeId, managerAddress } = options;
+    const { store, clock, random, managerNodeId } = options;
     this.#options = options;
     this.#rounds = new FlushRounds(store.turns, (agentSession) => agentSession.flush());
-    this.#updates = new SessionUpdates(() => ({ peer: { nodeId: managerNodeId, addr: managerAddress() }, weight: 1 }));
+    this.#updates = new SessionUpdates(() => ({ peer: { nodeId: managerNodeId, addr: this.#address() }, weight: 1 }));
     this.#sessions = new NodeSessions(
       clock,
       random,
@@ -163,10 +163,10 @@ export class Dispatcher {
     isOpen: () => boolean,
     instance = "",
   ): Promise<AgentSession | undefined> {
-    const { store, identity, managerAddress } = this.#options;
+    const { store, identity } = this.#options;
     const caller = identity.identify(context);
     const { nodeId } = caller;
-    const origin = { instance, address: store.view((read) => addressOf(caller, read, managerAddress())) };
+    const origin = { instance, address: store.view((read) => addressOf(caller, read, this.#address())) };
     const arriving = { isHeld: false, isOvertaken: false };
     const others = this.#arriving.get(nodeId);
     if (others) others.add(arriving);
@@ -298,5 +298,15 @@ export class Dispatcher {
   #noteTask(nodeId: string, id: string, task: Parameters<AgentSession["noteTask"]>[1]): void {
     const agentSession = this.#agentSessions.get(nodeId);
     if (agentSession?.noteTask(id, task)) this.#rounds.note(agentSession);
+  }
+
+  #address(): string {
+    const { managerAddress } = this.#options;
+    return typeof managerAddress === "string" ? managerAddress : managerAddress();
+  }
+
+  /** @deprecated Use {@link agentSessionOf}. */
+  seatOf(context: CallContext, sessionId: string): AgentSession {
+    return this.agentSessionOf(context, sessionId);
   }
 }

@@ -159,6 +159,11 @@ export class NodeSessions {
     }
     this.#deadlineTimer.set(this.#deadlines.nextMs);
   }
+
+  /** @deprecated Use {@link held}. */
+  nodeIds(): Iterable<string> {
+    return this.#sessions.keys();
+  }
 }
 
 function tell(session: Entry, error: Error): void {

@@ -36,7 +36,7 @@ const FLUSH_DELAY_MS = 3;
 const TAKEOVER_PATIENCE_MS = 15_000;
 
 /** Combines what happens within a few milliseconds into one action. It only paces I/O: no decision depends on it. */
-class Coalescer {
+export class Coalescer {
   readonly #delayMs: number;
   readonly #action: () => void;
   #timer: NodeJS.Timeout | undefined;

@@ -21,7 +21,7 @@ export function spreadLabels(preferences: readonly PlacementPreference[]): reado
 }
 
 /** The value of a label on a node; "" for a node without the label. */
-function spreadValue({ source, label }: SpreadLabel, node: Node): string {
+export function spreadValue({ source, label }: SpreadLabel, node: Node): string {
   const labels = source === "node" ? node.spec?.annotations?.labels : node.description?.engine?.labels;
   return labels?.[label] ?? "";
 }

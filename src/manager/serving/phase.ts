@@ -11,7 +11,7 @@ export type Phase =
   | "removed"
   | "stopping";
 
-const LOCKED_TEXT =
+export const LOCKED_TEXT =
   'Swarm is encrypted and needs to be unlocked before it can be used. Please use "tsctl unlock" to unlock it.';
 
 const REFUSALS: Readonly<Record<Exclude<Phase, "running">, StatusError>> = {

@@ -152,4 +152,9 @@ export class RaftCore implements RaftMachine {
   get logBytes(): number {
     return this.#raft.log.bytes;
   }
+
+  /** @deprecated Use {@link hasPendingCommit}. */
+  get hasCommitNews(): boolean {
+    return this.hasPendingCommit;
+  }
 }

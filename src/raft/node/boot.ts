@@ -148,11 +148,11 @@ async function force<Local>(
   };
 }
 
-function encodeIdentity({ id, members, removed }: Identity): Uint8Array {
+export function encodeIdentity({ id, members, removed }: Identity): Uint8Array {
   return JoinResponse.encode({ raftId: id, members, removedMembers: removed }).finish();
 }
 
-function decodeIdentity(bytes: Uint8Array): Identity {
+export function decodeIdentity(bytes: Uint8Array): Identity {
   const { raftId, members, removedMembers } = JoinResponse.decode(bytes);
   return { id: raftId, members, removed: removedMembers };
 }

@@ -17,7 +17,14 @@ export class Ticker {
   #missed = 0;
 
   /** @param failed called with the error that a tick has thrown */
-  constructor(clock: Clock, tickMs: number, tick: () => void, failed: (error: unknown) => void) {
+  constructor(
+    clock: Clock,
+    tickMs: number,
+    tick: () => void,
+    failed = (error: unknown): void => {
+      throw error;
+    },
+  ) {
     this.#clock = clock;
     this.#tickMs = tickMs;
     this.#tick = tick;

@@ -97,7 +97,7 @@ export async function recoverLog(
 }
 
 /** Returns the segments among the files, in sequence. @throws LogDamagedError when two have the same sequence number */
-function segmentsAmong(names: readonly string[]): Named[] {
+export function segmentsAmong(names: readonly string[]): Named[] {
   const all = names
     .flatMap((name) => {
       const parsed = parseSegmentName(name);

@@ -2,7 +2,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 
 export const TAG_BYTES = 16;
-const NONCE_BYTES = 12;
+export const NONCE_BYTES = 12;
 export const SALT_BYTES = 16;
 
 const ALGORITHM = "aes-256-gcm";

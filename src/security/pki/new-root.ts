@@ -11,7 +11,7 @@ import { maySignCertificates } from "./read-extensions.js";
 import { AlgorithmError, readPublicKey } from "./signature-algorithm.js";
 
 /** The shortest time that a new root must be valid for. */
-const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
+export const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
 
 export interface NewRoot {
   readonly certificatePem: string;

@@ -19,7 +19,7 @@ import { maySignCertificates } from "./read-extensions.js";
 import { BACKDATE_MS, signCertificate } from "./sign-certificate.js";
 
 /** A root is valid for 20 years, as SwarmKit's are. */
-const ROOT_VALIDITY_MS = 630_720_000_000;
+export const ROOT_VALIDITY_MS = 630_720_000_000;
 
 /** Makes a cluster's root with a new key on P-256, valid from an hour ago. @param nowMs the current time in milliseconds since 1970 */
 export function makeRootCa(nowMs: number, subject: NameParts = { commonName: CA_NAME }): CertifiedKey {

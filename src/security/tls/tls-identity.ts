@@ -14,7 +14,7 @@ import { type ClientSide, VerifyingCredentials } from "./client-credentials.js";
 import { TicketCache } from "./ticket-cache.js";
 
 /** TLS 1.2 is what SwarmKit's nodes may still offer. */
-const MIN_VERSION = "TLSv1.2";
+export const MIN_VERSION = "TLSv1.2";
 
 interface Version {
   readonly certificate: NodeCertificate;

@@ -32,7 +32,7 @@ export interface ListenerTimes {
   readonly ticketMs: number;
 }
 
-const DEFAULT_LISTENER_TIMES: ListenerTimes = { handshakeMs: 10_000, anonymousMs: 60_000, ticketMs: 3_600_000 };
+export const DEFAULT_LISTENER_TIMES: ListenerTimes = { handshakeMs: 10_000, anonymousMs: 60_000, ticketMs: 3_600_000 };
 
 /** The reason why a connection was rejected. */
 export type Refusal = Limit | "handshake" | "handshakeTimeout" | "certificate" | "protocol" | "noIdentity";

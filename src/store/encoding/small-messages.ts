@@ -39,7 +39,7 @@ export function readMeta(reader: MessageReader): Meta {
 
 let lastVersion: Version = Object.freeze({ index: 0 });
 
-function readVersion(reader: MessageReader): Version {
+export function readVersion(reader: MessageReader): Version {
   const end = reader.endOfMessage();
   let index = 0;
   while (reader.pos < end) {

@@ -104,9 +104,9 @@ export class Supervision {
    * @param whenDead removes what else belongs to the task. It runs before the files are removed, because they tell another agent process
    *   that there is something to remove
    */
-  async remove(whenDead: () => Promise<void>): Promise<void> {
+  async remove(whenDead?: () => Promise<void>): Promise<void> {
     await this.kill();
-    await whenDead();
+    await whenDead?.();
     this.release();
     if (this.files.unit()) await this.#starter.stopUnit(this.files.unit()![0]);
     await removeCgroups(this.hierarchies, this.place, this.label);

@@ -15,7 +15,7 @@ const RENEWED_BY = 0.8;
 const PATIENCE = 0.05;
 
 /** Returns the folder with the agent's certificate. */
-function agentCertificates(world: SecurityWorld): string | undefined {
+export function agentCertificates(world: SecurityWorld): string | undefined {
   return folderIn(world, "certificates");
 }
 

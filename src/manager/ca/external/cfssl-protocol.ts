@@ -13,7 +13,7 @@ export class AuthorityError extends Error {
 }
 
 /** The profile of the authority's configuration with which it signs the certificates of CAs. */
-const CROSS_SIGN_PROFILE = "CA";
+export const CROSS_SIGN_PROFILE = "CA";
 const MAX_CITED = 300;
 
 export function leafRequest({ csrPem, nodeId, role }: SigningRequest, clusterId: string): string {
