@@ -6,7 +6,7 @@ import type { OutputFile } from "./output-file.js";
 import { type Mark, offsetSince, timeOf } from "./time-marks.js";
 
 /** The length at which lines are split, as in Docker's logs. A piece that does not end in a line break continues in the next one. */
-const MAX_LINE_BYTES = 16 * 1024;
+export const MAX_LINE_BYTES = 16 * 1024;
 /** The size of one read. It holds two lines of the maximum length, and bounds the memory of each open reader. */
 const CHUNK_BYTES = 32 * 1024;
 /** The block size for scanning backwards for line breaks, large enough for a typical `--tail` to need a single read. */

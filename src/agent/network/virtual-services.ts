@@ -28,7 +28,7 @@ export function destinations(endpoints: Iterable<Endpoint>): readonly Destinatio
 }
 
 /** Returns the IPv6 backends in the order of their addresses; endpoints without an IPv6 address are left out. */
-function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
+export function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
   return [...endpoints]
     .filter((endpoint) => isDestination(endpoint) && isIpv6(endpoint.address6))
     .map((endpoint) => ({ address: endpoint.address6, weight: weightOf(endpoint) }))

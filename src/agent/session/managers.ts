@@ -99,6 +99,11 @@ export class Managers {
     this.#unsubscribe();
     this.#channels.close();
   }
+
+  /** @deprecated Use {@link ofSession}. */
+  logBroker(): BrokerConnection {
+    return this.ofSession();
+  }
 }
 
 function isReady(channel: Channel): boolean {

@@ -3,8 +3,8 @@ import { AllocationError } from "./allocation-error.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
 /** The range of VXLAN ids that Docker's overlay driver allocates from. An id has 24 bits (RFC 7348). */
-const FIRST_VNI = 4096;
-const LAST_VNI = 2 ** 24 - 1;
+export const FIRST_VNI = 4096;
+export const LAST_VNI = 2 ** 24 - 1;
 
 export class VxlanIds {
   readonly #taken = new SparseBitmap(LAST_VNI + 1);

@@ -3,7 +3,7 @@ import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 
 /** The full 128-bit tag and, below, the 96-bit nonce that NIST SP 800-38D recommends for GCM. */
 export const TAG_BYTES = 16;
-const NONCE_BYTES = 12;
+export const NONCE_BYTES = 12;
 /** With 128 random bits of salt, the chance that two files get the same derived key is negligible. */
 export const SALT_BYTES = 16;
 

@@ -14,7 +14,7 @@ import { AlgorithmError, readPublicKey } from "./signature-algorithm.js";
  * The shortest time that a new root must be valid for. A year covers several lifetimes of node certificates (90 days by default), which cannot
  * outlive their root.
  */
-const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
+export const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
 
 export interface NewRoot {
   readonly certificatePem: string;

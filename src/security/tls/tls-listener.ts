@@ -36,7 +36,7 @@ export interface ListenerTimes {
  * A handshake has time to wait in the admission queue, and an anonymous client to join, while idle clients soon release their quota. The lifetime
  * of tickets trades cheap reconnects against how long a verified chain is relied on.
  */
-const DEFAULT_LISTENER_TIMES: ListenerTimes = { handshakeMs: 10_000, anonymousMs: 60_000, ticketMs: 3_600_000 };
+export const DEFAULT_LISTENER_TIMES: ListenerTimes = { handshakeMs: 10_000, anonymousMs: 60_000, ticketMs: 3_600_000 };
 
 /** The reason why a connection was rejected. */
 export type Refusal = Limit | "handshake" | "handshakeTimeout" | "certificate" | "protocol" | "noIdentity";

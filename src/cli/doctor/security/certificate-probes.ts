@@ -15,7 +15,7 @@ const RENEWED_BY = 0.8;
 const RENEWAL_GRACE = 0.05;
 
 /** Returns the folder with the agent's certificate. */
-function agentCertificates(context: SecurityWorld): string | undefined {
+export function agentCertificates(context: SecurityWorld): string | undefined {
   return folderIn(context, "certificates");
 }
 

@@ -13,7 +13,7 @@ export class AuthorityError extends Error {
 }
 
 /** The profile of the authority's configuration with which it signs the certificates of CAs. */
-const CROSS_SIGN_PROFILE = "CA";
+export const CROSS_SIGN_PROFILE = "CA";
 /** How many characters of an external CA's error are quoted: enough for the reason, and short enough for a log line. */
 const MAX_QUOTED_LENGTH = 300;
 
