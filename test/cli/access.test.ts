@@ -54,7 +54,7 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
   t.is((await tsctl(peer, "exec", "web", "ls")).stderr, "tsctl: service web has no running task\n");
 });
 
-test("a command has a terminal where there is one at both ends, and what is meant for it", (t) => {
+test("exec allocates a TTY when stdin and stdout are terminals, and decides whether to forward input", (t) => {
   const ends = (flags: Record<string, boolean>, input: boolean, output: boolean) => {
     const terminal = { input: { isTerminal: input }, isOutputScreen: output } as Parameters<typeof readEnds>[1];
     const { isTerminal, hasInput } = readEnds(new FlagReader(flags), terminal);
@@ -72,7 +72,7 @@ test("a command has a terminal where there is one at both ends, and what is mean
   });
 });
 
-test("rates come from two looks at the counters", (t) => {
+test("usage rates are computed from two samples", (t) => {
   const task = taskOf(processService("web"), 1);
   const row = (more: Partial<TaskUsageRow>) => TaskUsageRow.fromPartial({ taskId: task.id, ...more });
   const nodes = { nodeOf: () => "host1", nodeStateOf: () => "" };
@@ -88,7 +88,7 @@ test("rates come from two looks at the counters", (t) => {
   t.deepEqual(cells(lost).slice(2), ["-", "-", "-", "-"]);
 });
 
-test("task stats asks each node once, and says what it cannot tell", async (t) => {
+test("task stats calls each node once, and reports missing samples", async (t) => {
   const { peer } = t.context;
   let looks = 0;
   peer.overrides.set("usage", ({ nodeId, taskIds }: { nodeId: string; taskIds: string[] }) => ({

@@ -172,7 +172,7 @@ test("a rotation is followed to its end", async (t) => {
   });
 });
 
-test("a rotation to a root of one's own, not waited for", async (t) => {
+test("a detached rotation to a root that the user supplies", async (t) => {
   const { peer, directory } = t.context;
   const [certificate, key] = [join(directory, "ca.crt"), join(directory, "ca.key")];
   writeFileSync(certificate, NEW.certificatePem);
@@ -237,7 +237,7 @@ test("--ca-cert and --ca-key need each other, and are PEM files; what they hold 
   t.is(stderr, `tsctl: --ca-key: ${secret} is not a PEM file\n`);
 });
 
-test("the present root breaks a rotation off, without its key, and nobody is waited for", async (t) => {
+test("rotating to the current root cancels a rotation, without its key and without waiting", async (t) => {
   const { peer, directory } = t.context;
   const certificate = join(directory, "present.crt");
   writeFileSync(certificate, OLD.certificatePem);

@@ -149,7 +149,7 @@ test("inspect prints a page, or protobuf's JSON", async (t) => {
   );
 });
 
-test("what is found is shown, and what is not is said", async (t) => {
+test("objects that exist are shown, and missing ones are reported", async (t) => {
   const { status, stdout, stderr } = await tsctl(
     t.context.peer,
     "node",
@@ -181,7 +181,7 @@ test("service create sends what was asked, with ids of networks, and waits", asy
   t.deepEqual(spec.task?.networks[0]?.aliases, ["x"]);
 });
 
-test("a port in host mode that leads nowhere is said, and one that does is not", async (t) => {
+test("only a host-mode port that reaches no task causes a warning", async (t) => {
   const { peer } = t.context;
   const publish = (mode: string, ...more: string[]) =>
     tsctl(

@@ -63,7 +63,7 @@ for (const [words, offered] of TYPED) {
   });
 }
 
-test("bash: names of services to scale end with the sign; files are offered where a path is wanted", (t) => {
+test("bash: service names for scale end with =, and files are offered for paths", (t) => {
   const reply = (typed: string, at: number) =>
     bash(`COMP_WORDS=(tsctl ${typed}); COMP_CWORD=${at}; _tsctl; printf '%s\\n' "\${COMPREPLY[@]}"`).trim();
   t.is(reply("service scale al", 3), "alpha=");
@@ -71,7 +71,7 @@ test("bash: names of services to scale end with the sign; files are offered wher
   t.is(reply("node ls --format = j", 5), "json");
 });
 
-test("bash: the socket that was typed is the one that names are asked at", (t) => {
+test("bash: names are looked up at the socket on the command line", (t) => {
   const text = bash(
     'exec 3>&1; tsctl() { echo "$*" >&3; }; COMP_WORDS=(tsctl -s /run/x.sock node inspect ""); COMP_CWORD=5; _tsctl',
   );

@@ -25,7 +25,7 @@ const create = (flags: Flags, args: string[] = []) => containerOf(draft(flags, a
 const change = (from: ServiceSpec, flags: Flags, args: string[] = []) => readServiceUpdate(flags, args, {}).apply(from);
 const plain = emptyContainer();
 
-test("an image is said by --image, or by the runtime; what follows are its arguments", (t) => {
+test("the image comes from --image or follows --runtime container, and the remaining words are its arguments", (t) => {
   const expected = { ...plain, image: "nginx:1.27", args: ["-g", "daemon off;"] };
   t.deepEqual(create({ image: "nginx:1.27" }, expected.args as string[]), expected);
   t.deepEqual(create({ image: undefined, runtime: "container" }, ["nginx:1.27", ...expected.args]), expected);
@@ -101,7 +101,7 @@ test("security options change what they name", (t) => {
   t.is(containerOf(change(other, { securityOpt: ["seccomp=default", "label=default"] })).privileges, undefined);
 });
 
-test("an update takes back what was given", (t) => {
+test("an update removes container settings that create has set", (t) => {
   const begun = draft({
     containerLabel: ["a=1"],
     sysctl: ["net.a=1"],
@@ -134,7 +134,7 @@ test("log drivers", (t) => {
   t.deepEqual(driver(change(begun, { replicas: "2" })), driver(begun));
 });
 
-test("the image that was found takes its platforms along, unless somebody has chosen them", (t) => {
+test("a resolved image sets the platforms, unless --platform has chosen them", (t) => {
   const amd64 = { os: "linux", architecture: "amd64" };
   const arm64 = { os: "linux", architecture: "arm64" };
   const of = (image: string, registryAuth?: string) => ({ image: { image, platforms: [amd64, arm64], registryAuth } });
@@ -255,7 +255,7 @@ test("a process is refused what only containers have, each with its reason", (t)
   t.false(asksForChange({ resolveImage: false }, []), "it changes nothing by itself");
 });
 
-test("Docker's habits get the line to type", (t) => {
+test("a misplaced image is rejected with the corrected command line", (t) => {
   const refuse =
     (typed: string[], args: string[], flags: Flags = {}) =>
     () =>

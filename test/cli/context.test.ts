@@ -15,7 +15,7 @@ function person(t: ExecutionContext) {
   return { folder, file: join(folder, "contexts.json"), tsctl };
 }
 
-test("made, listed, used and forgotten; what says where to go otherwise wins", async (t) => {
+test("contexts are created, listed, used and removed, and an explicit target overrides them", async (t) => {
   const { folder, tsctl } = person(t);
   const socket = join(folder, "there.sock");
   t.regex((await tsctl(["context", "create", "there", "-s", socket])).text, /^there\n/);
@@ -55,7 +55,7 @@ for (const [title, args, expected] of [
   });
 }
 
-test("a file of something else is named, and stays as it is; so is a certificate that is none", async (t) => {
+test("an invalid contexts file is reported and left unchanged, and an invalid certificate is reported", async (t) => {
   const { folder, file, tsctl } = person(t);
   for (const text of ["", "{", "[]", '{"contexts":{"a":1}}']) {
     writeFileSync(file, text);

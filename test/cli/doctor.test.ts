@@ -54,7 +54,7 @@ for (const [title, checks, usable, text] of rows) {
   });
 }
 
-test("what stands in the way is what nothing else can do", (t) => {
+test("a missing feature blocks a host only when it has no alternative", (t) => {
   const names = (checks: readonly Check[]) => obstacles(checks).map(({ name }) => name);
   t.deepEqual(names(whole), []);
   t.deepEqual(names(without("nf_tables")), ["nf_tables", "ipvs"]);
@@ -118,7 +118,7 @@ asRoot("doctor finds the daemon, and prints a table", async (t) => {
   }
 });
 
-test("a table of connections that is nearly full is told, with the command that enlarges it", (t) => {
+test("a nearly full conntrack table is reported, with the command that enlarges it", (t) => {
   t.deepEqual(fullTable({ used: 100, limit: 1000 }), []);
   t.deepEqual(fullTable(undefined), []);
   t.like(fullTable({ used: 950, limit: 1000 })[0], { remedy: "sysctl -w net.netfilter.nf_conntrack_max=2000" });

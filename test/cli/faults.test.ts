@@ -91,7 +91,7 @@ for (const [args, message] of wrongUsage) {
   });
 }
 
-test("help is no error, a group alone is", async (t) => {
+test("help succeeds, but a group without a subcommand is a usage error", async (t) => {
   for (const args of [[], ["--help"], ["service", "create", "--help"], ["help", "service"]]) {
     const { status: code, stdout, stderr } = await tsctl(undefined, ...args);
     t.deepEqual([code, stderr], [0, ""]);
@@ -201,7 +201,7 @@ test("an unknown network keeps a service from being made", async (t) => {
   t.deepEqual(t.context.peer.requests("createService"), []);
 });
 
-test("a service that others change all the time is given up", async (t) => {
+test("an update gives up after repeated version conflicts", async (t) => {
   t.context.peer.overrides.set("updateService", () => {
     throw new Refusal(status.UNKNOWN, "update out of sequence");
   });
@@ -210,7 +210,7 @@ test("a service that others change all the time is given up", async (t) => {
   t.is(outcome.stderr, "tsctl: service web is changed by others all the time: gave up after 10 tries\n");
 });
 
-test("a reason why tasks do not start is told, and Ctrl-C leaves the service", async (t) => {
+test("the reason why tasks do not start is shown, and Ctrl-C keeps the service", async (t) => {
   const { peer } = t.context;
   const stuck = taskOf(processService("web"), 1, TaskState.PENDING, {
     nodeId: "",
@@ -259,7 +259,7 @@ test("version succeeds without a daemon and says why there is none", async (t) =
   t.regex(outcome.stderr, /^tsctl: Cannot connect to the tswarm daemon at/);
 });
 
-test("a reader that goes away ends tsctl in silence", (t) => {
+test("tsctl exits silently when its output pipe is closed", (t) => {
   const text = execFileSync(
     "sh",
     [

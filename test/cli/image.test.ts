@@ -53,7 +53,7 @@ test("an image is pinned by its digest and goes where it can run, at create and 
   t.regex(stdout, new RegExp(`Runtime: +container\\n +Image: +${image}:1\\n +Command: +-v\\n`));
 });
 
-test("what docker login has left goes to the registry, and to the nodes only when somebody says so", async (t) => {
+test("docker login credentials go to the registry, and to nodes only with --with-registry-auth", async (t) => {
   const registry = await RegistryBed.start("password");
   const folder = mkdtempSync(join(tmpdir(), "tswarm-docker-config-"));
   t.teardown(() => {
@@ -91,7 +91,7 @@ test("what docker login has left goes to the registry, and to the nodes only whe
   t.regex(stranger.stderr, /\(127\.0\.0\.1:\d+: authentication required\)\n$/);
 });
 
-test("a registry that is away is a warning in Docker's words", async (t) => {
+test("an unreachable registry causes Docker's warning", async (t) => {
   const { status, stderr } = await run(t, {}, "create", "-d", "--name", "a", "--image", "127.0.0.1:1/app");
   t.is(status, 0);
   t.is(
@@ -104,7 +104,7 @@ test("a registry that is away is a warning in Docker's words", async (t) => {
   t.is(newest(t).container.image, "127.0.0.1:1/app:latest");
 });
 
-test("Docker's line is refused at once, with the one to type", async (t) => {
+test("an image given as in docker service create is rejected, with the corrected command line", async (t) => {
   const { status, stderr } = await run(t, {}, "create", "-p", "80:80", "nginx:1.27", "nginx", "-g", "daemon off;");
   t.is(status, 2);
   t.is(

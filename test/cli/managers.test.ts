@@ -58,7 +58,7 @@ test("promote and demote say what they did, in Docker's words", async (t) => {
   ]);
 });
 
-test("the manager that answers is demoted last: it ends with that", async (t) => {
+test("the connected manager is demoted last, since demotion stops it", async (t) => {
   const { peer } = t.context;
   peer.nodes = peer.nodes.map((node) => ({ ...node, spec: { ...node.spec!, desiredRole: NodeRole.MANAGER } }));
   peer.manager = { nodeId: HOST1.id };
@@ -99,7 +99,7 @@ test("several nodes are changed at once", async (t) => {
   t.deepEqual(outcome, { status: 1, stdout: "host1\n", stderr: "tsctl: no such node: nope\n" });
 });
 
-test("what the cluster does not allow of a role is said in its words", async (t) => {
+test("a rejected role change shows the cluster's error", async (t) => {
   const { peer } = t.context;
   peer.overrides.set("updateNode", () => {
     throw new Refusal(status.FAILED_PRECONDITION, "attempting to demote the last manager of the swarm");
@@ -143,7 +143,7 @@ test("cluster inspect and ls", async (t) => {
   ]);
 });
 
-test("cluster update changes what is named alone", async (t) => {
+test("cluster update changes only the given settings", async (t) => {
   const { peer } = t.context;
   const flags = ["--snapshot-interval", "500", "--task-history-limit", "0", "--dispatcher-heartbeat", "2s"];
   t.is(await output(t, "cluster", "update", ...flags, "--log-entries-for-slow-followers", "0"), "Swarm updated.\n");
@@ -190,7 +190,7 @@ test("a locked manager is unlocked with a key from standard input", async (t) =>
   t.is(peer.requests("unlock").length, 1);
 });
 
-test("a snapshot, a transfer", async (t) => {
+test("debug snapshot takes a snapshot, and debug transfer moves leadership", async (t) => {
   t.is(await output(t, "debug", "snapshot"), "Snapshot of index 4711: 3MiB, in 12ms.\n");
   t.deepEqual(JSON.parse(await output(t, "debug", "snapshot", "--format", "json")), {
     index: 4711,

@@ -207,7 +207,7 @@ test("join as a manager says so, also as JSON", async (t) => {
   });
 });
 
-test("what the joining waits for is told; Ctrl-C ends the waiting alone", async (t) => {
+test("join reports what it waits for, and Ctrl-C only stops the waiting", async (t) => {
   const { daemon } = t.context;
   daemon.info = { state: LocalNodeState.NODE_PENDING, error: "no manager answers at 10.0.0.1:2377" };
   daemon.answers.set("join", () => new Promise<object>(() => undefined));
@@ -327,7 +327,7 @@ test("a manager that starts is waited for", async (t) => {
   t.is(looks, 2);
 });
 
-test("no daemon either", async (t) => {
+test("the error when neither a manager nor the daemon answers", async (t) => {
   const control = join(t.context.directory, "manager", "swarmd.sock");
   const node = join(t.context.directory, "tswarmd.sock");
   const at = (...args: string[]) => execute(args, { SWARM_SOCKET: control });

@@ -34,7 +34,7 @@ function askedNames(...networks: readonly string[]): readonly (readonly string[]
   );
 }
 
-test("the name of a service on several networks is asked with that of the network", (t) => {
+test("a service on several networks is resolved as SERVICE.NETWORK", (t) => {
   t.deepEqual(askedNames("shop"), [["web", "10.0.1.2"]]);
   t.deepEqual(askedNames("shop", "back"), [
     ["web.shop", "10.0.1.2"],

@@ -78,7 +78,7 @@ test("the summary: counts by kind, every drifted object, destinations, DNS, path
   t.true(text.endsWith("\n1 node gave no full answer; 3 objects drifted on 1 node\n"));
 });
 
-test("what only a person can mend has its command in full", (t) => {
+test("drift that needs manual repair shows its command in full", (t) => {
   const remedy = "nft insert rule inet filter forward oifname tswarm0 accept";
   const shut = item("firewall", "to tasks", ItemState.ITEM_DIFFERENT, { remedy });
   const text = renderObservations("", [observed("h", [shut])], { ...PLAIN, all: false });
@@ -145,7 +145,7 @@ test("drift is red on a screen, and nothing is coloured elsewhere", (t) => {
   t.false(renderObservations("Network shop", [bad], { ...PLAIN, all: true }).includes("\x1b"));
 });
 
-test("what a node says cannot command the terminal", (t) => {
+test("control characters from a node are escaped", (t) => {
   const text = renderObservations(
     "x\x1b[2J",
     [observed("h\x1b[2J", [item("link", "\x1b[2J", 1)], { paths: ["\x1b[2J"] })],

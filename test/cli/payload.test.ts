@@ -107,7 +107,7 @@ test("lists, filtered by the cluster", async (t) => {
   }
 });
 
-test("inspect shows a config's data and never speaks of a secret's", async (t) => {
+test("inspect shows the data of a config, but never of a secret", async (t) => {
   t.regex(
     await output(t, "config", "inspect", "site"),
     /Size: +22 bytes\n.*Data:\n {2}listen 80;\n {2}root \/srv;\n$/s,
@@ -119,7 +119,7 @@ test("inspect shows a config's data and never speaks of a secret's", async (t) =
   t.is(Buffer.from(shown.spec.data, "base64").toString(), "listen 80;\nroot /srv;\n");
 });
 
-test("rm removes by name or id; what is in use says by whom, and the others go", async (t) => {
+test("rm takes names or ids, names the users of an object in use, and removes the others", async (t) => {
   const { peer } = t.context;
   t.is(await output(t, "config", "rm", "site"), "site\n");
   t.deepEqual(peer.configs, []);
@@ -177,7 +177,7 @@ test("service create and update look up what they name", async (t) => {
   );
 });
 
-test("a flag of docker's that is not to be had says why", async (t) => {
+test("an unsupported Docker flag is rejected with a reason", async (t) => {
   await refused(
     t,
     2,

@@ -8,7 +8,7 @@ interface Answer {
   readonly installation: readonly { readonly name: string; readonly state: string; readonly remedy: string }[];
 }
 
-test("before an installation a port that somebody has is told, with who to ask", async (t) => {
+test("doctor --before-install reports a port in use, and how to find its owner", async (t) => {
   const namespace = scratchNamespace(t, "before");
   const look = async () => {
     const program = join(PROJECT, "build/src/cli/main.js");

@@ -30,7 +30,7 @@ test("a service has converged when each slot runs a task of the present specific
   t.false(assess(view([1, 2, 3].map((slot) => taskOf(web, slot)))).converged, "one too many");
 });
 
-test("old tasks that serve while new ones come are told", (t) => {
+test("old tasks that still serve during an update are counted", (t) => {
   const old = [1, 2].map((slot) => taskOf(web, slot, TaskState.RUNNING, { id: id(`o${slot}`) }));
   const next = taskOf(web, 1, TaskState.STARTING, { id: id("n1") });
   const progress = assess(view([...old, next], { upToDate: new Set([next.id]) }));
@@ -206,7 +206,7 @@ function recorder(isScreen: boolean): Terminal & { text: string; nowMs: number }
   };
 }
 
-test("a log tells each total once, and a reason when it lasts", (t) => {
+test("plain output prints each total once, and a reason once it persists", (t) => {
   const terminal = recorder(false);
   const display = progressDisplay(terminal, "web", (nodeId) => nodeId);
   const stuck = assess(
@@ -226,7 +226,7 @@ test("a log tells each total once, and a reason when it lasts", (t) => {
   t.true(terminal.text.endsWith("web: 2 of 2 tasks running\nweb: verify: service converged\n"));
 });
 
-test("a log tells what keeps a task from running once, however many attempts it ends", (t) => {
+test("plain output prints a failure reason once, however many attempts fail with it", (t) => {
   const terminal = recorder(false);
   const display = progressDisplay(terminal, "web", (nodeId) => nodeId);
   const rejected = assess(view([taskOf(web, 1, TaskState.REJECTED, { err: "no such command" })]));
@@ -293,7 +293,7 @@ test("a slot of a job that failed and is tried again tells why", (t) => {
   t.true(after.converged);
 });
 
-test("a global job wants its end on each node that got a task", (t) => {
+test("a global job must complete on each node that got a task", (t) => {
   const service = job({ $case: "globalJob", value: {} });
   const here = jobTask(service, 0, TaskState.COMPLETE, { id: id("a"), nodeId: HOST1.id });
   const there = jobTask(service, 0, TaskState.RUNNING, { id: id("b"), nodeId: HOST2.id });

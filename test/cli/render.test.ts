@@ -47,7 +47,7 @@ test("a line is cut to the width of the screen", (t) => {
   t.is(displayWidth(cutTo("日本日本", 4)), 3);
 });
 
-test("on a narrow screen those columns give way that can", (t) => {
+test("on a narrow screen, columns that can shorten their values shrink", (t) => {
   const wide = { title: "RUNS", value: () => "x".repeat(40), narrow: (_: unknown, cells: number) => "x".repeat(cells) };
   const widthAt = (screen?: number) =>
     renderTable([wide, ...columns], [{ name: "web", count: 3 }], { columns: screen }).split("\n")[1]!.length;
@@ -58,7 +58,7 @@ test("on a narrow screen those columns give way that can", (t) => {
   t.is(widthAt(10), 17, "each keeps a few cells");
 });
 
-test("at 80 columns titles give way before values, and names keep their number", (t) => {
+test("at 80 columns titles are cut before values, and names keep their slot number", (t) => {
   const wide = (title: string, value: string, cut?: typeof cutMiddle) => ({
     title,
     value: () => value,

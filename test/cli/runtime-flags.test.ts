@@ -69,7 +69,7 @@ test("an update changes what it names of a health check, takes it away, and give
   });
 });
 
-test("a container's check may be its image's; none at all is said to its node", (t) => {
+test("a container inherits its image's health check, unless it is disabled explicitly", (t) => {
   t.like(containerOf(change({ healthRetries: "2" }, container))?.healthcheck, { test: [], retries: 2 });
   const none = change({ healthcheck: false }, container);
   t.deepEqual(containerOf(none)?.healthcheck?.test, ["NONE"]);
@@ -81,7 +81,7 @@ test("--no-healthcheck left out is no change", (t) => {
   t.true(asksForChange({ healthcheck: false }, []));
 });
 
-test("secrets and configs: a name alone, and every word", (t) => {
+test("secrets and configs are parsed in the short and the long syntax", (t) => {
   const plain = { source: "db", target: undefined, uid: "0", gid: "0", mode: 0o444 };
   t.deepEqual(parseFileFlag("db", "--secret"), plain);
   t.deepEqual(parseFileFlag("source=db", "--secret"), plain);
@@ -112,7 +112,7 @@ const foundFiles = (secrets: Files["secrets"], configs: Files["configs"] = []) =
   files: { secrets, configs },
 });
 
-test("what was looked up stands in the specification, and goes by name or id", (t) => {
+test("resolved secrets and configs are stored in the specification, and are removed by name or id", (t) => {
   const draft = draftService({ name: "web", secret: ["a"], config: ["source=c"] }, ["x"], {});
   t.deepEqual([draft.secrets[0]?.source, draft.configs[0]?.source], ["a", "c"]);
   const spec = completeDraft(draft, foundFiles([secretOf("a")], [configOf("c")]));

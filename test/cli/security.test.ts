@@ -284,7 +284,7 @@ asRoot("found: a certificate that has expired", async (t) => {
   t.regex(found.get("agent certificate")!.reason, /^it expired /);
 });
 
-test("found: a manager that shows its nodes to strangers", async (t) => {
+test("found: a manager that lists its nodes to clients without a certificate", async (t) => {
   const probe = SECURITY_PROBES.filter(({ name }) => name === "strangers");
   for (const open of [true, false]) {
     const { address, stop } = await startManager(ROOT, open);
@@ -319,11 +319,11 @@ function emptyWorld(): SecurityWorld {
   };
 }
 
-test("of a node that is none nothing is said", async (t) => {
+test("a host that is not a node has no findings", async (t) => {
   t.deepEqual(await runProbes(SECURITY_PROBES, emptyWorld()), []);
 });
 
-test("a probe that fails itself is told, and the others go on", async (t) => {
+test("a probe that throws is reported, and the others still run", async (t) => {
   const broken = {
     ...SECURITY_PROBES[0]!,
     probe: async () => {
@@ -372,7 +372,7 @@ for (const [name, title, manager, state] of processRows) {
   });
 }
 
-test("a locked manager is not asked for at its own node", async (t) => {
+test("a node does not probe its own locked manager", async (t) => {
   const asked: string[] = [];
   const managers = [
     { nodeId: "a", addr: "10.0.0.1:2377" },

@@ -278,7 +278,7 @@ test("only a replicated service is scaled", (t) => {
 const jobOf = (totalCompletions: number, maxConcurrent: number) =>
   ({ $case: "replicatedJob", value: { totalCompletions, maxConcurrent } }) as const;
 
-test("jobs: completions, how many at once, and what a change makes of them", (t) => {
+test("create and update set a job's completions and concurrency", (t) => {
   t.deepEqual(spec({ name: "j", mode: "replicated-job" }).mode, jobOf(1, 1));
   t.deepEqual(spec({ name: "j", mode: "replicated-job", replicas: "9" }).mode, jobOf(9, 9), "all at once");
   t.deepEqual(spec({ name: "j", mode: "replicated-job", replicas: "9", maxConcurrent: "2" }).mode, jobOf(9, 2));
@@ -289,7 +289,7 @@ test("jobs: completions, how many at once, and what a change makes of them", (t)
   t.throws(() => change({ updateParallelism: "2" }, [], job), { instanceOf: UsageError, message: /^--update-parall/ });
 });
 
-test("preferences keep their order, what is added is the finest", (t) => {
+test("placement preferences keep their order, and new ones come last", (t) => {
   const descriptors = (from: ServiceSpec) =>
     from.task?.placement?.preferences.map(({ Preference }) => Preference?.value.spreadDescriptor);
   const two = change({ placementPrefAdd: ["spread=node.labels.zone", "spread=node.labels.rack"] });
@@ -313,7 +313,7 @@ test("generic resources", (t) => {
   t.deepEqual(generic(change({ reserveCpu: "1" }, [], made)), ["gpu=2", "fpga=1"], "they stay");
 });
 
-test("lists of the surroundings grow and shrink, in a process and in a container", (t) => {
+test("update adds and removes groups, hosts and DNS settings, for processes and containers", (t) => {
   const begun = change({ host: ["db:10.0.0.9"], dns: ["10.0.0.53"], group: ["audio"] });
   const more = { hostAdd: ["api:10.0.0.8"], dnsAdd: ["10.0.0.54", "10.0.0.53"], dnsSearchAdd: ["example.com"] };
   const process = processOf(change({ ...more, groupRm: ["audio"], hostRm: ["db:10.0.0.9"] }, [], begun).task);
@@ -336,7 +336,7 @@ test("lists of the surroundings grow and shrink, in a process and in a container
   });
 });
 
-test("what the cluster reads from labels is written as it reads it", (t) => {
+test("flags that are stored as labels use the format that the cluster reads", (t) => {
   const labels = (flags: Record<string, unknown>) => spec({ name: "web", ...flags }).annotations?.labels;
   for (const [text, written] of [
     ["90s", "1m30s"],
@@ -359,7 +359,7 @@ test("what the cluster reads from labels is written as it reads it", (t) => {
   t.deepEqual([PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL], [MANAGERS_DEADLINE_LABEL, MANAGERS_STRATEGY_LABEL]);
 });
 
-test("an update asks for something", (t) => {
+test("an update is recognized only when a flag or command changes something", (t) => {
   t.false(
     asksForChange(
       { resolve: true, detach: true, quiet: true, verify: "0s", socket: "/x", context: "prod", certificate: "x" },
@@ -370,7 +370,7 @@ test("an update asks for something", (t) => {
   t.true(asksForChange({}, ["node"]));
 });
 
-test("scales", (t) => {
+test("scale parses SERVICE=REPLICAS arguments", (t) => {
   t.deepEqual(
     readScales(["web=5", "api=0"]).map(({ service, replicas }) => [service, replicas]),
     [

@@ -59,7 +59,7 @@ test("nothing in tsctl loads execa, and what every command needs loads no gRPC l
     t.false(loadedBy(new URL(name, CLI)).has("@grpc/grpc-js"), name);
 });
 
-test("a group that is built alone is what it is among all others", async (t) => {
+test("a group that is built alone has the same help as in the whole program", async (t) => {
   const whole = buildProgram(async () => {});
   const help = (command: Command): string[] => [command.helpInformation(), ...command.commands.flatMap(help)];
   for (const word of ["node", "service", "svc", "task", "network", "net", "debug"]) {

@@ -91,7 +91,7 @@ test("durations in milliseconds round up: a limit is never cut to nothing", (t) 
   t.is(formatDuration(span(3600)), "1h");
 });
 
-test("what was measured has three digits", (t) => {
+test("measured durations have three significant digits", (t) => {
   const span = (seconds: number, nanos = 0) => ({ seconds, nanos });
   t.is(formatMeasured(span(0)), "0ms");
   t.is(formatMeasured(span(0, 173_456)), "173µs");
@@ -152,7 +152,7 @@ accepts(
   ["", "1.1", "-0.1", "NaN", "25%"],
 );
 
-test("choices name what can be chosen", (t) => {
+test("an invalid choice lists the valid ones", (t) => {
   t.is(oneOf("vip", "dnsrr")("vip", "--endpoint-mode"), "vip");
   t.throws(() => oneOf("vip", "dnsrr")("VIP", "--endpoint-mode"), {
     message: '--endpoint-mode: "VIP" is not one of vip, dnsrr',

@@ -48,7 +48,7 @@ test("ls shows the volumes of all nodes, with docker's filters", async (t) => {
   await refused(t, 2, /dangling=maybe is not true or false/, "ls", "-f", "dangling=maybe");
 });
 
-test("a node that does not answer leaves the others theirs, and is told", async (t) => {
+test("an unresponsive node is reported, and the volumes of the others are listed", async (t) => {
   const { peer } = t.context;
   peer.nodes = [HOST1, HOST2, HOST3];
   const list = peer.answer("list");
@@ -83,7 +83,7 @@ test("create acts on the node of the manager that answers, and says so", async (
   await refused(t, 1, /no such node: host9/, "create", "--node", "host9", "data");
 });
 
-test("a name that several nodes have asks for the node; what is in use stays", async (t) => {
+test("a volume name on several nodes requires --node, and a volume in use is not removed", async (t) => {
   const { peer } = t.context;
   const page = await output(t, "volume", "inspect", "data");
   t.regex(page, /^Name: +data\nNode: +host2\n(?:.*\n)*Used by:\n {2}web\.2\n/);

@@ -102,7 +102,7 @@ test("entries are described by what they change, and no secret's data is shown",
   }
 });
 
-test("a part of the log: from an index, so many entries", async (t) => {
+test("--from and --limit select a range of entries", async (t) => {
   const { stdout } = await wal(await stateFolder(t), "--from", "2", "--limit", "2");
   t.deepEqual(stdout.match(/entry \d term/g), ["entry 2 term", "entry 3 term"]);
 });
@@ -122,7 +122,7 @@ test("damage is shown where it is, with what can be read around it, and status 1
   t.deepEqual(stdout.match(/entry [1-4] /g), ["entry 1 ", "entry 2 ", "entry 4 "]);
 });
 
-test("a locked log shows its outline, and all with the unlock key", async (t) => {
+test("a locked log shows only its structure, and its entries with the unlock key", async (t) => {
   const folder = await stateFolder(t, KEK);
   const without = await wal(folder);
   t.is(without.status, 1);

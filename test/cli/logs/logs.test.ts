@@ -45,7 +45,7 @@ const LINES = [
   line(ONE, 3, "trouble\n", LogStream.LOG_STREAM_STDERR),
 ];
 
-test("lines stand behind their tasks, aligned; each stream goes where it belongs", async (t) => {
+test("lines have aligned task prefixes, and stdout and stderr stay separate", async (t) => {
   const manager = await peer(t);
   manager.answers = [sending(LINES)];
   const { status: code, stdout, stderr } = await tsctl(manager, "service", "logs", "web");
@@ -101,7 +101,7 @@ test("the flags are Docker's", async (t) => {
   }
 });
 
-test("a task stands for itself, by id, by slot, and in place of a service", async (t) => {
+test("a task is selected by id or slot, also in place of a service", async (t) => {
   const manager = await peer(t);
   manager.answers = [sending(LINES.slice(0, 1))];
   for (const args of [
@@ -114,7 +114,7 @@ test("a task stands for itself, by id, by slot, and in place of a service", asyn
   }
 });
 
-test("bytes are passed on as they are; a line that comes in pieces is one, and one without an end gets it", async (t) => {
+test("bytes pass unchanged, partial lines are joined, and a missing final newline is added", async (t) => {
   const manager = await peer(t);
   manager.answers = [
     sending([line(ONE, 1, "begun, "), line(ONE, 1, "ended \u001b[1m\n"), line(ONE, 2, "half"), line(TEN, 3, "other")]),
@@ -126,7 +126,7 @@ test("bytes are passed on as they are; a line that comes in pieces is one, and o
 const INCOMPLETE =
   "warning: incomplete log stream. some logs could not be retrieved for the following reasons: node host2 is down: logs of web.2, web.3 are missing, task x has not been scheduled";
 
-test("what is missing is warned of once, and fails only when there was nothing else", async (t) => {
+test("missing logs cause one warning, and a failure only when no line was read", async (t) => {
   const manager = await peer(t);
   const error = new StatusError(status.UNKNOWN, INCOMPLETE);
   const told = notice(
@@ -151,7 +151,7 @@ test("what is missing is warned of once, and fails only when there was nothing e
   );
 });
 
-test("a stream that breaks off is an error, unless it is followed: then it goes on where it was", async (t) => {
+test("a broken stream is an error, but with --follow it resumes where it stopped", async (t) => {
   const manager = await peer(t);
   const broken = unavailable("another manager leads now: open the stream again");
   manager.answers = [sending(LINES.slice(0, 1), broken)];

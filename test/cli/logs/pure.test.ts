@@ -32,7 +32,7 @@ test("points in time, as Docker reads them", (t) => {
 
 const message = (nanos: number) => LogMessage.fromPartial({ timestamp: { seconds: 0, nanos } });
 
-test("a line that took longer finds its place among those that are held", (t) => {
+test("a late line is sorted in among the buffered ones", (t) => {
   const window = new ReorderWindow();
   const nanos = (messages: readonly LogMessage[]) => messages.map(({ timestamp }) => timestamp!.nanos);
   window.push([message(30), message(40)], 0);
@@ -43,7 +43,7 @@ test("a line that took longer finds its place among those that are held", (t) =>
   t.true(window.isEmpty);
 });
 
-test("a window holds every line for its time at most, drops none, and never more than some thousands", (t) => {
+test("the reordering window is bounded in time and size, and drops no line", (t) => {
   const steps = fc.array(fc.tuple(fc.nat(300), fc.array(fc.nat(1000), { maxLength: 5 })), { maxLength: 30 });
   fc.assert(
     fc.property(steps, (plan) => {
