@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { NodeClient } from "../scripts/fabric/node-client.js";
-import { until } from "../scripts/fabric/patience.js";
+import { until } from "../scripts/fabric/poll.js";
 import { DAEMON } from "../scripts/fabric/programs.js";
 import { localSockets } from "../src/api/local-sockets.js";
 import { printFigures, spread } from "./table.js";
@@ -88,7 +88,7 @@ async function daemonStarts(): Promise<{ readonly ms: number[]; readonly cpuMs: 
         () => true,
         () => false,
       );
-    await until("tswarmd answers", answers, { lookMs: 2 });
+    await until("tswarmd answers", answers, { intervalMs: 2 });
     ms.push(performance.now() - started);
     cpuMs.push(processorMs(daemon.pid!));
     const ended = once(daemon, "exit");

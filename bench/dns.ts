@@ -15,8 +15,8 @@ import {
   removeNamespace,
 } from "../netns/index.js";
 import { choosePacketFilter } from "../netns/packet-filter/choose.js";
+import { DNS_PORT, RESOLVER_ADDRESS } from "../src/agent/dns/constants.js";
 import { NameServer } from "../src/agent/dns/name-server.js";
-import { DNS_PORT, RESOLVER_ADDRESS } from "../src/agent/dns/port.js";
 import { RowTable } from "../src/agent/network/row-table.js";
 import { endpoint, serviceRow, update } from "../test/agent/network/rows.js";
 import type { Load, LoadResult } from "./dns-load.js";

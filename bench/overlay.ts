@@ -68,18 +68,18 @@ function lookFigures(what: string, shape: Shape, bar: string): readonly Figure[]
   if (drift.length > 0) throw new Error(`${what}: ${drift.length} objects are not as wanted`);
   const figures = [
     { what: `${what}: made, ms`, value: coldMs.toFixed(0) },
-    { what: "  observe and plan, no change, ms", value: spread(lookMs(host!, wanted, "all")), beside: bar },
+    { what: "  observe and plan, no change, ms", value: spread(intervalMs(host!, wanted, "all")), beside: bar },
     {
       what: "  the same, entries of one network, ms",
-      value: spread(lookMs(host!, wanted, { entries: ["network0"] })),
+      value: spread(intervalMs(host!, wanted, { entries: ["network0"] })),
     },
-    { what: "  the same, one sandbox, ms", value: spread(lookMs(host!, wanted, { sandboxes: ["task0"] })) },
+    { what: "  the same, one sandbox, ms", value: spread(intervalMs(host!, wanted, { sandboxes: ["task0"] })) },
   ];
   host!.reconcile({ ...wanted, networks: [], sandboxes: [] });
   return figures;
 }
 
-function lookMs(host: TestHost, wanted: NodeWanted, scope: Scope): readonly number[] {
+function intervalMs(host: TestHost, wanted: NodeWanted, scope: Scope): readonly number[] {
   return host.run(() => {
     const times: number[] = [];
     for (let look = 0; look < LOOKS; look++) {

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { callUnary, openChannel } from "../src/api/client-call.js";
 import { ControlService } from "../src/api/generated/docker/swarmkit/v1/control.js";
-import { grpcTarget, trustingCredentials } from "../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../src/security/transport.js";
 import { Etcd } from "./raft/etcd.js";
 import { durableWrites, tlsRoundTrips } from "./raft/floors.js";
 import type { LoadResult } from "./raft/load.js";
@@ -191,7 +191,7 @@ async function leaderKilled(): Promise<void> {
 
 async function firstWrite(socket: string): Promise<void> {
   const end = performance.now() + 30_000;
-  const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
   try {
     while (performance.now() < end) {
       try {

@@ -76,7 +76,7 @@ async function measure(one: Case): Promise<readonly Figure[]> {
     },
     { what: "… its CPU, ms", value: spread(of(({ cpuMs: ms }) => ms)) },
     { what: "… the longest slice, ms of CPU", value: spread(of(({ longestMs }) => longestMs)), beside: "bar ≤ 5" },
-    { what: "… first look at the nodes, ms of CPU", value: spread(of(({ lookMs }) => lookMs)) },
+    { what: "… first look at the nodes, ms of CPU", value: spread(of(({ intervalMs }) => intervalMs)) },
     { what: "… with the store, ms; ms of CPU", value: `${whole.wallMs.toFixed(0)}; ${whole.cpuMs.toFixed(0)}` },
   ];
 }
@@ -85,7 +85,7 @@ interface Alone {
   readonly totalMs: number;
   readonly cpuMs: number;
   readonly longestMs: number;
-  readonly lookMs: number;
+  readonly intervalMs: number;
 }
 
 /** Slice after slice, nothing written. */
@@ -100,7 +100,7 @@ async function decide(one: Case): Promise<Alone> {
   );
   const before = cpuMs();
   while (!scheduler.isUpToDate) scheduler.slice();
-  const lookMs = cpuMs() - before;
+  const intervalMs = cpuMs() - before;
   await store.batch(tasksOf(one), (tx, task) => tx.create("task", task));
   let longestMs = 0;
   let decided = 0;
@@ -113,7 +113,7 @@ async function decide(one: Case): Promise<Alone> {
     for (const { entry } of decisions) if (!entry) throw new Error("a task without a node");
     decided += decisions.length;
   }
-  return { totalMs: performance.now() - start, cpuMs: cpuMs() - cpuStart, longestMs, lookMs };
+  return { totalMs: performance.now() - start, cpuMs: cpuMs() - cpuStart, longestMs, intervalMs };
 }
 
 async function withStore(one: Case): Promise<{ readonly wallMs: number; readonly cpuMs: number }> {

@@ -1,5 +1,6 @@
 /** The ids and names that identify the associations, policies, packets and devices of encrypted overlay networks. */
 import { type Association, type Policy, xfrm } from "../native-bindings/xfrm/index.js";
+import { namespaceName } from "../netns/names.js";
 
 /** The request id (reqid) that distinguishes our associations from those of other IPsec programs. Docker uses the same value. */
 export const REQUEST_ID = 0xd0c4e3;
@@ -23,4 +24,22 @@ export function isOurPolicy({ direction, templates }: Policy): boolean {
     templates.length > 0 &&
     templates.every(({ requestId }) => requestId === REQUEST_ID)
   );
+}
+
+/**
+ * Name of the link of the host's namespace to which the VXLAN datagrams of encrypted networks are routed. It drops them: only those that a policy
+ * encrypts get another route.
+ */
+export const BLACKHOLE = "tswarm-ipsec";
+/** Interface index of the blackhole link, the same on every host. It is far above the indexes that the kernel assigns, which count up from 1. */
+export const BLACKHOLE_INDEX = 0xd0c4e3;
+/** Name of the device by which decrypted datagrams arrive. */
+export const DECRYPTED = "tswarm-esp";
+
+/**
+ * The name of the namespace in which decrypted datagrams arrive, and nothing else.
+ * @throws RangeError for a node id that does not begin with 8 letters or digits
+ */
+export function decryptedNamespace(nodeId: string): string {
+  return namespaceName(nodeId, "esp", "decrypted");
 }

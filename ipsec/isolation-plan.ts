@@ -1,8 +1,7 @@
 /** Plans the devices that keep clear text apart from encrypted networks. The functions are pure. */
-import { INTERFACE_ID } from "./identity.js";
-import { BLACKHOLE_INDEX } from "./names.js";
+import { BLACKHOLE_INDEX, INTERFACE_ID } from "./identity.js";
 
-export interface FoundDevice {
+export interface IsolationDevice {
   readonly kind: string;
   readonly index: number;
   readonly up: boolean;
@@ -12,11 +11,11 @@ export interface FoundDevice {
 
 export interface ActualIsolation {
   /** The link that drops what no policy encrypts. */
-  readonly blackhole?: FoundDevice;
+  readonly blackhole?: IsolationDevice;
   /** The xfrm device, if it is still in the host's namespace because an agent exited between creating and moving it. */
-  readonly unmoved?: FoundDevice;
+  readonly unmoved?: IsolationDevice;
   readonly hasNamespace: boolean;
-  readonly decrypted?: FoundDevice;
+  readonly decrypted?: IsolationDevice;
   /** IPv4 addresses of the namespace, with their prefix lengths. */
   readonly addresses: readonly string[];
 }

@@ -20,9 +20,8 @@ import {
 } from "../native-bindings/route/index.js";
 import { createNamespace, inNamespace, namespaceExists, openNamespace, removeNamespace } from "../netns/namespace.js";
 import { readSysctl, sysctlFile, writeSysctl, writeSysctls } from "../netns/sysctl.js";
-import { INTERFACE_ID } from "./identity.js";
-import { type ActualIsolation, type FoundDevice, type IsolationStep, planIsolation } from "./isolation-plan.js";
-import { BLACKHOLE, BLACKHOLE_INDEX, DECRYPTED, decryptedNamespace } from "./names.js";
+import { BLACKHOLE, BLACKHOLE_INDEX, DECRYPTED, decryptedNamespace, INTERFACE_ID } from "./identity.js";
+import { type ActualIsolation, type IsolationDevice, type IsolationStep, planIsolation } from "./isolation-plan.js";
 
 /** MTU of the blackhole link: the size of the largest IPv4 packet, so that it never limits the VXLAN devices above it. */
 const BLACKHOLE_MTU = 65_535;
@@ -132,11 +131,11 @@ function operationInside(step: InnerStep, socket: RouteSocket): RouteOperation {
   }
 }
 
-function optional<K extends string>(name: K, link: Link | undefined): { readonly [key in K]?: FoundDevice } {
+function optional<K extends string>(name: K, link: Link | undefined): { readonly [key in K]?: IsolationDevice } {
   if (!link) return {};
   const { kind, index, up, interfaceId } = link;
-  const device: FoundDevice = { kind, index, up, ...(interfaceId !== undefined && { interfaceId }) };
-  return { [name]: device } as { readonly [key in K]?: FoundDevice };
+  const device: IsolationDevice = { kind, index, up, ...(interfaceId !== undefined && { interfaceId }) };
+  return { [name]: device } as { readonly [key in K]?: IsolationDevice };
 }
 
 function disableIpv6(link: string): void {

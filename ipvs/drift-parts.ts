@@ -2,16 +2,16 @@
  * Builds the parts of a drift report that both drivers have: the routes, and the virtual addresses and ports that lead to
  * services. All functions are pure.
  */
+
+import { type Frontends, hasActiveDestination, portKey } from "./frontends.js";
 import type { DestinationDrift, VirtualService } from "./load-balancer.js";
-import { portKey } from "./published-port.js";
 import type { Sysctl } from "./sysctl.js";
 import type { VirtualRoutes } from "./virtual-routes.js";
-import { isCallable, type Ways } from "./ways.js";
 
 /** One row of a drift report, without the service that it belongs to. */
-export type Part = Omit<DestinationDrift, "serviceId" | "mark">;
+export type DriftPart = Omit<DestinationDrift, "serviceId" | "mark">;
 
-export function routePart(virtual: NonNullable<VirtualService["virtual"]>, routes: VirtualRoutes): Part {
+export function routePart(virtual: NonNullable<VirtualService["virtual"]>, routes: VirtualRoutes): DriftPart {
   const wanted = `local ${virtual.address} src ${virtual.sourceAddress}`;
   const source = routes.get(virtual.address);
   if (source === undefined) return { part: "route", state: "missing", wanted };
@@ -23,9 +23,9 @@ export function routePart(virtual: NonNullable<VirtualService["virtual"]>, route
  * Reports whether the virtual address and the published ports lead to the service or, when it has no destination for new
  * connections, are refused.
  */
-export function markPart(service: VirtualService, frontends: Ways): Part {
+export function markPart(service: VirtualService, frontends: Frontends): DriftPart {
   const { mark, virtual, published } = service;
-  const callable = isCallable(service);
+  const callable = hasActiveDestination(service);
   const problems: string[] = [];
   const check = (key: string, leadsTo: number | undefined, listed: boolean, shouldList: boolean) => {
     if (leadsTo !== (callable ? mark : undefined)) problems.push(`${key} leads to ${leadsTo ?? "nothing"}`);
@@ -48,9 +48,9 @@ export function markPart(service: VirtualService, frontends: Ways): Part {
 }
 
 /** Reports the virtual addresses, ports and routes that belong to no wanted service. */
-export function extraWays(
+export function extraFrontends(
   wanted: readonly VirtualService[],
-  frontends: Ways,
+  frontends: Frontends,
   routes: VirtualRoutes,
 ): DestinationDrift[] {
   const addresses = new Set(wanted.flatMap(({ virtual }) => (virtual ? [virtual.address] : [])));

@@ -42,6 +42,6 @@ export function ofFamily(services: readonly VirtualService[], family: Family): r
 /**
  * Whether the rules or tables of an address family are needed: those of IPv4 always, those of IPv6 while there are IPv6 services.
  */
-export function stands(family: Family, services: readonly VirtualService[]): boolean {
+export function isFamilyNeeded(family: Family, services: readonly VirtualService[]): boolean {
   return family === "ip" || hasIpv6(services);
 }

@@ -12,10 +12,10 @@
  * After its entry is deleted, the next packet of a connection counts as new: UDP moves to another destination, and TCP reaches a
  * destination that does not know the connection and answers with a reset.
  */
+
+import { hasActiveDestination, PROTOCOL_NUMBERS, portKey, portOfKey } from "./frontends.js";
 import type { VirtualService } from "./load-balancer.js";
-import { PROTOCOL_NUMBERS, portKey, portOfKey } from "./published-port.js";
-import { type ServiceChanges, sameWays } from "./service-changes.js";
-import { isCallable } from "./ways.js";
+import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
 /** The fields of a tracked connection that matter here. */
 export interface Flow {
@@ -142,12 +142,12 @@ export function flowRulesOfChanges({ removed, added, changed }: ServiceChanges):
     const lost = before.destinations
       .filter(({ address, weight }) => !kept.has(address) || (weight > 0 && drained.has(address)))
       .map(({ address }) => address);
-    const awoken = isCallable(after) && !isCallable(before);
-    if (!sameWays(before, after)) rules.stands(after);
-    else if (lost.length > 0 || awoken) rules.stands(after, lost, awoken);
+    const awoken = hasActiveDestination(after) && !hasActiveDestination(before);
+    if (!sameFrontends(before, after)) rules.keep(after);
+    else if (lost.length > 0 || awoken) rules.keep(after, lost, awoken);
     else rules.unchanged(after);
   }
-  for (const service of added) if (isCallable(service)) rules.stands(service);
+  for (const service of added) if (hasActiveDestination(service)) rules.keep(service);
   return rules;
 }
 
@@ -155,7 +155,7 @@ export function flowRulesOfChanges({ removed, added, changed }: ServiceChanges):
  * The rules after reading a kernel whose history is unknown. They cover all services, and all other addresses and ports that the
  * kernel had.
  */
-export function flowRulesOfLook(
+export function flowRulesOfResync(
   wanted: readonly VirtualService[],
   addressesFound: Iterable<string>,
   portsFound: Iterable<string>,
@@ -163,7 +163,7 @@ export function flowRulesOfLook(
   const rules = new RuleBuilder();
   for (const address of addressesFound) rules.virtual.set(address, undefined);
   for (const port of portsFound) rules.published.set(numericKey(port), undefined);
-  for (const service of wanted) rules.stands(service);
+  for (const service of wanted) rules.keep(service);
   return rules;
 }
 
@@ -182,11 +182,11 @@ class RuleBuilder implements FlowRules {
   }
 
   /** Records a service that exists after the change, with the destinations that its connections may keep. */
-  stands(service: VirtualService, lost?: readonly string[], awoken = true): void {
+  keep(service: VirtualService, lost?: readonly string[], awoken = true): void {
     const allowed: AllowedFlows = {
       destinations: new Set(service.destinations.map(({ address }) => address)),
       drained: drainedOf(service),
-      callable: isCallable(service),
+      callable: hasActiveDestination(service),
       awoken,
       ...(lost ? { lost } : {}),
     };
@@ -208,7 +208,7 @@ class RuleBuilder implements FlowRules {
 }
 
 function drainedOf(service: VirtualService): ReadonlySet<string> {
-  const draining = isCallable(service) ? service.destinations.filter(({ weight }) => weight === 0) : [];
+  const draining = hasActiveDestination(service) ? service.destinations.filter(({ weight }) => weight === 0) : [];
   return new Set(draining.map(({ address }) => address));
 }
 

@@ -62,7 +62,7 @@ export function sidesOf({ removed, added, changed }: ServiceChanges) {
 }
 
 /** Whether two services have the same virtual address and published ports. */
-export function sameWays(one: VirtualService, other: VirtualService): boolean {
+export function sameFrontends(one: VirtualService, other: VirtualService): boolean {
   return (
     one.virtual?.address === other.virtual?.address &&
     sameList(one.published, other.published, (a, b) => a.port === b.port && a.protocol === b.protocol)
@@ -74,7 +74,7 @@ export function sameService(one: VirtualService, other: VirtualService): boolean
   return (
     one.id === other.id &&
     one.mark === other.mark &&
-    sameWays(one, other) &&
+    sameFrontends(one, other) &&
     one.virtual?.sourceAddress === other.virtual?.sourceAddress &&
     sameList(one.destinations, other.destinations, (a, b) => a.address === b.address && a.weight === b.weight)
   );

@@ -3,9 +3,9 @@ import { isIPv4, isIPv6 } from "node:net";
 import { bytesToIp, ipToBytes } from "../native-bindings/address-text.js";
 import { WantedServiceError } from "./errors.js";
 import { type Family, familyOfAddress, familyOfService } from "./family.js";
+import { portKey } from "./frontends.js";
 import { type LoadBalancer, MARK_MAX, MARK_MIN, type VirtualService } from "./load-balancer.js";
-import { portKey } from "./published-port.js";
-import { type ServiceChanges, sameWays } from "./service-changes.js";
+import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
 /** The most destinations of a service: the nf_tables driver numbers a service's slots with 14 bits. */
 export const DESTINATIONS_MAX = 16384;
@@ -23,7 +23,7 @@ export function validateChanges(
 ): void {
   for (const service of added) validateService(service, driver);
   for (const { after } of changed) validateService(after, driver);
-  const keysChanged = changed.some(({ before, after }) => before.mark !== after.mark || !sameWays(before, after));
+  const keysChanged = changed.some(({ before, after }) => before.mark !== after.mark || !sameFrontends(before, after));
   if (added.length > 0 || keysChanged) validateTogether(wanted);
 }
 

@@ -61,7 +61,7 @@ export interface ChildOptions {
 
 /**
  * Starts a program in a session of its own. It would inherit descriptors of this process that are not close-on-exec.
- * @returns its process id; after the program has exited, call {@link collectChild} to release the id
+ * @returns its process id; after the program has exited, call {@link reapChild} to release the id
  * @throws SystemCallError
  */
 export function spawnChild({ program, args, env, folder, files }: ChildOptions): number {
@@ -84,7 +84,7 @@ export function spawnChild({ program, args, env, folder, files }: ChildOptions):
  * Calls waitpid(2) without waiting.
  * @returns whether the child has exited; from then on another process may get its id
  */
-export function collectChild(pid: number): boolean {
+export function reapChild(pid: number): boolean {
   return (c.waitpid(pid, null, WNOHANG) as number) !== 0;
 }
 

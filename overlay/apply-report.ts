@@ -19,7 +19,7 @@ export interface ApplyReport {
 }
 
 /** Describes a step that the kernel refused. */
-export function refusal(step: Step, error: Error, advice = ""): StepFailure {
+export function refusedStep(step: Step, error: Error, advice = ""): StepFailure {
   const code = "code" in error && typeof error.code === "string" ? error.code : undefined;
   return {
     step,
@@ -30,7 +30,7 @@ export function refusal(step: Step, error: Error, advice = ""): StepFailure {
 }
 
 /** Describes a step that was skipped because something that it needs could not be created. */
-export function leftOut(step: Step, cause: string): StepFailure {
+export function skippedStep(step: Step, cause: string): StepFailure {
   return { step, place: step.place, text: `${describeStep(step)}: left out, because there is no ${cause}` };
 }
 

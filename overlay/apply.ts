@@ -4,17 +4,16 @@ import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import { addLink, type RouteOperation, setLink } from "../native-bindings/route/index.js";
 import { createNamespace, inNamespace, removeNamespace } from "../netns/namespace.js";
 import { sysctlFile } from "../netns/sysctl.js";
-import { type ApplyReport, describeNamespace, leftOut, refusal, type StepFailure } from "./apply-report.js";
+import { type ApplyReport, describeNamespace, refusedStep, type StepFailure, skippedStep } from "./apply-report.js";
+import { dropReceived } from "./cleartext-drop.js";
 import { isIpv6 } from "./ipv6.js";
 import { HOST, type NamespaceKey } from "./kernel-objects.js";
 import { ETHERNET_MTU } from "./mtu.js";
 import { VXLAN, VXLAN_SENDER } from "./names.js";
-import { OpenPlaces } from "./open-places.js";
+import { NamespaceHandles } from "./namespace-handles.js";
 import { operationsOf, type SocketStep } from "./operations.js";
-import { pause } from "./pause.js";
-import { dropReceived } from "./received-drop.js";
 import type { Step } from "./steps.js";
-import { type AddressStep, awaitUsable } from "./usable-addresses.js";
+import { type AddressStep, awaitUsable, pause } from "./usable-addresses.js";
 import { findVniHolders, removeVniHolder, VniTakenError } from "./vxlan-holder.js";
 
 /**
@@ -24,11 +23,11 @@ import { findVniHolders, removeVniHolder, VniTakenError } from "./vxlan-holder.j
  * The host's namespace is the one that the calling thread is in.
  */
 export function apply(steps: readonly Step[], nodeId: string): ApplyReport {
-  using handles = new OpenPlaces();
+  using handles = new NamespaceHandles();
   const executor = new StepExecutor(handles, nodeId);
   for (const step of steps) executor.take(step);
   executor.flush();
-  const unusable = awaitUsable(executor.fresh, handles).map((step) => refusal(step, ADDRESS_NOT_USABLE));
+  const unusable = awaitUsable(executor.fresh, handles).map((step) => refusedStep(step, ADDRESS_NOT_USABLE));
   const failures = [...executor.failures, ...unusable];
   return { done: steps.length - failures.length, failures };
 }
@@ -50,7 +49,7 @@ class StepExecutor {
   readonly failures: StepFailure[] = [];
   /** Steps whose IPv6 addresses the kernel has accepted in this run. */
   readonly fresh: AddressStep[] = [];
-  readonly #handles: OpenPlaces;
+  readonly #handles: NamespaceHandles;
   readonly #nodeId: string;
   /** Namespaces and links ("namespace link") that could not be created. */
   readonly #broken = new Set<string>();
@@ -64,7 +63,7 @@ class StepExecutor {
       }
     | undefined;
 
-  constructor(handles: OpenPlaces, nodeId: string) {
+  constructor(handles: NamespaceHandles, nodeId: string) {
     this.#handles = handles;
     this.#nodeId = nodeId;
   }
@@ -72,7 +71,7 @@ class StepExecutor {
   take(step: Step): void {
     const cause = this.#failedDependency(step);
     if (cause !== undefined) {
-      this.failures.push(leftOut(step, cause));
+      this.failures.push(skippedStep(step, cause));
       for (const made of madeBy(step)) this.#broken.add(made);
       return;
     }
@@ -241,7 +240,7 @@ class StepExecutor {
   #fail(step: Step, error: unknown): void {
     if (!(error instanceof Error)) throw error;
     for (const made of madeBy(step)) this.#broken.add(made);
-    this.failures.push(refusal(step, error, advice(step, error)));
+    this.failures.push(refusedStep(step, error, advice(step, error)));
   }
 
   #failedDependency(step: Step): string | undefined {

@@ -15,6 +15,7 @@ import {
 } from "../native-bindings/route/index.js";
 import { sysctlFile } from "../netns/sysctl.js";
 import type { ActualLink, ActualNamespace } from "./actual-state.js";
+import { droppedReceived } from "./cleartext-drop.js";
 import { MAIN_TABLE, normalSysctl, RETURN_RULE_PRIORITY } from "./expected-state.js";
 import {
   type AddressObject,
@@ -28,8 +29,7 @@ import {
   type SysctlObject,
 } from "./kernel-objects.js";
 import { isGatewayPort, VXLAN_SENDER } from "./names.js";
-import { droppedReceived } from "./received-drop.js";
-import type { Look } from "./scope.js";
+import type { ObservationTarget } from "./scope.js";
 
 /** What a namespace is searched for, beyond the coverage. */
 export interface NamespaceView {
@@ -50,7 +50,7 @@ export interface NamespaceView {
  * @param socket a socket of the namespace that the calling thread is in
  * @throws NetlinkError, NetlinkTransportError, the error of reading a setting
  */
-export function lookInside(socket: RouteSocket, target: Look, view: NamespaceView): ActualNamespace {
+export function observeNamespace(socket: RouteSocket, target: ObservationTarget, view: NamespaceView): ActualNamespace {
   const { place, role, coverage } = target;
   const raw = findLinks(socket, target, view);
   const nameOf = new Map(raw.map(({ index, name }) => [index, name]));
@@ -93,7 +93,7 @@ function covers(names: "all" | ReadonlySet<string>, name: string): boolean {
   return names === "all" || names.has(name);
 }
 
-function findLinks(socket: RouteSocket, { place, coverage }: Look, view: NamespaceView): readonly Link[] {
+function findLinks(socket: RouteSocket, { place, coverage }: ObservationTarget, view: NamespaceView): readonly Link[] {
   const { links } = coverage;
   if (links !== "all") return [...links].flatMap((name) => socket.link({ name }) ?? []);
   const all = socket.links({ ipv6: view.ipv6 });
@@ -216,7 +216,7 @@ function findRules(socket: RouteSocket): readonly RuleObject[] {
   });
 }
 
-function findFdb(socket: RouteSocket, links: readonly Link[], { coverage }: Look): readonly FdbObject[] {
+function findFdb(socket: RouteSocket, links: readonly Link[], { coverage }: ObservationTarget): readonly FdbObject[] {
   const byIndex = new Map(links.map((link) => [link.index, link]));
   const covered = links.filter(({ name }) => covers(coverage.entries, name));
   const entries =

@@ -7,8 +7,8 @@ import type { ActualNamespace, ActualNode, NamespaceRole } from "./actual-state.
 import type { ExpectedNode } from "./expected-state.js";
 import { HOST, type NamespaceKey } from "./kernel-objects.js";
 import { roleOfNamespace } from "./names.js";
-import { lookInside, type NamespaceView } from "./observe-namespace.js";
-import { devicesOf, EVERYTHING, type Look, looks, type Scope } from "./scope.js";
+import { type NamespaceView, observeNamespace } from "./observe-namespace.js";
+import { devicesOf, FULL_COVERAGE, type ObservationTarget, observationTargets, type Scope } from "./scope.js";
 
 /**
  * Reads what the kernel has within `scope`. The host's namespace is the one that the calling thread is in.
@@ -20,7 +20,7 @@ export function observe(expected: ExpectedNode, scope: Scope = "all"): ActualNod
   const absent = new Set<NamespaceKey>();
   const hostFd = openSync("/proc/thread-self/ns/net", "r");
   try {
-    for (const target of looks(scope, expected, existingNamespaces(nodeId, scope)).values()) {
+    for (const target of observationTargets(scope, expected, existingNamespaces(nodeId, scope)).values()) {
       if (target.place !== HOST && !namespaceExists(target.place)) {
         // A name without a namespace is left over from an interrupted creation. If it is unwanted, it is removed; if it is
         // wanted, the namespace is created again.
@@ -47,7 +47,7 @@ function existingNamespaces(nodeId: string, scope: Scope): ReadonlyMap<Namespace
   return existing;
 }
 
-function observeTarget(target: Look, expected: ExpectedNode, hostFd: number): ActualNamespace {
+function observeTarget(target: ObservationTarget, expected: ExpectedNode, hostFd: number): ActualNamespace {
   const wanted = expected.namespaces.get(target.place);
   const name = wanted?.links.find(({ vxlan }) => vxlan?.underlay !== undefined)?.vxlan?.underlay;
   using underlay = name !== undefined && namespaceExists(name) ? openNamespace(name) : undefined;
@@ -61,10 +61,12 @@ function observeTarget(target: Look, expected: ExpectedNode, hostFd: number): Ac
   };
   const inside = () => {
     using socket = RouteSocket.open();
-    const seen = lookInside(socket, target, view);
+    const seen = observeNamespace(socket, target, view);
     // When only a part was read, and a device that it depends on is missing, the rest is missing or broken too. So everything is
     // read.
-    return hasRequiredDevices(seen, expected) ? seen : lookInside(socket, { ...target, coverage: EVERYTHING }, view);
+    return hasRequiredDevices(seen, expected)
+      ? seen
+      : observeNamespace(socket, { ...target, coverage: FULL_COVERAGE }, view);
   };
   if (target.place === HOST) return inside();
   using namespace = openNamespace(target.place);
@@ -81,11 +83,11 @@ function hasRequiredDevices(
   return needed.every((name) => coverage.links === "all" || !coverage.links.has(name) || links.has(name));
 }
 
-function emptyObservation({ place, role }: Look): ActualNamespace {
+function emptyObservation({ place, role }: ObservationTarget): ActualNamespace {
   return {
     place,
     role,
-    coverage: EVERYTHING,
+    coverage: FULL_COVERAGE,
     links: new Map(),
     addresses: [],
     routes: [],

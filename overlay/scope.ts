@@ -18,29 +18,29 @@ export type Scope =
     };
 
 /** One namespace to observe, and how much of it. */
-export interface Look {
+export interface ObservationTarget {
   /** The namespace's name, or "host" for the host's. */
   readonly place: NamespaceKey;
   readonly role: NamespaceRole;
   readonly coverage: Coverage;
 }
 
-export const EVERYTHING: Coverage = { links: "all", entries: "all", routing: true, sysctls: true };
+export const FULL_COVERAGE: Coverage = { links: "all", entries: "all", routing: true, sysctls: true };
 
 /**
  * Works out which namespaces have to be observed for a scope.
  * @param existing names of this node's namespaces with their roles, for scope "all"
  */
-export function looks(
+export function observationTargets(
   scope: Scope,
   expected: ExpectedNode,
   existing: ReadonlyMap<NamespaceKey, NamespaceRole>,
-): ReadonlyMap<NamespaceKey, Look> {
+): ReadonlyMap<NamespaceKey, ObservationTarget> {
   const result = new TargetSet();
   if (scope === "all") {
     for (const { place, role } of expected.namespaces.values()) result.whole(place, role);
     for (const [place, role] of existing) result.whole(place, role);
-    return result.byPlace;
+    return result.byNamespace;
   }
   const { nodeId } = expected;
   for (const id of scope.networks ?? []) {
@@ -57,7 +57,7 @@ export function looks(
     if (network) result.part(place, "network", devicesOf(network), devicesOf(network).slice(1));
     else result.whole(place, "network");
   }
-  return result.byPlace;
+  return result.byNamespace;
 }
 
 /** Adds a sandbox, and of the namespaces that it is connected to only its ports and the devices that they depend on. */
@@ -78,15 +78,15 @@ export function devicesOf({ links }: Pick<ExpectedNamespace, "links">): readonly
 }
 
 class TargetSet {
-  readonly byPlace = new Map<NamespaceKey, Look>();
+  readonly byNamespace = new Map<NamespaceKey, ObservationTarget>();
 
   whole(place: NamespaceKey, role: NamespaceRole): void {
-    this.byPlace.set(place, { place, role, coverage: EVERYTHING });
+    this.byNamespace.set(place, { place, role, coverage: FULL_COVERAGE });
   }
 
   part(place: NamespaceKey, role: NamespaceRole, links: readonly string[], entries: readonly string[]): void {
-    const { coverage } = this.byPlace.get(place) ?? { coverage: NOTHING };
-    this.byPlace.set(place, {
+    const { coverage } = this.byNamespace.get(place) ?? { coverage: NOTHING };
+    this.byNamespace.set(place, {
       place,
       role,
       coverage: {

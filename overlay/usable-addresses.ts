@@ -5,8 +5,7 @@
  */
 import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import { splitPrefix } from "../native-bindings/route/index.js";
-import type { OpenPlaces } from "./open-places.js";
-import { pause } from "./pause.js";
+import type { NamespaceHandles } from "./namespace-handles.js";
 import type { Step } from "./steps.js";
 
 export type AddressStep = Extract<Step, { readonly kind: "replace-address" }>;
@@ -21,7 +20,7 @@ const POLL_INTERVAL_MS = 1;
  * @returns the steps whose addresses packets do not reach by then
  * @throws NetlinkTransportError
  */
-export function awaitUsable(steps: readonly AddressStep[], handles: OpenPlaces): readonly AddressStep[] {
+export function awaitUsable(steps: readonly AddressStep[], handles: NamespaceHandles): readonly AddressStep[] {
   const deadline = performance.now() + TIMEOUT_MS;
   return steps.filter((step) => {
     while (!isUsable(step, handles)) {
@@ -32,7 +31,7 @@ export function awaitUsable(steps: readonly AddressStep[], handles: OpenPlaces):
   });
 }
 
-function isUsable({ place, object }: AddressStep, handles: OpenPlaces): boolean {
+function isUsable({ place, object }: AddressStep, handles: NamespaceHandles): boolean {
   const destination = splitPrefix(object.prefix).address;
   try {
     return handles.get(place).socket.routeTo({ destination }).type === "local";
@@ -40,4 +39,12 @@ function isUsable({ place, object }: AddressStep, handles: OpenPlaces): boolean 
     if (error instanceof NetlinkError) return false;
     throw error;
   }
+}
+
+/** A word that no thread notifies, so that waiting on it always lasts until the timeout. */
+const NEVER = new Int32Array(new SharedArrayBuffer(4));
+
+/** Blocks the thread for the given time, for synchronous work that has to wait for the kernel. */
+export function pause(ms: number): void {
+  Atomics.wait(NEVER, 0, 0, ms);
 }

@@ -64,6 +64,17 @@ function importTypesAsTypes(file) {
   if (changed !== text) writeFileSync(file, changed);
 }
 
+/** Makes encoders treat an absent field as its default, since programs of an earlier release do not set the fields that were added later. */
+function tolerateAbsentFields(file) {
+  const tolerant = (encoder) =>
+    encoder
+      .replace(/if \((message\.\w+) !== (""|0|"0"|false)\)/g, "if (($1 ?? $2) !== $2)")
+      .replace(/if \((message\.\w+)\.length !== 0\)/g, "if ($1?.length)")
+      .replace(/ of (message\.\w+)\)/g, " of $1 ?? [])")
+      .replace(/\.entries\((message\.\w+)\)/g, ".entries($1 ?? {})");
+  writeFileSync(file, readFileSync(file, "utf8").replace(/^ {2}encode\(.*?^ {2}\},$/gms, tolerant));
+}
+
 const bin = (name) => join(root, "node_modules/.bin", name);
 const run = (...args) => execFileSync(bin("buf"), args, { cwd: root, stdio: "inherit" });
 
@@ -77,8 +88,12 @@ if (!isFresh()) {
   // buf runs the plugins concurrently.
   generate([plugin(out, {}), plugin(outWithJson, { json: true })], "--include-imports");
   generate([plugin(out, { clients: true })], ...WITH_CLIENTS.flatMap((file) => ["--path", `proto/${file}`]));
-  for (const name of readdirSync(out, { recursive: true }))
-    if (name.endsWith(".ts")) importTypesAsTypes(join(out, name));
+  for (const name of readdirSync(out, { recursive: true })) {
+    if (!name.endsWith(".ts")) continue;
+    importTypesAsTypes(join(out, name));
+    // Only tswarm's own messages gain fields.
+    if (name.startsWith("tswarm/")) tolerateAbsentFields(join(out, name));
+  }
   run("build", "proto", "-o", join(out, "descriptors.binpb"));
   const image = join(out, "image.json");
   run("build", "proto", "-o", image);

@@ -178,7 +178,7 @@ const PACKAGES: readonly PackageRule[] = [
   },
   {
     name: "commander",
-    allowed: ["src/cli/", "src/daemon/", "test/cli/"],
+    allowed: ["src/cli/", "src/compat/", "src/daemon/", "test/cli/"],
     reason: "only programs with a command line parse options",
   },
   { name: "yaml", allowed: ["src/stacks/", "test/stacks/"], reason: "only stack files are YAML" },

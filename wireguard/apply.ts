@@ -14,9 +14,29 @@ import {
 } from "../native-bindings/route/index.js";
 import { type WireguardChange, WireguardSocket } from "../native-bindings/wireguard/index.js";
 import { createNamespace, inNamespace, openNamespace, removeNamespace } from "../netns/namespace.js";
-import { DEVICE, tunnelNamespace } from "./names.js";
-import { describeStep, type TunnelStep } from "./plan.js";
-import type { TunnelWanted } from "./wanted.js";
+import { observeTunnel } from "./observe.js";
+import { describeStep, planTunnel, type TunnelPart, type TunnelStep } from "./plan.js";
+import { DEVICE, type TunnelWanted, tunnelNamespace } from "./wanted.js";
+
+/** The arguments of {@link reconcileTunnel}. */
+export interface TunnelRequest {
+  /** Id of the node. It begins with 8 letters or digits, which are part of the namespace's name. */
+  readonly nodeId: string;
+  /** The wanted device; absent when the node should have none. */
+  readonly wanted?: TunnelWanted;
+  readonly part: TunnelPart;
+}
+
+/**
+ * Brings the node's WireGuard device to the wanted state: observes, plans and applies once.
+ * @returns the number of steps that were carried out; 0 when the kernel was as wanted
+ * @throws TunnelError for the first step that the kernel refused; NetlinkError, NamespaceError when its state cannot be read
+ */
+export function reconcileTunnel({ nodeId, wanted, part }: TunnelRequest): number {
+  const steps = planTunnel(observeTunnel(nodeId), wanted, part);
+  applyTunnel(steps, nodeId, wanted);
+  return steps.length;
+}
 
 /** The kernel refused a step; those after it were not tried, since each needs the ones before. */
 export class TunnelError extends Error {

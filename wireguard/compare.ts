@@ -1,8 +1,7 @@
 /** Compares the wanted device with the one that was found, object by object. All functions are pure. */
 import type { WireguardPeerReport } from "../native-bindings/wireguard/index.js";
 import type { ActualLink, ActualTunnel } from "./actual-state.js";
-import { DEVICE } from "./names.js";
-import type { TunnelPeer, TunnelWanted } from "./wanted.js";
+import { DEVICE, type TunnelPeer, type TunnelWanted } from "./wanted.js";
 
 export type Attributes = Readonly<Record<string, string | number | boolean>>;
 

@@ -3,12 +3,10 @@
  * other nodes through the device or not at all.
  */
 export type { ActualTunnel } from "./actual-state.js";
-export { applyTunnel, TunnelError } from "./apply.js";
+export { applyTunnel, reconcileTunnel, TunnelError, type TunnelRequest } from "./apply.js";
 export { compareTunnel, type TunnelObject } from "./compare.js";
 export { type KeyPair, keyPairOf, newKeyPair } from "./key-pair.js";
-export { tunnelMtu, WIREGUARD_OVERHEAD_BYTES } from "./mtu.js";
-export { DEVICE, tunnelNamespace } from "./names.js";
 export { observeTunnel } from "./observe.js";
 export { describeStep, planTunnel, type TunnelPart, type TunnelStep } from "./plan.js";
-export { reconcileTunnel, type TunnelRequest } from "./reconcile.js";
 export type * from "./wanted.js";
+export { DEVICE, tunnelMtu, tunnelNamespace, WIREGUARD_OVERHEAD_BYTES } from "./wanted.js";

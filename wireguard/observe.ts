@@ -5,7 +5,7 @@ import { RouteSocket, rt } from "../native-bindings/route/index.js";
 import { WireguardSocket } from "../native-bindings/wireguard/index.js";
 import { inNamespace, namespaceExists, openNamespace } from "../netns/namespace.js";
 import { type ActualDevice, type ActualLink, type ActualTunnel, NO_TUNNEL } from "./actual-state.js";
-import { DEVICE, tunnelNamespace } from "./names.js";
+import { DEVICE, tunnelNamespace } from "./wanted.js";
 
 const KIND = "wireguard";
 

@@ -2,8 +2,7 @@
 import type { WireguardPeerChange } from "../native-bindings/wireguard/index.js";
 import type { ActualTunnel } from "./actual-state.js";
 import { compareTunnel, KEEPALIVE_SECONDS, type TunnelObject } from "./compare.js";
-import { DEVICE } from "./names.js";
-import type { TunnelPeer, TunnelWanted } from "./wanted.js";
+import { DEVICE, type TunnelPeer, type TunnelWanted } from "./wanted.js";
 
 export type TunnelStep =
   | { readonly kind: "create-namespace" | "remove-namespace" }

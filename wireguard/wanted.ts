@@ -1,4 +1,6 @@
 /** Describes the node's one WireGuard device: its name, its namespace, its MTU, and its wanted state as plain data. */
+
+import { namespaceName } from "../netns/names.js";
 import type { KeyPair } from "./key-pair.js";
 
 /** Another node to which packets go through the device. */
@@ -18,4 +20,29 @@ export interface TunnelWanted {
   /** Size of the largest packet that enters the device; see {@link tunnelMtu}. */
   readonly mtu: number;
   readonly peers: readonly TunnelPeer[];
+}
+
+/** Name of the WireGuard device in its namespace. */
+export const DEVICE = "wg0";
+
+/**
+ * The name of the namespace that has nothing but loopback and the node's WireGuard device.
+ * @throws RangeError for a node id that does not begin with 8 letters or digits
+ */
+export function tunnelNamespace(nodeId: string): string {
+  return namespaceName(nodeId, "wg", "tunnels");
+}
+
+/** Bytes that WireGuard adds around a packet: its header and integrity check value 32, UDP 8, outer IPv4 20. */
+export const WIREGUARD_OVERHEAD_BYTES = 60;
+/** WireGuard pads what it encrypts to multiples of this. */
+const PADDING_BYTES = 16;
+
+/**
+ * The largest packet that can be sent through WireGuard without being fragmented.
+ * @param outer MTU of the path between the hosts
+ */
+export function tunnelMtu(outer: number): number {
+  const rest = outer - WIREGUARD_OVERHEAD_BYTES;
+  return rest - (rest % PADDING_BYTES);
 }

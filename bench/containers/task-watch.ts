@@ -8,7 +8,7 @@ import {
   WatchRequest,
   WatchService,
 } from "../../src/api/generated/docker/swarmkit/v1/watch.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 export class TaskWatch {
   readonly #client: Client;
@@ -19,7 +19,7 @@ export class TaskWatch {
 
   /** @param socket of a manager */
   constructor(socket: string) {
-    this.#client = openChannel(grpcTarget(socket), trustingCredentials(), true);
+    this.#client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
     const { path, requestSerialize, responseDeserialize } = WatchService.watch;
     const action = WatchActionKind.WATCH_ACTION_CREATE | WatchActionKind.WATCH_ACTION_UPDATE;
     const request = WatchRequest.fromPartial({ entries: [{ kind: "task", action }] });

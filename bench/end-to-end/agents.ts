@@ -3,7 +3,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { type AgentCounts, LightAgent } from "./light-agent.js";
 
 export type AgentsOrder =
@@ -41,7 +41,7 @@ async function inLanes(count: number, run: (index: number) => Promise<void>): Pr
 
 /** All with one key: making one takes longer than signing a certificate. */
 async function join(address: string, token: string, count: number): Promise<void> {
-  const client = openChannel(grpcTarget(address), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(address), skipVerifyCredentials(), true);
   const { csrPem, keyPem } = makeCsr();
   const request = { token, csr: Buffer.from(csrPem), availability: 0 };
   await inLanes(count, async (index) => {

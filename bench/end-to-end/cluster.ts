@@ -11,7 +11,7 @@ import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js
 import { Any } from "../../src/api/generated/google/protobuf/any.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
 import { MANAGER_PRIORITY } from "../../src/daemon/manager-process.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { Managers } from "../raft/managers.js";
 import type { AgentsOrder, AgentsReply } from "./agents.js";
 import type { LoopDelays } from "./loop-probe.js";
@@ -137,7 +137,7 @@ export class EndToEnd {
     method: Parameters<typeof callUnary<Request, Response>>[1],
     request: Request,
   ): Promise<Response> {
-    const client = openChannel(grpcTarget((await this.leader()).socket), trustingCredentials(), true);
+    const client = openChannel(grpcTarget((await this.leader()).socket), skipVerifyCredentials(), true);
     try {
       return await callUnary(client, method, request, { timeoutMs: CALL_TIMEOUT_MS });
     } finally {

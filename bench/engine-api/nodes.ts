@@ -9,7 +9,7 @@ import { DispatcherService, SessionRequest } from "../../src/api/generated/docke
 import { NodeDescription, NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { GrpcStream } from "../end-to-end/grpc-stream.js";
 import { LightAgent } from "../end-to-end/light-agent.js";
 
@@ -26,7 +26,7 @@ const AT_ONCE = 8;
 const PATIENCE = { timeoutMs: 60_000 };
 
 const { peer, address, token, count } = JSON.parse(process.argv[2]!) as NodesOrder;
-const channel = openChannel(grpcTarget(address), trustingCredentials(), true);
+const channel = openChannel(grpcTarget(address), skipVerifyCredentials(), true);
 // All have one key: making one takes longer than signing a certificate.
 const { csrPem, keyPem } = makeCsr();
 const csr = Buffer.from(csrPem);

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
-import { trustingCredentials } from "../../src/security/transport.js";
+import { skipVerifyCredentials } from "../../src/security/transport.js";
 import { freePorts } from "./ports.js";
 
 export const PUT_PATH = "/etcdserverpb.KV/Put";
@@ -90,7 +90,7 @@ export class Etcd {
 }
 
 async function leads(port: number): Promise<boolean> {
-  const client = openChannel(`dns:127.0.0.1:${port}`, trustingCredentials());
+  const client = openChannel(`dns:127.0.0.1:${port}`, skipVerifyCredentials());
   try {
     return await callUnary(client, STATUS, undefined, { timeoutMs: 1000 });
   } catch {

@@ -9,7 +9,7 @@ import { ManagerLaunch } from "../../scripts/fabric/manager-launch.js";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { LocalManagerService, type ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { MANAGER_NODE_OPTIONS } from "../../src/daemon/manager-process.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import type { LoadOrder, LoadResult } from "./load.js";
 import { freePorts } from "./ports.js";
 
@@ -124,7 +124,7 @@ export class Managers {
   }
 
   async status(socket: string): Promise<ManagerStatusResponse> {
-    const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
+    const client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
     try {
       return await callUnary(client, LocalManagerService.status, {}, { timeoutMs: 1000 });
     } finally {

@@ -11,7 +11,7 @@ import { grpcTransport } from "../../src/raft/transport/grpc-transport.js";
 import { RaftServices } from "../../src/raft/transport/raft-services.js";
 import { MemoryKeyRing, makeDataKey } from "../../src/security/at-rest/key-ring.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
-import { serverCredentials, trustingCredentials } from "../../src/security/transport.js";
+import { serverCredentials, skipVerifyCredentials } from "../../src/security/transport.js";
 import { systemRandom } from "../../src/store/object-id.js";
 import type { Proposal } from "../../src/store/proposer.js";
 import { ReplicatedStore } from "../../src/store/replicated-store.js";
@@ -65,7 +65,7 @@ export class StoreMember {
       server.bindAsync(address, serverCredentials(certificate), (error) => (error ? reject(error) : resolve()));
     });
     const makeTransport = grpcTransport({
-      credentials: trustingCredentials,
+      credentials: skipVerifyCredentials,
       log,
     });
     const raft = await RaftNode.start<Proposal>({

@@ -1,15 +1,15 @@
 /** Compares the wanted services with IPVS and its mark rules, and reports each part separately. All functions are pure. */
 import { describeServiceKey } from "../../native-bindings/ipvs/objects.js";
-import { extraWays, markPart, type Part, routePart } from "../drift-parts.js";
+import { type DriftPart, extraFrontends, markPart, routePart } from "../drift-parts.js";
+import type { Frontends } from "../frontends.js";
 import type { DestinationDrift, VirtualService } from "../load-balancer.js";
 import type { VirtualRoutes } from "../virtual-routes.js";
-import type { Ways } from "../ways.js";
 import { type IpvsServiceState, type KernelIpvs, keyOf, sameDestination, wantedIpvs } from "./ipvs-state.js";
 
 export interface FwmarkObservation {
   readonly ipvs: KernelIpvs;
   /** The frontends (virtual addresses and published ports) that the kernel's rules match. */
-  readonly ways: Ways;
+  readonly ways: Frontends;
   /** Whether the chains have exactly the wanted rules, and the jumps to them exist. */
   readonly rulesAsWanted: boolean;
   readonly routes: VirtualRoutes;
@@ -19,7 +19,7 @@ export function fwmarkDrift(wanted: readonly VirtualService[], found: FwmarkObse
   const drifts: DestinationDrift[] = [];
   const states = wantedIpvs(wanted);
   for (const service of wanted) {
-    const add = (part: Part) => drifts.push({ serviceId: service.id, mark: service.mark, ...part });
+    const add = (part: DriftPart) => drifts.push({ serviceId: service.id, mark: service.mark, ...part });
     const name = describeServiceKey(keyOf(service));
     const actual = found.ipvs.services.get(name);
     const state = states.get(name)!;
@@ -35,7 +35,7 @@ export function fwmarkDrift(wanted: readonly VirtualService[], found: FwmarkObse
   for (const text of found.ipvs.foreign) {
     drifts.push({ serviceId: "", mark: 0, part: "service", state: "extra", found: `${text}, not of tswarm: kept` });
   }
-  drifts.push(...extraWays(wanted, found.ways, found.routes));
+  drifts.push(...extraFrontends(wanted, found.ways, found.routes));
   if (!found.rulesAsWanted && drifts.every(({ part, state }) => part !== "mark" || state === "present")) {
     drifts.push({
       serviceId: "",
@@ -48,15 +48,15 @@ export function fwmarkDrift(wanted: readonly VirtualService[], found: FwmarkObse
   return drifts;
 }
 
-function servicePart(wanted: IpvsServiceState, actual: IpvsServiceState | undefined): Part {
+function servicePart(wanted: IpvsServiceState, actual: IpvsServiceState | undefined): DriftPart {
   if (!actual) return { part: "service", state: "missing", wanted: wanted.scheduler };
   if (actual.scheduler === wanted.scheduler && actual.plain) return { part: "service", state: "present" };
   const found = actual.plain ? actual.scheduler : `${actual.scheduler} with flags or persistence`;
   return { part: "service", state: "different", wanted: wanted.scheduler, found };
 }
 
-function destinationParts(wanted: IpvsServiceState, actual: IpvsServiceState | undefined): Part[] {
-  const parts: Part[] = [];
+function destinationParts(wanted: IpvsServiceState, actual: IpvsServiceState | undefined): DriftPart[] {
+  const parts: DriftPart[] = [];
   for (const [name, destination] of wanted.destinations) {
     const { address, weight } = destination;
     const existing = actual?.destinations.get(name);

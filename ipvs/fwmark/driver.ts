@@ -1,15 +1,15 @@
 /** Balances load with IPVS: each service is a virtual service with a firewall mark, and iptables rules set the marks. */
 import { release } from "node:os";
 import type { IpvsOperation, IpvsSocket } from "../../native-bindings/ipvs/socket.js";
-import { PacketFilterError } from "../../netns/packet-filter/errors.js";
 import { type IptablesCommands, restoreTables, saveTables } from "../../netns/packet-filter/iptables-command.js";
 import { parseIptablesSave } from "../../netns/packet-filter/iptables-save.js";
 import { kernelHasIpv6 } from "../../netns/packet-filter/kernel-families.js";
+import { PacketFilterError } from "../../netns/packet-filter/rules.js";
 import { endStaleFlows } from "../connection-table.js";
 import { settingDrift } from "../drift-parts.js";
 import { LoadBalancerWriteError } from "../errors.js";
 import { type Family, familyOfAddress, hasIpv6 } from "../family.js";
-import { flowRulesOfChanges, flowRulesOfLook } from "../flows.js";
+import { flowRulesOfChanges, flowRulesOfResync } from "../flows.js";
 import { KernelSockets } from "../kernel-sockets.js";
 import type { ApplyResult, DestinationDrift, LoadBalancer, VirtualService } from "../load-balancer.js";
 import { hasChanges, type ServiceChanges, serviceChanges, sidesOf } from "../service-changes.js";
@@ -25,13 +25,13 @@ import {
 } from "../virtual-routes.js";
 import { fwmarkDrift } from "./drift.js";
 import {
+  observedFrontends,
   type RuleChange,
   type RulesByFamily,
   ruleChanges,
   rulesAreAsWanted,
   rulesCleared,
   rulesRebuilt,
-  waysFound,
 } from "./family-rules.js";
 import { planIpvs } from "./ipvs-plan.js";
 import { type KernelIpvs, readIpvs, wantedIpvs } from "./ipvs-state.js";
@@ -84,7 +84,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
         : [];
     const services = fwmarkDrift(wanted, {
       ipvs: found.ipvs,
-      ways: waysFound(found.rules),
+      ways: observedFrontends(found.rules),
       rulesAsWanted: rulesAreAsWanted(found.rules, wanted),
       routes: found.routes,
     });
@@ -99,7 +99,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
     const { ipvs, routes, ...found } = this.#observe(kernel, []);
     const rules = { ...found.rules, ip6: this.#readRules(this.balancesIpv6 && kernelHasIpv6() ? "ip6" : undefined) };
     const removal = { remove: [...routes.keys()], write: [] };
-    const flows = flowRulesOfLook([], routes.keys(), waysFound(rules).publishedServices.keys());
+    const flows = flowRulesOfResync([], routes.keys(), observedFrontends(rules).publishedServices.keys());
     this.#execute(kernel, orderedSteps(removal, planIpvs(ipvs.services, new Map()), rulesCleared(rules), flows));
   }
 
@@ -137,7 +137,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
       planRoutes(routes, wantedRoutes(wanted)),
       planIpvs(ipvs.services, wantedIpvs(wanted)),
       rulesRebuilt(rules, wanted),
-      flowRulesOfLook(wanted, routes.keys(), waysFound(rules).publishedServices.keys()),
+      flowRulesOfResync(wanted, routes.keys(), observedFrontends(rules).publishedServices.keys()),
     );
     const changed = this.#execute(kernel, steps);
     this.#known = wanted;

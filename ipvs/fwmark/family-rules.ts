@@ -2,11 +2,11 @@
  * Plans the mark rules of both address families. Those of IPv4 always exist, those of IPv6 only while there are IPv6 services.
  * All functions are pure.
  */
-import { FAMILIES, type Family, ofFamily, stands } from "../family.js";
+import { FAMILIES, type Family, isFamilyNeeded, ofFamily } from "../family.js";
+import { type Frontends, mergeFrontends, wantedFrontends } from "../frontends.js";
 import type { VirtualService } from "../load-balancer.js";
 import { type ServiceChanges, sidesOf } from "../service-changes.js";
-import { joinWays, type Ways, wantedWays } from "../ways.js";
-import { waysOfRules } from "./mark-rules.js";
+import { frontendsOfRules } from "./mark-rules.js";
 import {
   changeInput,
   clearInput,
@@ -35,12 +35,12 @@ export function ruleChanges(
   return FAMILIES.map((family) => {
     const [old, now] = [ofFamily(before, family), ofFamily(after, family)];
     if (old.length + now.length === 0) return { family, input: "" };
-    const [had, has] = [stands(family, known), stands(family, wanted)];
-    const frontends = wantedWays(now);
+    const [had, has] = [isFamilyNeeded(family, known), isFamilyNeeded(family, wanted)];
+    const frontends = wantedFrontends(now);
     if (!has) return { family, input: had ? takeDownInput(family) : "" };
     return {
       family,
-      input: had ? changeInput(wantedWays(old), frontends, family) : rebuildInput(NO_RULES, frontends, family),
+      input: had ? changeInput(wantedFrontends(old), frontends, family) : rebuildInput(NO_RULES, frontends, family),
     };
   });
 }
@@ -48,8 +48,8 @@ export function ruleChanges(
 /** Plans the changes from the rules that the kernel has. */
 export function rulesRebuilt(found: RulesByFamily, wanted: readonly VirtualService[]): RuleChange[] {
   return FAMILIES.map((family) => {
-    if (!stands(family, wanted)) return { family, input: clearInput(found[family]) };
-    return { family, input: rebuildInput(found[family], wantedWays(ofFamily(wanted, family)), family) };
+    if (!isFamilyNeeded(family, wanted)) return { family, input: clearInput(found[family]) };
+    return { family, input: rebuildInput(found[family], wantedFrontends(ofFamily(wanted, family)), family) };
   });
 }
 
@@ -59,13 +59,13 @@ export function rulesCleared(found: RulesByFamily): RuleChange[] {
 
 export function rulesAreAsWanted(found: RulesByFamily, wanted: readonly VirtualService[]): boolean {
   return FAMILIES.every((family) =>
-    stands(family, wanted)
-      ? isAsWanted(found[family], wantedWays(ofFamily(wanted, family)), family)
+    isFamilyNeeded(family, wanted)
+      ? isAsWanted(found[family], wantedFrontends(ofFamily(wanted, family)), family)
       : clearInput(found[family]) === "",
   );
 }
 
 /** Reads from the kernel's rules which virtual addresses and ports lead to which services. */
-export function waysFound(found: RulesByFamily): Ways {
-  return joinWays(waysOfRules(found.ip.chains), waysOfRules(found.ip6.chains));
+export function observedFrontends(found: RulesByFamily): Frontends {
+  return mergeFrontends(frontendsOfRules(found.ip.chains), frontendsOfRules(found.ip6.chains));
 }

@@ -3,8 +3,8 @@
  * compared.
  */
 import {
-  describeEnd,
   describeServiceKey,
+  formatAddressPort,
   type IpvsDestination,
   type IpvsServiceKey,
   markService,
@@ -45,7 +45,7 @@ export function wantedIpvs(services: readonly VirtualService[]): IpvsState {
     services.map((service) => {
       const destinations = new Map<string, IpvsDestination>();
       for (const { address, weight } of inNamespaceOrder(service)) {
-        destinations.set(describeEnd(address, 0), masqueradedDestination(address, weight));
+        destinations.set(formatAddressPort(address, 0), masqueradedDestination(address, weight));
       }
       const key = keyOf(service);
       return [describeServiceKey(key), { key, scheduler: schedulerOf(service), plain: true, destinations }];
@@ -80,7 +80,7 @@ export function readIpvs(socket: IpvsSocket): KernelIpvs {
     const connections = new Map<string, number>();
     for (const report of socket.destinations(key)) {
       const { activeConnections, inactiveConnections, persistentConnections, statistics, ...destination } = report;
-      const name = describeEnd(destination.address, destination.port);
+      const name = formatAddressPort(destination.address, destination.port);
       destinations.set(name, destination);
       connections.set(name, activeConnections + inactiveConnections);
     }

@@ -33,8 +33,7 @@
  * connections pass the refusing rules.
  */
 import type { Family } from "../family.js";
-import { type PublishedPort, portKey, portOfKey } from "../published-port.js";
-import type { Ways } from "../ways.js";
+import { type Frontends, type PublishedPort, portKey, portOfKey } from "../frontends.js";
 
 export type TableName = "mangle" | "filter";
 
@@ -46,17 +45,21 @@ export interface OwnChain {
 }
 
 /** The chain that marks locally generated packets for virtual addresses. */
-export const CALL: OwnChain = { table: "mangle", name: "TSWARM-LB-CALL", jump: { from: "OUTPUT", words: "" } };
+export const OUTPUT_MARK_CHAIN: OwnChain = {
+  table: "mangle",
+  name: "TSWARM-LB-CALL",
+  jump: { from: "OUTPUT", words: "" },
+};
 /** The chain that marks incoming packets for published ports. */
-export const ARRIVE: OwnChain = {
+export const PREROUTING_MARK_CHAIN: OwnChain = {
   table: "mangle",
   name: "TSWARM-LB-ARRIVE",
   jump: { from: "PREROUTING", words: "-m addrtype --dst-type LOCAL" },
 };
 /** The chain that rejects a packet, with a TCP reset or ICMP port unreachable. */
-export const NOW: OwnChain = { table: "filter", name: "TSWARM-LB-NOW" };
+export const REJECT_CHAIN: OwnChain = { table: "filter", name: "TSWARM-LB-NOW" };
 /** The chain that selects the packets to reject: those for a frontend that IPVS did not balance. */
-export const REFUSE: OwnChain = {
+export const INPUT_FILTER_CHAIN: OwnChain = {
   table: "filter",
   name: "TSWARM-LB-REFUSE",
   jump: { from: "INPUT", words: "-m conntrack --ctstate INVALID,NEW" },
@@ -64,12 +67,12 @@ export const REFUSE: OwnChain = {
 
 /** Our chains, in the order in which they are created. */
 export const OWN_CHAINS: Readonly<Record<Family, readonly OwnChain[]>> = {
-  ip: [CALL, ARRIVE, NOW, REFUSE],
-  ip6: [CALL, NOW, REFUSE],
+  ip: [OUTPUT_MARK_CHAIN, PREROUTING_MARK_CHAIN, REJECT_CHAIN, INPUT_FILTER_CHAIN],
+  ip6: [OUTPUT_MARK_CHAIN, REJECT_CHAIN, INPUT_FILTER_CHAIN],
 };
 
 /** Rules of the chain that refuses packets; they never change. */
-export const NOW_RULES: Readonly<Record<Family, readonly string[]>> = {
+export const REJECT_RULES: Readonly<Record<Family, readonly string[]>> = {
   ip: rejectRules("icmp", "icmp"),
   ip6: rejectRules("ipv6-icmp", "icmp6"),
 };
@@ -86,20 +89,23 @@ function rejectRules(icmp: string, answer: string): readonly string[] {
  * Builds the rules of each chain, in the words that `iptables-save` prints after `-A CHAIN`.
  * @param frontends the virtual addresses and ports of this one address family
  */
-export function chainRules(frontends: Ways, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
+export function chainRules(frontends: Frontends, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
   const host = family === "ip6" ? 128 : 32;
   return new Map([
-    [CALL, [...frontends.virtualServices].map(([address, mark]) => `-d ${address}/${host} ${markTarget(mark)}`)],
     [
-      ARRIVE,
+      OUTPUT_MARK_CHAIN,
+      [...frontends.virtualServices].map(([address, mark]) => `-d ${address}/${host} ${markTarget(mark)}`),
+    ],
+    [
+      PREROUTING_MARK_CHAIN,
       [...frontends.publishedServices].map(([port, mark]) => `${portMatch(portOfKey(port))} ${markTarget(mark)}`),
     ],
-    [NOW, NOW_RULES[family]],
+    [REJECT_CHAIN, REJECT_RULES[family]],
     [
-      REFUSE,
+      INPUT_FILTER_CHAIN,
       [
-        ...[...frontends.virtualAddresses].map((address) => `-d ${address}/${host} -j ${NOW.name}`),
-        ...[...frontends.refusedPorts].map((port) => `${portMatch(portOfKey(port))} -j ${NOW.name}`),
+        ...[...frontends.virtualAddresses].map((address) => `-d ${address}/${host} -j ${REJECT_CHAIN.name}`),
+        ...[...frontends.refusedPorts].map((port) => `${portMatch(portOfKey(port))} -j ${REJECT_CHAIN.name}`),
       ],
     ],
   ]);
@@ -109,22 +115,22 @@ export function chainRules(frontends: Ways, family: Family): ReadonlyMap<OwnChai
  * The inverse of {@link chainRules}. Rules of another form are left out, so the wanted ones count as missing and their chain as
  * damaged.
  */
-export function waysOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>): Ways {
+export function frontendsOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>): Frontends {
   const virtualServices = new Map<string, number>();
   const publishedServices = new Map<string, number>();
   const virtualAddresses = new Set<string>();
   const refusedPorts = new Set<string>();
-  for (const rule of rules.get(CALL) ?? []) {
+  for (const rule of rules.get(OUTPUT_MARK_CHAIN) ?? []) {
     const [, address, mark] =
       /^-d ([\d.]+(?=\/32)|[\da-f:]+(?=\/128))\/\d+ -j MARK --set-xmark 0x([0-9a-f]+)\/0xffffffff$/.exec(rule) ?? [];
     if (address && mark) virtualServices.set(address, Number.parseInt(mark, 16));
   }
-  for (const rule of rules.get(ARRIVE) ?? []) {
+  for (const rule of rules.get(PREROUTING_MARK_CHAIN) ?? []) {
     const port = matchedPort(rule);
     const mark = / -j MARK --set-xmark 0x([0-9a-f]+)\/0xffffffff$/.exec(rule)?.[1];
     if (port && mark) publishedServices.set(port, Number.parseInt(mark, 16));
   }
-  for (const rule of rules.get(REFUSE) ?? []) {
+  for (const rule of rules.get(INPUT_FILTER_CHAIN) ?? []) {
     const address = /^-d ([\d.]+(?=\/32)|[\da-f:]+(?=\/128))\/\d+ -j /.exec(rule)?.[1];
     const port = matchedPort(rule);
     if (address) virtualAddresses.add(address);

@@ -4,7 +4,7 @@
  */
 import type { SavedTables } from "../../netns/packet-filter/iptables-save.js";
 import type { Family } from "../family.js";
-import type { Ways } from "../ways.js";
+import type { Frontends } from "../frontends.js";
 import { chainRules, OWN_CHAINS, type OwnChain, type TableName } from "./mark-rules.js";
 
 /** The state of our chains, as `iptables-save` printed it. */
@@ -41,7 +41,7 @@ export function rulesOfSave(saved: SavedTables, family: Family): KernelRules {
  * Builds input with only the rules that are added or deleted; empty when nothing changes. iptables refuses it as a whole when a
  * rule to delete does not exist.
  */
-export function changeInput(before: Ways, after: Ways, family: Family): string {
+export function changeInput(before: Frontends, after: Frontends, family: Family): string {
   const [had, has] = [chainRules(before, family), chainRules(after, family)];
   return input(family, (chain) => {
     const [old, now] = [new Set(had.get(chain)), new Set(has.get(chain))];
@@ -56,7 +56,7 @@ export function changeInput(before: Ways, after: Ways, family: Family): string {
  * Builds input that flushes and refills chains that differ, and inserts missing jumps in the first place; empty when nothing
  * differs.
  */
-export function rebuildInput(found: KernelRules, wanted: Ways, family: Family): string {
+export function rebuildInput(found: KernelRules, wanted: Frontends, family: Family): string {
   const rules = chainRules(wanted, family);
   return input(family, (chain) => {
     const lines: string[] = [];
@@ -101,7 +101,7 @@ export function takeDownInput(family: Family): string {
  * Whether the chains have exactly the wanted rules, and the jumps to them exist. The order of rules does not matter, because none
  * shadows another.
  */
-export function isAsWanted(found: KernelRules, wanted: Ways, family: Family): boolean {
+export function isAsWanted(found: KernelRules, wanted: Frontends, family: Family): boolean {
   return rebuildInput(found, wanted, family) === "";
 }
 

@@ -3,12 +3,12 @@
  * functions are pure.
  */
 
-import { extraWays, markPart, type Part, routePart } from "../drift-parts.js";
+import { type DriftPart, extraFrontends, markPart, routePart } from "../drift-parts.js";
 import { FAMILIES, type Family, familyOfAddress, ofFamily } from "../family.js";
+import { NO_FRONTENDS } from "../frontends.js";
 import type { DestinationDrift, VirtualService } from "../load-balancer.js";
 import { slotsOf } from "../slots.js";
 import type { VirtualRoutes } from "../virtual-routes.js";
-import { NO_WAYS } from "../ways.js";
 import type { KernelTables } from "./family-tables.js";
 import type { KernelTable } from "./kernel-table.js";
 import type { TableState } from "./table-state.js";
@@ -45,7 +45,7 @@ function familyDrift(wanted: readonly VirtualService[], found: FamilyObservation
   const { state: table, intact, exists } = found.table;
   const drifts: DestinationDrift[] = [];
   for (const service of wanted) {
-    const add = (part: Part) => drifts.push({ serviceId: service.id, mark: service.mark, ...part });
+    const add = (part: DriftPart) => drifts.push({ serviceId: service.id, mark: service.mark, ...part });
     const slots = slotsOf(service);
     if (service.virtual) add(routePart(service.virtual, routes));
     add(markPart(service, table));
@@ -58,7 +58,7 @@ function familyDrift(wanted: readonly VirtualService[], found: FamilyObservation
       drifts.push({ serviceId: id, mark, part: "service", state: "extra", found: `chain of ${mark}` });
     }
   }
-  drifts.push(...extraWays(wanted, table, routes));
+  drifts.push(...extraFrontends(wanted, table, routes));
   if (family === "ip6" && exists && wanted.length === 0) {
     drifts.push({ serviceId: "", mark: 0, part: "service", state: "extra", found: "table ip6 tswarm-lb" });
   }
@@ -98,11 +98,11 @@ export function untouchedDrift(
       drifts.push({ serviceId, mark, part: address, state: "present", weight, connections: count });
     }
   }
-  if (routes.size > virtualAddresses) drifts.push(...extraWays(wanted, NO_WAYS, routes));
+  if (routes.size > virtualAddresses) drifts.push(...extraFrontends(wanted, NO_FRONTENDS, routes));
   return drifts;
 }
 
-function servicePart({ mark }: VirtualService, slots: number, table: TableState): Part {
+function servicePart({ mark }: VirtualService, slots: number, table: TableState): DriftPart {
   const found = table.services.get(mark);
   const wanted = slots > 0 ? `round robin over ${slots}` : "no chain";
   if (slots === 0) {
@@ -115,11 +115,11 @@ function servicePart({ mark }: VirtualService, slots: number, table: TableState)
   return { part: "service", state: "different", wanted, found: text };
 }
 
-function destinationParts(service: VirtualService, slots: readonly string[], found: FamilyObservation): Part[] {
+function destinationParts(service: VirtualService, slots: readonly string[], found: FamilyObservation): DriftPart[] {
   const actual = found.table.state.services.get(service.mark)?.slots ?? [];
   const wantedCounts = countByAddress(slots);
   const actualCounts = countByAddress(actual);
-  const parts = service.destinations.map(({ address, weight }): Part => {
+  const parts = service.destinations.map(({ address, weight }): DriftPart => {
     const connections = found.connections(service, address);
     const [wanted, has] = [wantedCounts.get(address) ?? 0, actualCounts.get(address) ?? 0];
     if (wanted === has) return { part: address, state: "present", weight, connections };

@@ -1,11 +1,10 @@
 /** Balances load with nf_tables: each namespace has one table per address family, and each change is one transaction. */
-import { NftTransactionError } from "../../native-bindings/nftables/errors.js";
-import type { NftSocket } from "../../native-bindings/nftables/socket.js";
+import { type NftSocket, NftTransactionError } from "../../native-bindings/nftables/socket.js";
 import { endStaleFlows, listFlows } from "../connection-table.js";
 import { settingDrift } from "../drift-parts.js";
 import { LoadBalancerWriteError } from "../errors.js";
 import { familiesOf, hasIpv6 } from "../family.js";
-import { countFlows, flowRulesOfChanges, flowRulesOfLook } from "../flows.js";
+import { countFlows, flowRulesOfChanges, flowRulesOfResync } from "../flows.js";
 import { KernelSockets } from "../kernel-sockets.js";
 import type { ApplyResult, DestinationDrift, LoadBalancer, VirtualService } from "../load-balancer.js";
 import { hasChanges, type ServiceChanges, serviceChanges, sidesOf } from "../service-changes.js";
@@ -13,7 +12,7 @@ import { differingSysctls, familySettings, setSysctls } from "../sysctl.js";
 import { validateChanges } from "../validation.js";
 import { planRoutes, readRoutes, removeRoutes, wantedRoutes, writeRoutes } from "../virtual-routes.js";
 import { tableDrift, untouchedDrift } from "./drift.js";
-import { type KernelTables, planChange, planClear, planLook, type Shards, shardsAfter } from "./family-tables.js";
+import { type KernelTables, planChange, planClear, planResync, type Shards, shardsAfter } from "./family-tables.js";
 import { readTable } from "./kernel-table.js";
 import { LAYOUTS } from "./layout.js";
 import { countWrites, orderedSteps, type Step } from "./steps.js";
@@ -79,7 +78,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const found = readTables(kernel.nft);
     const routes = readRoutes(kernel.route);
     const removal = { remove: [...routes.keys()], write: [] };
-    const flows = flowRulesOfLook([], routes.keys(), found.ip.state.publishedServices.keys());
+    const flows = flowRulesOfResync([], routes.keys(), found.ip.state.publishedServices.keys());
     this.#execute(kernel, orderedSteps(removal, planClear(found), flows));
   }
 
@@ -117,8 +116,8 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const generation = kernel.nft.generation();
     const found = readTables(kernel.nft);
     const routes = readRoutes(kernel.route);
-    const tables = planLook(found, wanted);
-    const flows = flowRulesOfLook(wanted, routes.keys(), found.ip.state.publishedServices.keys());
+    const tables = planResync(found, wanted);
+    const flows = flowRulesOfResync(wanted, routes.keys(), found.ip.state.publishedServices.keys());
     const changed = this.#execute(kernel, orderedSteps(planRoutes(routes, wantedRoutes(wanted)), tables, flows));
     this.#remember(kernel.nft, wanted, generation, tables, { ip: found.ip.shards, ip6: found.ip6.shards });
     return settings + changed;

@@ -2,7 +2,7 @@
  * Plans the tables of both address families. That of IPv4 always exists, that of IPv6 only while there are IPv6 services. All
  * functions are pure.
  */
-import { FAMILIES, type Family, ofFamily, stands } from "../family.js";
+import { FAMILIES, type Family, isFamilyNeeded, ofFamily } from "../family.js";
 import type { VirtualService } from "../load-balancer.js";
 import { type ServiceChanges, sidesOf } from "../service-changes.js";
 import type { KernelTable } from "./kernel-table.js";
@@ -23,7 +23,7 @@ export function planChange(
   return FAMILIES.map((family): TableChange => {
     const [old, now] = [ofFamily(before, family), ofFamily(after, family)];
     if (old.length + now.length === 0) return { family, operations: [] };
-    const [had, has] = [stands(family, known.services), stands(family, wanted)];
+    const [had, has] = [isFamilyNeeded(family, known.services), isFamilyNeeded(family, wanted)];
     if (!has) return { family, operations: had ? [{ kind: "delete-table" }] : [] };
     if (!had) return { family, operations: planNewTable(wantedTable(now), false) };
     return { family, operations: planTable(wantedTable(old), wantedTable(now), known.shards[family]) };
@@ -31,10 +31,10 @@ export function planChange(
 }
 
 /** Plans the changes from the state that was read from the kernel. */
-export function planLook(found: KernelTables, wanted: readonly VirtualService[]): TableChange[] {
+export function planResync(found: KernelTables, wanted: readonly VirtualService[]): TableChange[] {
   return FAMILIES.map((family): TableChange => {
     const { exists, intact, state, shards } = found[family];
-    if (!stands(family, wanted)) return { family, operations: exists ? [{ kind: "delete-table" }] : [] };
+    if (!isFamilyNeeded(family, wanted)) return { family, operations: exists ? [{ kind: "delete-table" }] : [] };
     const services = wantedTable(ofFamily(wanted, family));
     return { family, operations: intact ? planTable(state, services, shards) : planNewTable(services, exists) };
   });

@@ -5,8 +5,8 @@ import { decodeComment } from "../../native-bindings/nftables/comment.js";
 import type { Expression } from "../../native-bindings/nftables/expression.js";
 import type { Chain, Rule, SetDefinition, SetElement } from "../../native-bindings/nftables/objects.js";
 import type { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { PROTOCOL_NUMBERS, portKey } from "../published-port.js";
-import { type Layout, markOfChain, type PlainSet, shardName, shardOfName, slotOfKey } from "./layout.js";
+import { PROTOCOL_NUMBERS, portKey } from "../frontends.js";
+import { type Layout, markOfChain, type StaticSet, shardName, shardOfName, slotOfKey } from "./layout.js";
 import { EMPTY_TABLE, type ServiceState, type TableState } from "./table-state.js";
 
 export interface KernelTable {
@@ -41,7 +41,7 @@ export function readTable(socket: NftSocket, layout: Layout): KernelTable {
   if (!setsIntact(layout, sets)) return { exists: true, intact: false, shards, state: EMPTY_TABLE };
   const plain = new Set(layout.plainSets.map((set) => set.name));
   const elements = (set: string) => socket.elements({ ...layout.table, name: set });
-  const plainElements = (set: PlainSet) => (plain.has(set) ? elements(set) : []);
+  const plainElements = (set: StaticSet) => (plain.has(set) ? elements(set) : []);
   return {
     exists: true,
     intact: chainsIntact(layout, chains, rules),

@@ -49,7 +49,7 @@ const SHARD_BITS = 6;
 /** Bits of a 32-bit map key that number the slot: what a 24-bit mark leaves after its low 6 bits have selected the map. */
 const SLOT_BITS = 14;
 
-export type PlainSet = "virtual-services" | "published-services" | "virtual-addresses" | "refused-ports";
+export type StaticSet = "virtual-services" | "published-services" | "virtual-addresses" | "refused-ports";
 
 /** The number of the map that has a service's slots. */
 export function shardOf(mark: number): number {
@@ -124,9 +124,9 @@ export interface Layout {
   readonly family: Family;
   readonly table: TableId;
   /** The sets that always exist. None has a size, because the kernel then keeps them in hash tables that grow. */
-  readonly plainSets: readonly (SetDefinition & { readonly name: PlainSet })[];
+  readonly plainSets: readonly (SetDefinition & { readonly name: StaticSet })[];
   /** The chains that always exist, with their rules. */
-  readonly plainChains: readonly PlainChain[];
+  readonly plainChains: readonly StaticChain[];
   shardSet(shard: number): SetDefinition;
   /**
    * The only rule of a service's chain.
@@ -135,7 +135,7 @@ export interface Layout {
   serviceRule(mark: number, slots: number): readonly Expression[];
 }
 
-export interface PlainChain {
+export interface StaticChain {
   readonly chain: Chain;
   readonly rules: readonly (readonly Expression[])[];
 }
@@ -201,7 +201,7 @@ function protocolIs(operator: "eq" | "neq", protocol: number): Expression[] {
 
 const goto = (chain: string): Expression => ({ kind: "verdict", verdict: { kind: "goto", chain } });
 
-function addressChains(table: TableId, numbers: FamilyNumbers): PlainChain[] {
+function addressChains(table: TableId, numbers: FamilyNumbers): StaticChain[] {
   const { icmp, portUnreachable, destinationOffset, addressBytes } = numbers;
   const destinationAddress: Expression = {
     kind: "payload",
@@ -269,7 +269,7 @@ const REFUSED_PORTS: readonly Expression[] = [
  */
 const KEEP_TRACKING = NEW_CONNECTION;
 
-function preroutingChain(table: TableId): PlainChain {
+function preroutingChain(table: TableId): StaticChain {
   return {
     chain: {
       ...table,

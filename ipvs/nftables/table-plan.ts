@@ -1,6 +1,6 @@
 /** Plans how to get from one state of a table to another, as the operations of one transaction. All functions are pure. */
 import type { Family } from "../family.js";
-import { firstSlotOf, type PlainSet, shardOf } from "./layout.js";
+import { firstSlotOf, type StaticSet, shardOf } from "./layout.js";
 import { EMPTY_TABLE, type ServiceState, type TableState } from "./table-state.js";
 
 /** An element of one of the sets. Its key is a virtual address, a port (`tcp/80`) or a slot's key. */
@@ -11,7 +11,7 @@ export interface Element {
 }
 
 /** Refers to a set of the table by its name, or to an endpoints map by its number. */
-export type SetReference = PlainSet | number;
+export type SetReference = StaticSet | number;
 
 export type TableOperation =
   | { readonly kind: "delete-table" }
@@ -117,7 +117,7 @@ function gather(into: Map<SetReference, Element[]>, set: SetReference, element: 
  */
 function diffMap(
   changes: Changes,
-  set: PlainSet,
+  set: StaticSet,
   actual: ReadonlyMap<string, number>,
   wanted: ReadonlyMap<string, number>,
 ): void {
@@ -125,7 +125,7 @@ function diffMap(
   for (const [key, value] of wanted) if (actual.get(key) !== value) changes.add(set, { key, value });
 }
 
-function diffSet(changes: Changes, set: PlainSet, actual: ReadonlySet<string>, wanted: ReadonlySet<string>): void {
+function diffSet(changes: Changes, set: StaticSet, actual: ReadonlySet<string>, wanted: ReadonlySet<string>): void {
   for (const key of actual) if (!wanted.has(key)) changes.delete(set, { key });
   for (const key of wanted) if (!actual.has(key)) changes.add(set, { key });
 }

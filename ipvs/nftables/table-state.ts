@@ -2,9 +2,10 @@
  * Describes the content of a table as plain data, in one form for the wanted state (from services) and the actual one (from the
  * kernel), so that they can be compared.
  */
+
+import { type Frontends, wantedFrontends } from "../frontends.js";
 import type { VirtualService } from "../load-balancer.js";
 import { slotsOf } from "../slots.js";
-import { type Ways, wantedWays } from "../ways.js";
 
 export interface ServiceState {
   /** The service's id, which is the comment of its rule. */
@@ -17,7 +18,7 @@ export interface ServiceState {
   readonly slots: readonly (string | undefined)[];
 }
 
-export interface TableState extends Ways {
+export interface TableState extends Frontends {
   /** Services by their marks; only those with a destination for new connections. */
   readonly services: ReadonlyMap<number, ServiceState>;
 }
@@ -29,7 +30,7 @@ export function wantedTable(services: readonly VirtualService[]): TableState {
     const { id, mark } = service;
     if (slots.length > 0) states.set(mark, { id, chain: true, modulus: slots.length, slots });
   }
-  return { services: states, ...wantedWays(services) };
+  return { services: states, ...wantedFrontends(services) };
 }
 
 export const EMPTY_TABLE: TableState = wantedTable([]);

@@ -4,7 +4,7 @@ import { ipToBytes, parseIpv4 } from "../../native-bindings/address-text.js";
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import { COMMENT_MAX_BYTES, encodeComment } from "../../native-bindings/nftables/comment.js";
 import type { SetElement } from "../../native-bindings/nftables/objects.js";
-import { PROTOCOL_NUMBERS, portOfKey } from "../published-port.js";
+import { PROTOCOL_NUMBERS, portOfKey } from "../frontends.js";
 import { chainName, LAYOUTS, type Layout, shardName } from "./layout.js";
 import type { Element, SetReference, TableChange, TableOperation } from "./table-plan.js";
 

@@ -1,7 +1,7 @@
 /** Encodes and parses tracked connections: include/uapi/linux/netfilter/nfnetlink_conntrack.h. All integers are big endian. */
 import { AF_INET, AF_INET6 } from "../libc.js";
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { need, parseAttributes, readU8, readU16be, readU32be } from "../netlink/message-reader.js";
+import { parseAttributes, readU8, readU16be, readU32be, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import * as ct from "./constants.js";
 import { parseTuple, type Tuple, writeTuple } from "./tuple.js";
@@ -28,7 +28,7 @@ export interface ConntrackEntry {
  * what matters.
  *
  * IPv6 addresses are never passed to the kernel, because it then leaves out the entries that match (ctnetlink_filter_match_tuple
- * inverts the result of a comparison, from 5.8 up to this day); {@link agrees} compares them.
+ * inverts the result of a comparison, from 5.8 up to this day); {@link matchesIpv6Addresses} compares them.
  */
 export interface ConntrackFilter {
   /** AF_INET or AF_INET6. When absent, it is the family of the tuples' addresses, or AF_INET when they have none. */
@@ -43,7 +43,7 @@ export interface ConntrackFilter {
  * @throws NetlinkFormatError
  */
 export function parseConntrackEntry(payload: Buffer): ConntrackEntry {
-  const attributes = parseAttributes(need(payload, ct.NFGENMSG_BYTES), ct.NFGENMSG_BYTES);
+  const attributes = parseAttributes(requireLength(payload, ct.NFGENMSG_BYTES), ct.NFGENMSG_BYTES);
   const original = attributes.get(ct.CTA_TUPLE_ORIG);
   const reply = attributes.get(ct.CTA_TUPLE_REPLY);
   if (!original || !reply) throw new NetlinkFormatError("a tracked connection without its tuples");
@@ -115,7 +115,7 @@ export function writeConntrackDump(writer: MessageWriter, filter: ConntrackFilte
 }
 
 /** Whether an entry has the IPv6 addresses that the filter names, if any. The kernel has already filtered by everything else. */
-export function agrees({ original, reply }: ConntrackEntry, filter: ConntrackFilter): boolean {
+export function matchesIpv6Addresses({ original, reply }: ConntrackEntry, filter: ConntrackFilter): boolean {
   return hasAddresses(original, filter.original) && hasAddresses(reply, filter.reply);
 }
 

@@ -10,10 +10,10 @@ import { MessageWriter } from "../netlink/message-writer.js";
 import { NetlinkSocket } from "../netlink/socket.js";
 import { CT_DELETE, CT_GET, IPPROTO_UDP } from "./constants.js";
 import {
-  agrees,
   type ConntrackEntry,
   type ConntrackFilter,
   type ConntrackKey,
+  matchesIpv6Addresses,
   parseConntrackEntry,
   writeConntrackDump,
   writeConntrackFlush,
@@ -77,7 +77,7 @@ export class ConntrackSocket implements Disposable {
       writer.end();
     });
     const entries = messages.map((message) => parseConntrackEntry(message.payload));
-    return filter ? entries.filter((entry) => agrees(entry, filter)) : entries;
+    return filter ? entries.filter((entry) => matchesIpv6Addresses(entry, filter)) : entries;
   }
 
   /**

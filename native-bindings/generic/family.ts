@@ -11,11 +11,11 @@ import { NetlinkFormatError } from "../netlink/errors.js";
 import {
   type Attributes,
   forEachAttribute,
-  need,
   parseAttributes,
   readString,
   readU16,
   readU32,
+  requireLength,
 } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import {
@@ -73,7 +73,7 @@ export interface GenericPayload {
  * @throws NetlinkFormatError for a payload that is too short or has malformed attributes
  */
 export function parseGeneric(payload: Buffer): GenericPayload {
-  need(payload, GENL_HEADER_BYTES);
+  requireLength(payload, GENL_HEADER_BYTES);
   return {
     command: payload.readUInt8(0),
     version: payload.readUInt8(1),

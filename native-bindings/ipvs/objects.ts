@@ -122,10 +122,10 @@ export function masqueradedDestination(address: string, weight: number): IpvsDes
 /** Describes a service's key for error texts: `fwmark 256`, `fwmark 256 of ipv6`, `tcp 10.0.0.9:80`. */
 export function describeServiceKey(key: IpvsServiceKey): string {
   if ("mark" in key) return `fwmark ${key.mark}${key.family === "ipv6" ? " of ipv6" : ""}`;
-  return `${key.protocol} ${describeEnd(key.address, key.port)}`;
+  return `${key.protocol} ${formatAddressPort(key.address, key.port)}`;
 }
 
 /** Formats an address with its port: `10.0.0.9:80`, `[fd00::9]:80`. */
-export function describeEnd(address: string, port: number): string {
+export function formatAddressPort(address: string, port: number): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }

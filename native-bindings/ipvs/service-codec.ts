@@ -14,13 +14,13 @@ import { AF_INET, AF_INET6 } from "../libc.js";
 import { NetlinkFormatError } from "../netlink/errors.js";
 import {
   type Attributes,
-  need,
   parseAttributes,
   readString,
   readU16,
   readU16be,
   readU32,
   readU32be,
+  requireLength,
 } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { decodeAddress, encodeAddress } from "./address.js";
@@ -97,7 +97,7 @@ export function parseService(attributes: Attributes): IpvsServiceReport {
   return {
     key,
     scheduler: readString(scheduler),
-    flags: (readU32(need(flags, 8)) & ~IP_VS_SVC_F_HASHED) >>> 0,
+    flags: (readU32(requireLength(flags, 8)) & ~IP_VS_SVC_F_HASHED) >>> 0,
     persistenceTimeoutS: readU32(timeout),
     persistencePrefixBits: key.family === "ipv4" ? prefixBits(readU32be(netmask)) : readU32(netmask),
     statistics: parseStatistics(service.get(IPVS_SVC_ATTR_STATS), service.get(IPVS_SVC_ATTR_STATS64)),

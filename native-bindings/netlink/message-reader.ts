@@ -71,28 +71,28 @@ export function forEachAttribute(bytes: Buffer, offset: number, visit: (type: nu
 
 /** Reads an attribute's payload, as do the functions below. Each throws NetlinkFormatError when the payload is too short. */
 export function readU8(payload: Buffer): number {
-  return need(payload, 1).readUInt8(0);
+  return requireLength(payload, 1).readUInt8(0);
 }
 export function readU16(payload: Buffer): number {
-  return need(payload, 2).readUInt16LE(0);
+  return requireLength(payload, 2).readUInt16LE(0);
 }
 export function readU16be(payload: Buffer): number {
-  return need(payload, 2).readUInt16BE(0);
+  return requireLength(payload, 2).readUInt16BE(0);
 }
 export function readU32(payload: Buffer): number {
-  return need(payload, 4).readUInt32LE(0);
+  return requireLength(payload, 4).readUInt32LE(0);
 }
 export function readU32be(payload: Buffer): number {
-  return need(payload, 4).readUInt32BE(0);
+  return requireLength(payload, 4).readUInt32BE(0);
 }
 export function readI32(payload: Buffer): number {
-  return need(payload, 4).readInt32LE(0);
+  return requireLength(payload, 4).readInt32LE(0);
 }
 export function readU64(payload: Buffer): bigint {
-  return need(payload, 8).readBigUInt64LE(0);
+  return requireLength(payload, 8).readBigUInt64LE(0);
 }
 export function readU64be(payload: Buffer): bigint {
-  return need(payload, 8).readBigUInt64BE(0);
+  return requireLength(payload, 8).readBigUInt64BE(0);
 }
 /** Reads a string that ends at its first NUL or at the end of the payload. */
 export function readString(payload: Buffer): string {
@@ -105,7 +105,7 @@ export function readString(payload: Buffer): string {
  * @returns `payload` if it has at least `bytes` bytes
  * @throws NetlinkFormatError
  */
-export function need(payload: Buffer, bytes: number): Buffer {
+export function requireLength(payload: Buffer, bytes: number): Buffer {
   if (payload.length < bytes) throw new NetlinkFormatError(`payload of ${payload.length} bytes where ${bytes} are due`);
   return payload;
 }

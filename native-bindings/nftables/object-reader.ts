@@ -7,11 +7,11 @@ import {
   type Attributes,
   forEachAttribute,
   type NetlinkMessage,
-  need,
   parseAttributes,
   readString,
   readU32be,
   readU64be,
+  requireLength,
 } from "../netlink/message-reader.js";
 import { NFGENMSG_BYTES } from "./constants.js";
 import { NFTA_SET_ELEM_LIST_ELEMENTS, parseElementList } from "./element-codec.js";
@@ -155,12 +155,12 @@ export function parseElements(
 
 /** Parses the generation of the ruleset, which changes with every transaction in the namespace. */
 export function parseGeneration(message: NetlinkMessage): number {
-  const attributes = parseAttributes(need(message.payload, NFGENMSG_BYTES), NFGENMSG_BYTES);
+  const attributes = parseAttributes(requireLength(message.payload, NFGENMSG_BYTES), NFGENMSG_BYTES);
   return required(attributes, 1, "generation", readU32be);
 }
 
 function parseNftMessage(message: NetlinkMessage): { family: Family; attributes: Attributes } {
-  const payload = need(message.payload, NFGENMSG_BYTES);
+  const payload = requireLength(message.payload, NFGENMSG_BYTES);
   const family = FAMILY_NAMES.get(payload[0]!);
   if (family === undefined) throw new NetlinkFormatError(`an nf_tables object of family ${payload[0]}`);
   return { family, attributes: parseAttributes(payload, NFGENMSG_BYTES) };

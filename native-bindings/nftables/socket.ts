@@ -24,9 +24,29 @@ import type { MessageWriter } from "../netlink/message-writer.js";
 import { NetlinkSocket, parseAcknowledgement } from "../netlink/socket.js";
 import { beginNftMessage, type NftBatch } from "./batch.js";
 import * as nft from "./constants.js";
-import { NftTransactionError } from "./errors.js";
 import { parseChain, parseElements, parseGeneration, parseRule, parseSet, parseTable } from "./object-reader.js";
 import type { Chain, Family, Rule, SetDefinition, SetElement, Table, TableId } from "./objects.js";
+
+/** The kernel refused a transaction, and none of its changes were applied. */
+export class NftTransactionError extends Error {
+  override readonly name = "NftTransactionError";
+  /** Symbolic errno of the first failure, such as `ENOENT`. */
+  readonly code: string;
+  /** Error of the first refused message: its operation, errno, the kernel's text and the byte offset that it refers to. */
+  readonly first: NetlinkError;
+
+  constructor(
+    /** Errors of the refused messages by their position in the batch; 0 is the commit as a whole. Never empty. */
+    readonly failures: ReadonlyMap<number, NetlinkError>,
+  ) {
+    const [first] = [...failures].sort(([a], [b]) => a - b).map(([, error]) => error);
+    if (!first) throw new Error("a transaction error without a failure");
+    const rest = failures.size - 1;
+    super(`nf_tables: ${first.message}${rest > 0 ? ` (and ${rest} more of the same transaction)` : ""}`);
+    this.first = first;
+    this.code = first.code;
+  }
+}
 
 const KERNEL = encodeNetlinkAddress(0, 0);
 /** Size of the buffers that NetlinkSocket requests when it opens; only larger batches need more. */

@@ -5,7 +5,7 @@
  */
 import { AF_INET, AF_INET6 } from "../libc.js";
 import { type FieldTable, ip, readFields, text, u32, writeFields } from "../netlink/attribute-fields.js";
-import { need, parseAttributes } from "../netlink/message-reader.js";
+import { parseAttributes, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import * as rt from "./constants.js";
 import { CREATE_FLAGS, type CreateMode, type RouteOperation } from "./operation.js";
@@ -67,7 +67,7 @@ export function writeAddress(writer: MessageWriter, value: Address): void {
  * @throws NetlinkFormatError
  */
 export function parseAddress(payload: Buffer): Address {
-  need(payload, rt.IFADDRMSG_BYTES);
+  requireLength(payload, rt.IFADDRMSG_BYTES);
   const { local, address, label, broadcast, flags } = readFields(parseAttributes(payload, rt.IFADDRMSG_BYTES), FIELDS);
   const own = local ?? address ?? "";
   return {

@@ -7,7 +7,7 @@
 import { bytesToMac } from "../address-text.js";
 import { AF_BRIDGE } from "../libc.js";
 import { readIp } from "../netlink/attribute-fields.js";
-import { forEachAttribute, need, readU16, readU16be, readU32 } from "../netlink/message-reader.js";
+import { forEachAttribute, readU16, readU16be, readU32, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import * as rt from "./constants.js";
 import { writeIpAttribute, writeMacAttribute, writeNeighbourHeader } from "./neighbour-message.js";
@@ -59,7 +59,7 @@ export function writeFdbEntry(writer: MessageWriter, entry: FdbEntry): void {
  * @throws NetlinkFormatError
  */
 export function parseFdbEntry(payload: Buffer): FdbEntry {
-  need(payload, rt.NDMSG_BYTES);
+  requireLength(payload, rt.NDMSG_BYTES);
   const entry: { -readonly [K in keyof FdbEntry]: FdbEntry[K] } = {
     linkIndex: payload.readInt32LE(4),
     mac: "",

@@ -5,7 +5,7 @@
  */
 import { AF_BRIDGE } from "../libc.js";
 import { type FieldTable, i32, mac, readFields, text, u8, u32, writeFields } from "../netlink/attribute-fields.js";
-import { type Attributes, need, parseAttributes, readString } from "../netlink/message-reader.js";
+import { type Attributes, parseAttributes, readString, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { BRIDGE_FIELDS, BRIDGE_PORT_FIELDS, type BridgeOptions, type BridgePortOptions } from "./bridge.js";
 import * as rt from "./constants.js";
@@ -185,7 +185,7 @@ export function writeLinkDump(writer: MessageWriter, filter: LinkFilter = {}): v
  * @throws NetlinkFormatError
  */
 export function parseLink(payload: Buffer, withIpv6 = false): Link {
-  const flags = need(payload, rt.IFINFOMSG_BYTES).readUInt32LE(8);
+  const flags = requireLength(payload, rt.IFINFOMSG_BYTES).readUInt32LE(8);
   const attributes = parseAttributes(payload, rt.IFINFOMSG_BYTES);
   const {
     name,
@@ -256,7 +256,7 @@ function parseInfoData(kind: string | undefined, data: Buffer | undefined): Link
       return { vxlan: readFields(parseAttributes(data), VXLAN_FIELDS) };
     case "xfrm": {
       const id = parseAttributes(data).get(rt.IFLA_XFRM_IF_ID);
-      return id ? { interfaceId: need(id, 4).readUInt32LE(0) } : {};
+      return id ? { interfaceId: requireLength(id, 4).readUInt32LE(0) } : {};
     }
     case "veth": {
       const peer = parseAttributes(data).get(rt.VETH_INFO_PEER);

@@ -1,7 +1,7 @@
 /** Manages the ids by which one network namespace refers to another: include/uapi/linux/net_namespace.h. */
 import { i32, u32 } from "../netlink/attribute-fields.js";
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { need, parseAttributes } from "../netlink/message-reader.js";
+import { parseAttributes, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import * as rt from "./constants.js";
 import type { RouteOperation } from "./operation.js";
@@ -34,7 +34,7 @@ export function writeNamespaceId(writer: MessageWriter, fd: number, id?: number)
  * @throws NetlinkFormatError
  */
 export function parseNamespaceId(payload: Buffer): number {
-  const id = parseAttributes(need(payload, rt.RTGENMSG_BYTES), rt.RTGENMSG_BYTES).get(rt.NETNSA_NSID);
+  const id = parseAttributes(requireLength(payload, rt.RTGENMSG_BYTES), rt.RTGENMSG_BYTES).get(rt.NETNSA_NSID);
   if (!id) throw new NetlinkFormatError("a namespace id message without an id");
   return i32.read(id);
 }

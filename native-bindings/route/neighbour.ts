@@ -6,7 +6,7 @@
 import { bytesToMac } from "../address-text.js";
 import { AF_INET } from "../libc.js";
 import { readIp } from "../netlink/attribute-fields.js";
-import { forEachAttribute, need } from "../netlink/message-reader.js";
+import { forEachAttribute, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { familyOf } from "./address.js";
 import * as rt from "./constants.js";
@@ -40,7 +40,7 @@ export function writeNeighbour(writer: MessageWriter, neighbour: Neighbour): voi
  * @throws NetlinkFormatError
  */
 export function parseNeighbour(payload: Buffer): Neighbour {
-  need(payload, rt.NDMSG_BYTES);
+  requireLength(payload, rt.NDMSG_BYTES);
   let address = "";
   let mac: string | undefined;
   forEachAttribute(payload, rt.NDMSG_BYTES, (type, value) => {

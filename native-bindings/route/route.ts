@@ -7,7 +7,7 @@
 import { AF_INET, AF_INET6 } from "../libc.js";
 import { type FieldTable, ip, readFields, readIp, u32, writeFields } from "../netlink/attribute-fields.js";
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { need, parseAttributes } from "../netlink/message-reader.js";
+import { parseAttributes, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { familyOf } from "./address.js";
 import * as rt from "./constants.js";
@@ -120,7 +120,7 @@ export function writeRoute(writer: MessageWriter, route: Route): void {
  * @throws NetlinkFormatError
  */
 export function parseRoute(payload: Buffer): Route {
-  const family = need(payload, rt.RTMSG_BYTES).readUInt8(0);
+  const family = requireLength(payload, rt.RTMSG_BYTES).readUInt8(0);
   const length = payload.readUInt8(1);
   const attributes = parseAttributes(payload, rt.RTMSG_BYTES);
   const { destination, table, ...fields } = readFields(attributes, FIELDS);
@@ -137,7 +137,7 @@ export function parseRoute(payload: Buffer): Route {
     scope: payload.readUInt8(6),
     flags: payload.readUInt32LE(8),
     ...fields,
-    ...(mtu ? { mtu: need(mtu, 4).readUInt32LE(0) } : {}),
+    ...(mtu ? { mtu: requireLength(mtu, 4).readUInt32LE(0) } : {}),
     ...(multipath ? { nextHops: parseNextHops(multipath) } : {}),
   };
 }

@@ -7,7 +7,7 @@ import { AF_INET, AF_INET6 } from "../libc.js";
 import { type FieldTable, ip, readFields, text, u8, u32, writeFields } from "../netlink/attribute-fields.js";
 import { NLM_F_CREATE, NLM_F_EXCL } from "../netlink/constants.js";
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { need, parseAttributes } from "../netlink/message-reader.js";
+import { parseAttributes, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { familyOf } from "./address.js";
 import * as rt from "./constants.js";
@@ -108,7 +108,7 @@ export function writeRule(writer: MessageWriter, rule: Rule): void {
  * @throws NetlinkFormatError
  */
 export function parseRule(payload: Buffer): Rule {
-  const family = need(payload, rt.FIB_RULE_HEADER_BYTES).readUInt8(0);
+  const family = requireLength(payload, rt.FIB_RULE_HEADER_BYTES).readUInt8(0);
   const action = RULE_ACTIONS[payload.readUInt8(7)];
   if (action === undefined) throw new NetlinkFormatError(`rule action ${payload.readUInt8(7)}`);
   const fields = readFields(parseAttributes(payload, rt.FIB_RULE_HEADER_BYTES), FIELDS);

@@ -1,6 +1,6 @@
 /** Options of a VXLAN device (`IFLA_VXLAN_*`), include/uapi/linux/if_link.h. */
 import { bool, type FieldCodec, type FieldTable, ip, presence, u8, u16be, u32 } from "../netlink/attribute-fields.js";
-import { need } from "../netlink/message-reader.js";
+import { requireLength } from "../netlink/message-reader.js";
 
 export interface VxlanOptions {
   /** VXLAN network identifier, 0…16777215. */
@@ -52,7 +52,7 @@ const portRange: FieldCodec<PortRange> = {
     range.writeUInt16BE(high, 2);
     writer.attrBytes(type, range);
   },
-  read: (payload) => ({ low: need(payload, 4).readUInt16BE(0), high: payload.readUInt16BE(2) }),
+  read: (payload) => ({ low: requireLength(payload, 4).readUInt16BE(0), high: payload.readUInt16BE(2) }),
 };
 
 export const VXLAN_FIELDS: FieldTable<VxlanOptions> = {

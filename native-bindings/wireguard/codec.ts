@@ -17,13 +17,13 @@ import { NetlinkFormatError } from "../netlink/errors.js";
 import {
   type Attributes,
   forEachAttribute,
-  need,
   parseAttributes,
   readString,
   readU8,
   readU16,
   readU32,
   readU64,
+  requireLength,
 } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import * as wg from "./constants.js";
@@ -209,20 +209,20 @@ function socketAddress({ address, port }: WireguardEndpoint): Buffer {
 }
 
 function parseSocketAddress(payload: Buffer): WireguardEndpoint {
-  const family = need(payload, SOCKADDR_IN_BYTES).readUInt16LE(0);
+  const family = requireLength(payload, SOCKADDR_IN_BYTES).readUInt16LE(0);
   const port = payload.readUInt16BE(2);
   if (family === AF_INET) return { address: bytesToIp(payload.subarray(4, 8)), port };
   if (family !== AF_INET6) throw new NetlinkFormatError(`an endpoint of address family ${family}`);
-  return { address: bytesToIp(need(payload, SOCKADDR_IN6_BYTES).subarray(8, 24)), port };
+  return { address: bytesToIp(requireLength(payload, SOCKADDR_IN6_BYTES).subarray(8, 24)), port };
 }
 
 function parseTime(payload: Buffer): number {
-  const seconds = need(payload, TIMESPEC_BYTES).readBigInt64LE(0);
+  const seconds = requireLength(payload, TIMESPEC_BYTES).readBigInt64LE(0);
   return Number(seconds) * 1000 + Math.floor(Number(payload.readBigInt64LE(8)) / 1_000_000);
 }
 
 function readKey(payload: Buffer): string {
-  return need(payload, wg.WG_KEY_BYTES).toString("base64", 0, wg.WG_KEY_BYTES);
+  return requireLength(payload, wg.WG_KEY_BYTES).toString("base64", 0, wg.WG_KEY_BYTES);
 }
 
 function keyBytes(key: string): Buffer {

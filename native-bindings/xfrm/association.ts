@@ -7,7 +7,7 @@
  * ```
  */
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { need, parseAttributes, readString } from "../netlink/message-reader.js";
+import { parseAttributes, readString, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import * as xfrm from "./constants.js";
 import { familyOf, type Mark, NO_LIMITS, readAddress, readMark, writeAddress, writeMark } from "./structures.js";
@@ -96,7 +96,7 @@ export function writeAssociationId(writer: MessageWriter, id: AssociationId & { 
  * @throws NetlinkFormatError
  */
 export function parseAssociation(payload: Buffer): ObservedAssociation {
-  need(payload, xfrm.SA_INFO_BYTES);
+  requireLength(payload, xfrm.SA_INFO_BYTES);
   const family = payload.readUInt16LE(REQUEST_ID_AT + 4);
   const attributes = parseAttributes(payload, xfrm.SA_INFO_BYTES);
   const aead = attributes.get(xfrm.XFRMA_ALG_AEAD);
@@ -112,13 +112,13 @@ export function parseAssociation(payload: Buffer): ObservedAssociation {
     requestId: payload.readUInt32LE(REQUEST_ID_AT),
     replayWindow: payload.readUInt8(REQUEST_ID_AT + 7),
     ...readMark(attributes.get(xfrm.XFRMA_MARK)),
-    ...(interfaceId ? { interfaceId: need(interfaceId, 4).readUInt32LE(0) } : {}),
+    ...(interfaceId ? { interfaceId: requireLength(interfaceId, 4).readUInt32LE(0) } : {}),
     ...(aead ? { aead: parseAead(aead) } : {}),
     usage: {
       bytes: payload.readBigUInt64LE(USAGE_AT),
       packets: payload.readBigUInt64LE(USAGE_AT + 8),
       integrityFailures: payload.readUInt32LE(INTEGRITY_AT),
-      sentSequence: sequence ? need(sequence, 4).readUInt32LE(0) : 0,
+      sentSequence: sequence ? requireLength(sequence, 4).readUInt32LE(0) : 0,
       isExtended: extended !== undefined,
     },
   };
@@ -137,7 +137,7 @@ function writeAead(writer: MessageWriter, { name, key, icvBits }: AeadAlgorithm)
 }
 
 function parseAead(payload: Buffer): AeadAlgorithm {
-  need(payload, KEY_AT);
+  requireLength(payload, KEY_AT);
   const bytes = payload.readUInt32LE(xfrm.ALGORITHM_NAME_BYTES) / 8;
   if (!Number.isInteger(bytes) || payload.length < KEY_AT + bytes) {
     throw new NetlinkFormatError(`a key of ${bytes} bytes in an attribute of ${payload.length}`);

@@ -10,7 +10,7 @@
  * ```
  */
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { need, parseAttributes } from "../netlink/message-reader.js";
+import { parseAttributes, requireLength } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import type { AssociationId } from "./association.js";
 import * as xfrm from "./constants.js";
@@ -80,7 +80,7 @@ export function writePolicyId(writer: MessageWriter, { selector, direction, mark
  * @throws NetlinkFormatError
  */
 export function parsePolicy(payload: Buffer): Policy {
-  need(payload, xfrm.POLICY_INFO_BYTES);
+  requireLength(payload, xfrm.POLICY_INFO_BYTES);
   const attributes = parseAttributes(payload, xfrm.POLICY_INFO_BYTES);
   return {
     selector: parseSelector(payload),

@@ -5,7 +5,7 @@
  */
 import { compareByKey, type KeyedText } from "../packet-filter/compare.js";
 import { quoted } from "../packet-filter/iptables-plan.js";
-import { type SavedTable, wordBehind } from "../packet-filter/iptables-save.js";
+import { type SavedTable, wordAfter } from "../packet-filter/iptables-save.js";
 import type { RuleDrift } from "../packet-filter/rules.js";
 
 export const DOCKER_USER = "DOCKER-USER";
@@ -66,7 +66,7 @@ export function compareDockerUser(table: SavedTable, wanted: BridgeTraffic | und
     ? chainRules(wanted).map(({ key, words }) => ({ key, chain: ACCEPT_CHAIN, text: text(ACCEPT_CHAIN, words) }))
     : [];
   const foundRules = (table.chains.get(ACCEPT_CHAIN) ?? []).map((words, index) => ({
-    key: wordBehind(words, "--comment") ?? `unknown:${ACCEPT_CHAIN}:${index + 1}`,
+    key: wordAfter(words, "--comment") ?? `unknown:${ACCEPT_CHAIN}:${index + 1}`,
     chain: ACCEPT_CHAIN,
     text: text(ACCEPT_CHAIN, words),
   }));
@@ -127,7 +127,7 @@ function withoutJumps(rules: Rules = []): Rules {
 }
 
 function isJump(words: readonly string[]): boolean {
-  return wordBehind(words, "-j") === ACCEPT_CHAIN;
+  return wordAfter(words, "-j") === ACCEPT_CHAIN;
 }
 
 /** Whether another program's chain jumps to ours, so that the kernel does not delete it. */
@@ -135,6 +135,6 @@ function isReferencedByOthers({ chains }: SavedTable): boolean {
   const ours = new Set(JUMP_POSITIONS.map(({ chain }) => chain));
   return [...chains].some(
     ([name, rules]) =>
-      !ours.has(name) && rules.some((words) => isJump(words) || wordBehind(words, "-g") === ACCEPT_CHAIN),
+      !ours.has(name) && rules.some((words) => isJump(words) || wordAfter(words, "-g") === ACCEPT_CHAIN),
   );
 }

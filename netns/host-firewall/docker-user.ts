@@ -5,16 +5,15 @@
  * Each flavour that has DOCKER-USER gets our rules, since a packet must pass both.
  */
 import { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { PacketFilterError } from "../packet-filter/errors.js";
 import {
   findIptables,
   type IptablesCommands,
   type IptablesFlavour,
   restoreTables,
 } from "../packet-filter/iptables-command.js";
-import { readIptables, tableNames } from "../packet-filter/iptables-read.js";
+import { nftablesGeneration, readIptables, tableNames } from "../packet-filter/iptables-read.js";
 import type { SavedTable } from "../packet-filter/iptables-save.js";
-import type { RuleDrift } from "../packet-filter/rules.js";
+import { PacketFilterError, type RuleDrift } from "../packet-filter/rules.js";
 import {
   ACCEPT_CHAIN,
   type BridgeTraffic,
@@ -22,7 +21,6 @@ import {
   DOCKER_USER,
   dockerUserInput,
 } from "./docker-user-plan.js";
-import { nftablesGeneration } from "./nftables-generation.js";
 import { otherBridges } from "./other-bridges.js";
 
 const FLAVOURS: readonly IptablesFlavour[] = ["nft", "legacy"];

@@ -8,16 +8,15 @@ import { NftSocket } from "../../native-bindings/nftables/socket.js";
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { findIptables, type IptablesFlavour } from "../packet-filter/iptables-command.js";
 import { DEFAULT_CHAIN_PREFIX } from "../packet-filter/iptables-filter.js";
-import { readIptables } from "../packet-filter/iptables-read.js";
+import { nftablesGeneration, readIptables } from "../packet-filter/iptables-read.js";
 import type { SavedTable } from "../packet-filter/iptables-save.js";
 import { DEFAULT_TABLE } from "../packet-filter/nftables-filter.js";
 import { DOCKER_USER, withDockerUserRules } from "./docker-user-plan.js";
 import type { Firewall, FirewallRule, ProbePacket } from "./evaluate.js";
 import { iptablesFirewall } from "./iptables-evaluate.js";
-import { evaluateExpressions, type FoundSet, type RulesetContext } from "./nftables-evaluate.js";
-import { nftablesGeneration } from "./nftables-generation.js";
+import { evaluateExpressions, type ObservedSet, type RulesetContext } from "./nftables-evaluate.js";
 
-export interface FoundFirewall extends Firewall {
+export interface ObservedFirewall extends Firewall {
   /** The program that changes the firewall: `nft`, or iptables of one flavour. */
   readonly program: string;
   /** Name of the table; for `nft` with its address family: `inet filter`. */
@@ -31,7 +30,7 @@ type Hook = ProbePacket["hook"];
  * for the bridge are added.
  * @throws PacketFilterError, NetlinkError
  */
-export function firewallsAt(hook: Hook, bridge: string): readonly FoundFirewall[] {
+export function firewallsAt(hook: Hook, bridge: string): readonly ObservedFirewall[] {
   if (nftablesGeneration() === undefined) return iptablesFirewalls("legacy", hook, bridge);
   const ofIptables = (["nft", "legacy"] as const).flatMap((flavour) => iptablesFirewalls(flavour, hook, bridge));
   const seen = new Set(ofIptables.filter(({ isNft }) => isNft).map(({ table, baseChain }) => `${table} ${baseChain}`));
@@ -49,7 +48,7 @@ function iptablesFirewalls(
   flavour: IptablesFlavour,
   hook: Hook,
   bridge: string,
-): (FoundFirewall & { readonly isNft: boolean })[] {
+): (ObservedFirewall & { readonly isNft: boolean })[] {
   const commands = findIptables(flavour);
   if (typeof commands === "string") return [];
   const baseChain = hook.toUpperCase();
@@ -69,7 +68,7 @@ function withOurs(table: SavedTable, bridge: string): SavedTable {
   return table.chains.has(DOCKER_USER) ? withDockerUserRules(table, { bridge, otherBridges: [] }) : table;
 }
 
-function nftFirewalls(hook: Hook, isSeen: (table: TableId, chain: string) => boolean): FoundFirewall[] {
+function nftFirewalls(hook: Hook, isSeen: (table: TableId, chain: string) => boolean): ObservedFirewall[] {
   using socket = NftSocket.open();
   const linkIndexes = indexesOfLinks();
   const tables = socket.tables().filter(isActive);
@@ -103,8 +102,8 @@ function isActive({ family, table, flags = 0 }: Table): boolean {
 }
 
 /** Reads each set once, and only the sets that a rule looks up. */
-function setReader(table: TableId): (name: string) => FoundSet | undefined {
-  const found = new Map<string, FoundSet | undefined>();
+function setReader(table: TableId): (name: string) => ObservedSet | undefined {
+  const found = new Map<string, ObservedSet | undefined>();
   return (name) => {
     if (found.has(name)) return found.get(name);
     using socket = NftSocket.open();

@@ -14,13 +14,13 @@ import { ipv4Bytes } from "../packet-filter/address-prefix.js";
 import type { Decidable, ProbePacket, RuleResult } from "./evaluate.js";
 import { compares, Registers } from "./nftables-registers.js";
 
-export interface FoundSet {
+export interface ObservedSet {
   readonly keyLength: number;
   readonly elements: readonly SetElement[];
 }
 
 export interface RulesetContext {
-  readonly set: (name: string) => FoundSet | undefined;
+  readonly set: (name: string) => ObservedSet | undefined;
   readonly linkIndex: (name: string) => number | undefined;
 }
 

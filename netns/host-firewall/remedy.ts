@@ -1,16 +1,16 @@
 /** Suggests the command with which a person lets packets pass, for the tool that manages the firewall. All functions are pure. */
 import type { BlockingRule } from "./evaluate.js";
-import type { FoundFirewall } from "./firewalls.js";
+import type { ObservedFirewall } from "./firewalls.js";
 
 /** The packets to let pass: everything that arrives or leaves on a link, or what arrives at a port, or by a protocol that has none. */
-export type Opening =
+export type AllowedTraffic =
   | { readonly direction: "in" | "out"; readonly link: string }
   | { readonly protocol: "tcp" | "udp"; readonly port: number }
   | { readonly protocol: "esp" };
 
 export function remedy(
-  opening: Opening,
-  { program, table, chains }: Pick<FoundFirewall, "program" | "table" | "chains">,
+  opening: AllowedTraffic,
+  { program, table, chains }: Pick<ObservedFirewall, "program" | "table" | "chains">,
   { chain }: BlockingRule,
 ): string {
   const words = wordsFor(opening);
@@ -23,7 +23,7 @@ export function remedy(
 }
 
 /** Returns the command-line arguments that match the packets, for each firewall tool. */
-function wordsFor(opening: Opening): Readonly<Record<"firewalld" | "ufw" | "nft" | "iptables", string>> {
+function wordsFor(opening: AllowedTraffic): Readonly<Record<"firewalld" | "ufw" | "nft" | "iptables", string>> {
   if ("link" in opening) {
     const { direction, link } = opening;
     const isIn = direction === "in";

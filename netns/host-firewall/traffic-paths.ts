@@ -1,9 +1,9 @@
 /** Checks the paths that a node's packets take through the host's firewalls, and finds the rules that block them. */
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { type BlockingRule, findBlockingRule, type ProbePacket } from "./evaluate.js";
-import { type FoundFirewall, firewallsAt } from "./firewalls.js";
+import { firewallsAt, type ObservedFirewall } from "./firewalls.js";
 import { guestBridges } from "./other-bridges.js";
-import { type Opening, remedy } from "./remedy.js";
+import { type AllowedTraffic, remedy } from "./remedy.js";
 
 export interface NodeTraffic {
   readonly bridge: string;
@@ -40,7 +40,7 @@ interface ProbePath {
   readonly name: TrafficPathName;
   readonly describe: string;
   readonly hook: ProbePacket["hook"];
-  readonly opening: Opening;
+  readonly opening: AllowedTraffic;
   /**
    * Builds the packets that have to pass.
    * @param outer name of a link that leads out of the host
@@ -117,14 +117,14 @@ export function checkTrafficPaths(traffic: NodeTraffic): readonly TrafficPath[] 
 }
 
 function firstBlockingRule(
-  firewall: FoundFirewall,
+  firewall: ObservedFirewall,
   hook: ProbePacket["hook"],
   packets: readonly Packet[],
 ): BlockingRule | undefined {
   return packets.map((packet) => findBlockingRule(firewall, { ...packet, hook })).find((stop) => stop !== undefined);
 }
 
-function describeBlockingRule({ program, table }: FoundFirewall, { chain, rule }: BlockingRule): string {
+function describeBlockingRule({ program, table }: ObservedFirewall, { chain, rule }: BlockingRule): string {
   return `${program} ${table}: ${rule ?? `policy of chain ${chain}`}`;
 }
 

@@ -1,13 +1,12 @@
 /** Finds out which packet filter back-end works in the calling thread's network namespace. */
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { PacketFilterError } from "./errors.js";
 import { findIptables, type IptablesFlavour } from "./iptables-command.js";
 import { IptablesFilter } from "./iptables-filter.js";
 import { compileRules } from "./nftables-compile.js";
 import { NftablesFilter } from "./nftables-filter.js";
 import { removeTable, writeTables } from "./nftables-write.js";
-import type { PacketFilter, PacketRules } from "./rules.js";
+import { type PacketFilter, PacketFilterError, type PacketRules } from "./rules.js";
 
 export type PacketFilterName = PacketFilter["name"];
 

@@ -5,7 +5,6 @@ export {
   type PacketFilterChoiceOptions,
   type PacketFilterName,
 } from "./choose.js";
-export { PacketFilterError, PacketRuleError } from "./errors.js";
 export { IptablesFilter } from "./iptables-filter.js";
 export { NftablesFilter } from "./nftables-filter.js";
 export type {
@@ -18,4 +17,5 @@ export type {
   RuleDrift,
   TransportProtocol,
 } from "./rules.js";
+export { PacketFilterError, PacketRuleError } from "./rules.js";
 export { validateRules } from "./validate.js";

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
-import { PacketFilterError } from "./errors.js";
+import { PacketFilterError } from "./rules.js";
 
 export type IptablesFlavour = "nft" | "legacy";
 

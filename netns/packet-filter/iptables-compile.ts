@@ -4,14 +4,14 @@
  */
 import { formatPrefix, type Ipv4Prefix, parsePrefix, prefixesWithout } from "./address-prefix.js";
 import type { PacketAction, PacketHook, PacketMatch, PacketRule, PacketRules } from "./rules.js";
-import { STAGE_PLACES, type StagePlace, stagePlaceOf } from "./stage.js";
+import { HOOK_STAGES, type HookStage, hookStageOf } from "./stage.js";
 
-export type IptablesTable = StagePlace["iptablesTable"];
+export type IptablesTable = HookStage["iptablesTable"];
 
 export interface IptablesRule {
   readonly key: string;
   /** The stage and hook whose chain contains the rule. */
-  readonly place: StagePlace;
+  readonly place: HookStage;
   /** The words after `-A CHAIN`. */
   readonly words: readonly string[];
 }
@@ -21,7 +21,7 @@ const MAX_MULTIPORT_PORTS = 15;
 const ALL_BITS = 0xffff_ffff;
 
 /** The name of the chain for a stage and hook. */
-export function iptablesChain(prefix: string, place: StagePlace): string {
+export function iptablesChain(prefix: string, place: HookStage): string {
   return `${prefix}-${place.stage}-${place.hook}`.toUpperCase();
 }
 
@@ -36,12 +36,12 @@ export function builtInChain(hook: PacketHook): string {
  */
 export function compileIptables(rules: PacketRules): IptablesRule[] {
   const compiled = rules.flatMap((rule) => [...compileRule(rule)]);
-  return STAGE_PLACES.flatMap((place) => compiled.filter((rule) => rule.place === place));
+  return HOOK_STAGES.flatMap((place) => compiled.filter((rule) => rule.place === place));
 }
 
 function* compileRule(rule: PacketRule): Generator<IptablesRule> {
   if (rule.action.kind === "zone" || rule.action.kind === "notrack") return;
-  const place = stagePlaceOf(rule);
+  const place = hookStageOf(rule);
   if (!place) throw new Error(`rule ${rule.key} was not validated`);
   const { key, match, action } = rule;
   const targets = compileAction(action, rule.family ?? "ip", match.protocol);

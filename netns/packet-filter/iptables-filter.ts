@@ -2,7 +2,7 @@
  * The iptables back-end, for both flavours. It has chains of its own, and the built-in chains jump to them first. Each change is
  * written by one `iptables-restore --noflush` per address family. Each table changes atomically; there are up to three.
  */
-import { PacketFilterError } from "./errors.js";
+
 import { type IptablesCommands, restoreTables } from "./iptables-command.js";
 import { compileIptables, type IptablesRule } from "./iptables-compile.js";
 import {
@@ -16,7 +16,7 @@ import {
 import { readIptables } from "./iptables-read.js";
 import type { SavedTables } from "./iptables-save.js";
 import { splitByKernel } from "./kernel-families.js";
-import type { PacketFilter, PacketRules, RuleDrift } from "./rules.js";
+import { type PacketFilter, PacketFilterError, type PacketRules, type RuleDrift } from "./rules.js";
 import { validateRules } from "./validate.js";
 
 export const DEFAULT_CHAIN_PREFIX = "TSWARM";

@@ -4,9 +4,9 @@
  */
 import { compareByKey, type KeyedText } from "./compare.js";
 import { builtInChain, type IptablesRule, type IptablesTable, iptablesChain } from "./iptables-compile.js";
-import { type SavedTable, type SavedTables, wordBehind } from "./iptables-save.js";
+import { type SavedTable, type SavedTables, wordAfter } from "./iptables-save.js";
 import type { RuleDrift } from "./rules.js";
-import { STAGE_PLACES, type StagePlace } from "./stage.js";
+import { HOOK_STAGES, type HookStage } from "./stage.js";
 
 export const IPTABLES_TABLES: readonly IptablesTable[] = ["mangle", "nat", "filter"];
 /** Jumps to chains with this prefix may come before ours, because they belong to another packet filter of this program. */
@@ -15,7 +15,7 @@ const FAMILY_PREFIX = "TSWARM-";
 export interface IptablesState {
   /** Prefix of our chains' names. */
   readonly prefix: string;
-  /** The wanted rules, in the order of {@link STAGE_PLACES} and, within a chain, in the order of evaluation. */
+  /** The wanted rules, in the order of {@link HOOK_STAGES} and, within a chain, in the order of evaluation. */
   readonly wanted: readonly IptablesRule[];
   readonly found: SavedTables;
   /** How `iptables-save` prints the lines that it does not print as expected. */
@@ -42,11 +42,11 @@ export function wantedTexts({ prefix, wanted, printedAs }: IptablesState): Keyed
 }
 
 export function foundTexts({ prefix, found }: IptablesState): KeyedText[] {
-  return STAGE_PLACES.flatMap((place) => {
+  return HOOK_STAGES.flatMap((place) => {
     const chain = iptablesChain(prefix, place);
     const rules = found.get(place.iptablesTable)?.chains.get(chain) ?? [];
     return rules.map((words, index) => ({
-      key: wordBehind(words, "--comment") ?? `unknown:${chain}:${index + 1}`,
+      key: wordAfter(words, "--comment") ?? `unknown:${chain}:${index + 1}`,
       chain: `${place.iptablesTable} ${chain}`,
       text: lineOf(chain, words),
     }));
@@ -61,35 +61,35 @@ function lineOf(chain: string, words: readonly string[]): string {
  * Says why the chain of a stage is not evaluated as it should be: before all other rules except for our own jumps, once, and
  * without conditions.
  */
-function jumpFault(state: IptablesState, place: StagePlace): string | undefined {
+function jumpFault(state: IptablesState, place: HookStage): string | undefined {
   const { found, prefix } = state;
   const builtIn = builtInChain(place.hook);
   const chain = iptablesChain(prefix, place);
   const rules = found.get(place.iptablesTable)?.chains.get(builtIn) ?? [];
-  const jumps = rules.filter((words) => wordBehind(words, "-j") === chain);
+  const jumps = rules.filter((words) => wordAfter(words, "-j") === chain);
   if (jumps.length === 0) return `${builtIn} does not jump to ${chain}`;
   if (jumps.length > 1) return `${builtIn} jumps to ${chain} ${jumps.length} times`;
   if (jumps[0]!.length !== 2) return `${builtIn} jumps to ${chain} only under a condition`;
-  const foreign = rules.findIndex((words) => !(wordBehind(words, "-j") ?? "").startsWith(FAMILY_PREFIX));
+  const foreign = rules.findIndex((words) => !(wordAfter(words, "-j") ?? "").startsWith(FAMILY_PREFIX));
   const at = rules.indexOf(jumps[0]!);
   if (foreign >= 0 && foreign < at) return `${builtIn} tries other rules before ${chain}`;
   const ourOrder = wantedStages(state)
     .filter((other) => other.iptablesTable === place.iptablesTable && other.hook === place.hook)
     .map((other) => iptablesChain(prefix, other));
-  const theirOrder = rules.map((words) => wordBehind(words, "-j")).filter((target) => ourOrder.includes(target ?? ""));
+  const theirOrder = rules.map((words) => wordAfter(words, "-j")).filter((target) => ourOrder.includes(target ?? ""));
   return theirOrder.join() === ourOrder.join()
     ? undefined
     : `${builtIn} jumps to ${theirOrder.join(", ")} in this order`;
 }
 
-function wantedStages({ wanted }: IptablesState): StagePlace[] {
-  return STAGE_PLACES.filter((place) => wanted.some((rule) => rule.place === place));
+function wantedStages({ wanted }: IptablesState): HookStage[] {
+  return HOOK_STAGES.filter((place) => wanted.some((rule) => rule.place === place));
 }
 
 /** Finds our chains that no wanted rule needs. An empty one that another program's chain still refers to is ignored. */
 function extraChains(state: IptablesState): RuleDrift[] {
   const needed = new Set(wantedStages(state));
-  return STAGE_PLACES.flatMap((place) => {
+  return HOOK_STAGES.flatMap((place) => {
     const chain = iptablesChain(state.prefix, place);
     const table = state.found.get(place.iptablesTable);
     const rules = table?.chains.get(chain);
@@ -100,16 +100,16 @@ function extraChains(state: IptablesState): RuleDrift[] {
   });
 }
 
-function jumpsTo(table: SavedTable, chain: string, place: StagePlace): number {
-  return (table.chains.get(builtInChain(place.hook)) ?? []).filter((words) => wordBehind(words, "-j") === chain).length;
+function jumpsTo(table: SavedTable, chain: string, place: HookStage): number {
+  return (table.chains.get(builtInChain(place.hook)) ?? []).filter((words) => wordAfter(words, "-j") === chain).length;
 }
 
 /** Whether a chain other than the built-in one that jumps to ours refers to this chain. */
-function isReferencedByOthers(table: SavedTable, chain: string, place: StagePlace): boolean {
+function isReferencedByOthers(table: SavedTable, chain: string, place: HookStage): boolean {
   return [...table.chains].some(
     ([name, rules]) =>
       name !== builtInChain(place.hook) &&
-      rules.some((words) => wordBehind(words, "-j") === chain || wordBehind(words, "-g") === chain),
+      rules.some((words) => wordAfter(words, "-j") === chain || wordAfter(words, "-g") === chain),
   );
 }
 
@@ -129,14 +129,14 @@ function tableInput(state: IptablesState, table: IptablesTable): string {
   const removals: string[] = [];
   const jumps: string[] = [];
   const deletions: string[] = [];
-  for (const place of STAGE_PLACES.filter(({ iptablesTable }) => iptablesTable === table)) {
+  for (const place of HOOK_STAGES.filter(({ iptablesTable }) => iptablesTable === table)) {
     const chain = iptablesChain(state.prefix, place);
     const builtIn = builtInChain(place.hook);
     const exists = saved?.chains.has(chain) ?? false;
     if (!exists && !needed.has(place)) continue;
     declared.push(`:${chain} - [0:0]`);
     for (const words of saved?.chains.get(builtIn) ?? []) {
-      if (wordBehind(words, "-j") === chain) removals.push(`-D ${builtIn} ${words.map(quoted).join(" ")}`);
+      if (wordAfter(words, "-j") === chain) removals.push(`-D ${builtIn} ${words.map(quoted).join(" ")}`);
     }
     // Each jump is inserted at the front, so the last one is inserted first.
     if (needed.has(place)) jumps.unshift(`-I ${builtIn} 1 -j ${chain}`);

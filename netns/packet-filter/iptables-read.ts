@@ -1,5 +1,6 @@
 /** Reads the iptables tables and the nf_tables generation of the network namespace that the calling thread is in. */
 import { readFileSync } from "node:fs";
+import { NetlinkError } from "../../native-bindings/netlink/errors.js";
 import { NftSocket } from "../../native-bindings/nftables/socket.js";
 import { type IptablesCommands, type IptablesFlavour, saveTables } from "./iptables-command.js";
 import { parseIptablesSave, type SavedTables } from "./iptables-save.js";
@@ -34,4 +35,18 @@ function legacyTables(family: "ip" | "ip6"): Set<string> {
 function nftTables(family: "ip" | "ip6"): Set<string> {
   using socket = NftSocket.open();
   return new Set(socket.tables(family).map(({ table }) => table));
+}
+
+/**
+ * The generation of the ruleset in the calling thread's namespace, which is different after each change.
+ * @returns undefined on a kernel without nf_tables, where nfnetlink refuses it as an unknown subsystem
+ */
+export function nftablesGeneration(): number | undefined {
+  using socket = NftSocket.open();
+  try {
+    return socket.generation();
+  } catch (error) {
+    if (error instanceof NetlinkError && error.code === "EINVAL") return undefined;
+    throw error;
+  }
 }

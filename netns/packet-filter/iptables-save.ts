@@ -53,7 +53,7 @@ export function splitWords(line: string): string[] {
 }
 
 /** The word after `option`, if the option exists. */
-export function wordBehind(words: readonly string[], option: string): string | undefined {
+export function wordAfter(words: readonly string[], option: string): string | undefined {
   const at = words.indexOf(option);
   return at < 0 ? undefined : words[at + 1];
 }

@@ -6,7 +6,7 @@ import type { CompiledTable } from "./nftables-compile.js";
 import { portKey } from "./nftables-match.js";
 import type { RuleDrift } from "./rules.js";
 
-export interface FoundTable {
+export interface ObservedTable {
   readonly family: "ip" | "ip6";
   /** Whether the table is dormant, so that its rules are not evaluated. */
   readonly dormant: boolean;
@@ -15,7 +15,7 @@ export interface FoundTable {
   readonly rules: readonly KeyedText[];
 }
 
-export function compareTables(wanted: readonly CompiledTable[], found: readonly FoundTable[]): RuleDrift[] {
+export function compareTables(wanted: readonly CompiledTable[], found: readonly ObservedTable[]): RuleDrift[] {
   return (["ip", "ip6"] as const).flatMap((family) =>
     compareTable(
       wanted.find((table) => table.family === family),
@@ -24,7 +24,7 @@ export function compareTables(wanted: readonly CompiledTable[], found: readonly 
   );
 }
 
-function compareTable(wanted: CompiledTable | undefined, found: FoundTable | undefined): RuleDrift[] {
+function compareTable(wanted: CompiledTable | undefined, found: ObservedTable | undefined): RuleDrift[] {
   const wantedRules = wanted ? wantedTexts(wanted) : [];
   const drift = compareByKey(wantedRules, found?.rules ?? []);
   if (!found) return drift;
@@ -71,7 +71,7 @@ export function describePortSet(keys: readonly Uint8Array[]): string {
 }
 
 /** Says, by the chain's name, why the rules of a chain are not evaluated as wanted. */
-function chainFaults(wanted: CompiledTable, found: FoundTable): Map<string, string> {
+function chainFaults(wanted: CompiledTable, found: ObservedTable): Map<string, string> {
   const faults = new Map<string, string>();
   for (const [name, base] of wanted.chains) {
     const chain = found.chains.find((candidate) => candidate.name === name);

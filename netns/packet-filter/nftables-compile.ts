@@ -16,7 +16,7 @@ import {
   REGISTER,
 } from "./nftables-match.js";
 import type { PacketAction, PacketRule, PacketRules } from "./rules.js";
-import { STAGE_PLACES, type StagePlace, stagePlaceOf } from "./stage.js";
+import { HOOK_STAGES, type HookStage, hookStageOf } from "./stage.js";
 
 export interface CompiledRule {
   readonly key: string;
@@ -54,7 +54,7 @@ function compileTable(family: "ip" | "ip6", rules: PacketRules): CompiledTable {
   const inner = innerChainNames();
   const compiled = rules.map((rule) => ({ place: requireHookStage(rule), rules: [...compileRule(rule, inner)] }));
   const chains = new Map<string, ChainBase | undefined>();
-  for (const place of STAGE_PLACES) {
+  for (const place of HOOK_STAGES) {
     if (compiled.some((rule) => rule.place === place)) chains.set(baseChainName(place), baseOf(place));
   }
   const flat = compiled.flatMap((rule) => rule.rules);
@@ -62,17 +62,17 @@ function compileTable(family: "ip" | "ip6", rules: PacketRules): CompiledTable {
   return { family, chains, rules: flat };
 }
 
-function requireHookStage(rule: PacketRule): StagePlace {
-  const place = stagePlaceOf(rule);
+function requireHookStage(rule: PacketRule): HookStage {
+  const place = hookStageOf(rule);
   if (!place) throw new Error(`rule ${rule.key} was not validated`);
   return place;
 }
 
-export function baseChainName(place: StagePlace): string {
+export function baseChainName(place: HookStage): string {
   return `${place.stage}-${place.hook}`;
 }
 
-function baseOf(place: StagePlace): ChainBase {
+function baseOf(place: HookStage): ChainBase {
   return { type: place.chainType, hook: place.hook, priority: place.priority, policy: "accept" };
 }
 

@@ -5,12 +5,11 @@
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import { decodeComment } from "../../native-bindings/nftables/comment.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
-import { NftTransactionError } from "../../native-bindings/nftables/errors.js";
 import { describeExpression } from "../../native-bindings/nftables/expression-text.js";
 import type { SetElement, TableId } from "../../native-bindings/nftables/objects.js";
-import { NftSocket } from "../../native-bindings/nftables/socket.js";
+import { NftSocket, NftTransactionError } from "../../native-bindings/nftables/socket.js";
 import { splitByKernel } from "./kernel-families.js";
-import { compareTables, describePortSet, type FoundTable } from "./nftables-compare.js";
+import { compareTables, describePortSet, type ObservedTable } from "./nftables-compare.js";
 import { type CompiledTable, compileRules } from "./nftables-compile.js";
 import { removeTable, writeTables } from "./nftables-write.js";
 import type { PacketFilter, PacketRules, RuleDrift } from "./rules.js";
@@ -90,7 +89,7 @@ export class NftablesFilter implements PacketFilter {
     socket.commit(batch);
   }
 
-  #changes(compiled: readonly CompiledTable[], found: readonly FoundTable[]): NftBatch {
+  #changes(compiled: readonly CompiledTable[], found: readonly ObservedTable[]): NftBatch {
     const batch = new NftBatch();
     const unwanted = found.filter(({ family }) => !compiled.some((table) => table.family === family));
     for (const { family } of unwanted) removeTable(batch, this.#id(family));
@@ -110,7 +109,7 @@ export class NftablesFilter implements PacketFilter {
     });
   }
 
-  #readTables(socket: NftSocket): FoundTable[] {
+  #readTables(socket: NftSocket): ObservedTable[] {
     return this.#ourTables(socket).map(({ family, dormant }) => {
       const id = this.#id(family);
       const nameSet = (name: string) => describePortSet(keysOf(socket.elements({ ...id, name })));

@@ -2,7 +2,7 @@
 import type { NftBatch } from "../../native-bindings/nftables/batch.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { concatenatedType, type TableId } from "../../native-bindings/nftables/objects.js";
-import { describeHook, type FoundTable } from "./nftables-compare.js";
+import { describeHook, type ObservedTable } from "./nftables-compare.js";
 import { type CompiledTable, keyUserdata } from "./nftables-compile.js";
 import { PORT_SET_NAME, type PortSet, portKey } from "./nftables-match.js";
 
@@ -21,7 +21,7 @@ export function writeTables(
   batch: NftBatch,
   name: string,
   tables: readonly CompiledTable[],
-  found: readonly FoundTable[],
+  found: readonly ObservedTable[],
 ): void {
   let setId = 0;
   for (const table of tables) {
@@ -43,7 +43,7 @@ export function writeTables(
 }
 
 /** Prepares the wanted chains at their hooks, without rules. */
-function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, existing: FoundTable | undefined): void {
+function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, existing: ObservedTable | undefined): void {
   const usable = existing && !existing.dormant;
   if (usable) batch.flushTable(id);
   else removeTable(batch, id);

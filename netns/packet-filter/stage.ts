@@ -9,7 +9,7 @@ import type { PacketAction, PacketHook, PacketRule } from "./rules.js";
 export type Stage = "raw" | "mark" | "nat" | "filter";
 
 /** One stage at one netfilter hook. Each has a chain of its own. */
-export interface StagePlace {
+export interface HookStage {
   readonly stage: Stage;
   readonly hook: PacketHook;
   /** Priority of the nf_tables base chain. */
@@ -29,14 +29,14 @@ function hookStage(
   stage: Stage,
   hook: PacketHook,
   priority: number,
-  chainType: StagePlace["chainType"],
-  iptablesTable: StagePlace["iptablesTable"],
-): StagePlace {
+  chainType: HookStage["chainType"],
+  iptablesTable: HookStage["iptablesTable"],
+): HookStage {
   return { stage, hook, priority, chainType, iptablesTable };
 }
 
 /** The stages of all hooks, in the order in which a packet meets them at its hook. */
-export const STAGE_PLACES: readonly StagePlace[] = [
+export const HOOK_STAGES: readonly HookStage[] = [
   hookStage("raw", "prerouting", RAW, "filter", "mangle"),
   hookStage("raw", "output", RAW, "filter", "mangle"),
   hookStage("mark", "prerouting", MANGLE, "filter", "mangle"),
@@ -68,7 +68,7 @@ const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
 };
 
 /** Returns the stage in which a rule is evaluated; undefined when its hook has none for its action. */
-export function stagePlaceOf(rule: PacketRule): StagePlace | undefined {
+export function hookStageOf(rule: PacketRule): HookStage | undefined {
   const stage = STAGES[rule.action.kind];
-  return STAGE_PLACES.find((candidate) => candidate.stage === stage && candidate.hook === rule.hook);
+  return HOOK_STAGES.find((candidate) => candidate.stage === stage && candidate.hook === rule.hook);
 }

@@ -1,7 +1,13 @@
 import { isIPv4 } from "node:net";
 import { containsPrefix, parsePrefix } from "./address-prefix.js";
-import { PacketRuleError } from "./errors.js";
-import type { PacketAction, PacketHook, PacketMatch, PacketRule, PacketRules } from "./rules.js";
+import {
+  type PacketAction,
+  type PacketHook,
+  type PacketMatch,
+  type PacketRule,
+  PacketRuleError,
+  type PacketRules,
+} from "./rules.js";
 
 const KEY = /^[a-z0-9_.:/-]{1,96}$/;
 /** Names that mean exactly one interface in both back-ends; iptables reads a `+` at the end as "any name with this prefix". */

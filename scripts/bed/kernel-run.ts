@@ -9,7 +9,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { Patience } from "../fabric/patience.js";
+import { LoadAwareDeadline } from "../fabric/poll.js";
 import { joinKernelSuites } from "../joined/join-kernel-suites.js";
 import { kernelSuites } from "./kernel-suites.js";
 import { parseTap, type TapReport } from "./tap.js";
@@ -36,7 +36,7 @@ export interface KernelRunOptions {
   readonly long?: boolean;
   /** The folder for the records of {@link file://../../test/kernel/records.ts}; when empty, none are kept. */
   readonly records: string;
-  /** The machine is killed after this long without a new result, as {@link Patience} counts the time on a busy host. */
+  /** The machine is killed after this long without a new result, as {@link LoadAwareDeadline} counts the time on a busy host. */
   readonly silenceMs: number;
   /** Called about once a second while it runs. */
   readonly onProgress: (results: number, last: string) => void;
@@ -65,12 +65,12 @@ export async function runKernelSuites(options: KernelRunOptions): Promise<Kernel
   mkdirSync(`${project}/node_modules/.cache`, { recursive: true });
   const silence = new AbortController();
   let told = 0;
-  let patience = new Patience(options.silenceMs);
+  let deadline = new LoadAwareDeadline(options.silenceMs);
   const progress = setInterval(() => {
     const { results } = parseTap(readFileSync(tapPath, "utf8"));
     options.onProgress(results.length, results.at(-1)?.title ?? "");
-    if (results.length > told) patience = new Patience(options.silenceMs);
-    else if (patience.isOver) silence.abort();
+    if (results.length > told) deadline = new LoadAwareDeadline(options.silenceMs);
+    else if (deadline.isOver) silence.abort();
     told = results.length;
   }, PROGRESS_MS);
   try {

@@ -1,7 +1,7 @@
 // Sends requests one after the other and prints one JSON line each: start and end in ms since 1970, answer or error.
 // usage: requests.mjs URL COUNT|stream [PAUSE_MS]
 import { get } from "node:http";
-import { Patience } from "../../build/scripts/fabric/patience.js";
+import { LoadAwareDeadline } from "../../build/scripts/fabric/poll.js";
 
 const [url, count, pauseMs = "0"] = process.argv.slice(2);
 const limit = count === "stream" ? Number.POSITIVE_INFINITY : Number(count);
@@ -12,9 +12,9 @@ const MAX_FAILURES = 5;
 function request() {
   const started = Date.now();
   return new Promise((done) => {
-    const patience = new Patience(REQUEST_TIMEOUT_MS);
+    const deadline = new LoadAwareDeadline(REQUEST_TIMEOUT_MS);
     const watch = setInterval(() => {
-      if (patience.isOver) call.destroy(new Error("no answer"));
+      if (deadline.isOver) call.destroy(new Error("no answer"));
     }, 100);
     const finish = (result) => {
       clearInterval(watch);

@@ -34,7 +34,7 @@ import { HostEngines } from "./host-engines.js";
 import { type FabricHost, HostFabric } from "./host-fabric.js";
 import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
 import { NodeClient } from "./node-client.js";
-import { until } from "./patience.js";
+import { until } from "./poll.js";
 import { DAEMON, MANAGER } from "./programs.js";
 import { type Outcome, type Request, tsctlMeanwhile, tsctlNow } from "./tsctl.js";
 
@@ -402,7 +402,7 @@ export class Cluster {
         throw error;
       }
     };
-    await until(what, holds, { limitMs, lookMs: 50 });
+    await until(what, holds, { limitMs, intervalMs: 50 });
   }
 
   /** Returns the last lines of all daemons' logs. */

@@ -12,7 +12,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService, ManagerState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 export interface ProcessService {
   readonly name: string;
@@ -108,7 +108,7 @@ async function ask<Request, Response>(
 }
 
 async function withChannel<T>(socket: string, work: (channel: Client) => Promise<T>): Promise<T> {
-  const channel = openChannel(grpcTarget(socket), trustingCredentials(), true);
+  const channel = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
   try {
     return await work(channel);
   } finally {

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { askEngine } from "./engine-api.js";
 import { EngineHost } from "./engine-host.js";
-import { Patience } from "./patience.js";
+import { LoadAwareDeadline } from "./poll.js";
 
 export interface EngineOptions {
   /** The name in /run/netns of the host's network namespace. */
@@ -151,10 +151,10 @@ export class Engine {
     child.once("exit", () => {
       if (this.#process === child) this.#process = undefined;
     });
-    const patience = new Patience(READY_LIMIT_MS);
+    const deadline = new LoadAwareDeadline(READY_LIMIT_MS);
     while (!(await this.#answers())) {
       if (this.#process !== child) throw new Error(`dockerd on ${name} ended:\n${this.#lastLines()}`);
-      if (patience.isOver) throw new Error(`dockerd on ${name} does not answer:\n${this.#lastLines()}`);
+      if (deadline.isOver) throw new Error(`dockerd on ${name} does not answer:\n${this.#lastLines()}`);
       await wait(POLL_INTERVAL_MS);
     }
   }

@@ -50,10 +50,10 @@ export class ManagerLaunch {
       log,
     });
     const identity = new TlsIdentity(joined.certificate);
-    const door = { address: manager.address, credentials: identity.channelCredentials() };
+    const listener = { address: manager.address, credentials: identity.channelCredentials() };
     const { nodeId } = joined;
     const issue = (csr: Buffer) =>
-      renewCertificate([door], { role: NodeRole.MANAGER, csr }, { nodeId, rootPem: joined.certificate.rootPem });
+      renewCertificate([listener], { role: NodeRole.MANAGER, csr }, { nodeId, rootPem: joined.certificate.rootPem });
     const socket = join(folder, "agent.sock");
     const server: LocalServer = await serveLocally(socket, [managerSupportService(issue, log)], undefined, log);
     const flags = ["--node-id", nodeId, "--support-socket", socket];

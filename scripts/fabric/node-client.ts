@@ -8,7 +8,7 @@ import {
   LocalNodeService,
   type NodeInfoResponse,
 } from "../../src/api/generated/tswarm/v1/node.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 const INFO_TIMEOUT_MS = 10_000;
 const CHANGE_TIMEOUT_MS = 120_000;
@@ -38,7 +38,7 @@ export class NodeClient {
     request: Request,
     timeoutMs: number,
   ): Promise<Response> {
-    const client = openChannel(grpcTarget(this.socket), trustingCredentials(), true);
+    const client = openChannel(grpcTarget(this.socket), skipVerifyCredentials(), true);
     try {
       return await callUnary(client, method, request, { timeoutMs });
     } finally {

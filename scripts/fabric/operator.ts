@@ -17,7 +17,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import type { Cluster } from "./cluster.js";
 
 const CALL_TIMEOUT_MS = 10_000;
@@ -187,7 +187,7 @@ export class Operator {
   async #call<Request, Response>(method: UnaryMethod<Request, Response>, request: Request): Promise<Response> {
     const end = Date.now() + PATIENCE_MS;
     for (;;) {
-      this.#channel ??= openChannel(grpcTarget(this.#sockets[this.#asked]!), trustingCredentials(), true);
+      this.#channel ??= openChannel(grpcTarget(this.#sockets[this.#asked]!), skipVerifyCredentials(), true);
       try {
         return await callUnary(this.#channel, method, request, { timeoutMs: CALL_TIMEOUT_MS });
       } catch (error) {

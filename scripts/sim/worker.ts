@@ -1,6 +1,6 @@
 /** A child process of `npm run sim`, which runs the seeds that it receives and reports their results. */
-import { simulateAndTell } from "../../test/simulation/tell.js";
-import { simulateClusterAndTell } from "../../test/simulation-cluster/tell-cluster.js";
+import { simulateAndReport } from "../../test/simulation/report.js";
+import { simulateClusterAndReport } from "../../test/simulation-cluster/cluster-report.js";
 import { replayCommand, type SimOptions } from "./options.js";
 
 export interface WorkerTask {
@@ -24,7 +24,7 @@ process.on("message", (task: WorkerTask) => {
 });
 
 async function run({ seed, options }: WorkerTask): Promise<WorkerResult> {
-  const tell = options.world === "cluster" ? simulateClusterAndTell : simulateAndTell;
+  const tell = options.world === "cluster" ? simulateClusterAndReport : simulateAndReport;
   const { outcome, text } = await tell(seed, options, replayCommand(seed, options));
   return { seed, ok: outcome.breach === undefined, text, events: outcome.events, simulatedMs: outcome.simulatedMs };
 }

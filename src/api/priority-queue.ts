@@ -9,7 +9,7 @@ export class PriorityQueue<T> {
   constructor(isBefore: (a: T, b: T) => boolean, items: readonly T[] = []) {
     this.#isBefore = isBefore;
     this.#items = [...items];
-    for (let at = (items.length >> 1) - 1; at >= 0; at--) this.#sink(at);
+    for (let at = (items.length >> 1) - 1; at >= 0; at--) this.#siftDown(at);
   }
 
   get size(): number {
@@ -38,17 +38,17 @@ export class PriorityQueue<T> {
     const last = this.#items.pop();
     if (this.#items.length > 0) {
       this.#items[0] = last!;
-      this.#sink(0);
+      this.#siftDown(0);
     }
     return top;
   }
 
   /** Restores the order after the top item has moved back in it. */
   topChanged(): void {
-    this.#sink(0);
+    this.#siftDown(0);
   }
 
-  #sink(start: number): void {
+  #siftDown(start: number): void {
     const items = this.#items;
     const item = items[start]!;
     let at = start;

@@ -40,7 +40,7 @@ export const SECRETS_FOLDER = "/run/secrets";
 export const CONFIGS_FOLDER = "/run/configs";
 
 /** Validates the target path of a secret or config. @returns why a file cannot be given to a process under such a name; undefined when it can */
-export function whyNoTarget(target: string): string | undefined {
+export function fileTargetProblem(target: string): string | undefined {
   if (target === "") return "is empty";
   if (target.length > 1024 || /[\0\n]/.test(target)) return "is no path";
   const parts = target.replace(/^\//, "").split("/");
@@ -52,5 +52,5 @@ export function whyNoTarget(target: string): string | undefined {
 
 /** Validates the subpath of a volume mount. @returns why there can be no such folder in a volume; undefined when there can */
 export function subpathProblem(subpath: string): string | undefined {
-  return subpath.startsWith("/") ? "is not a relative path" : whyNoTarget(subpath);
+  return subpath.startsWith("/") ? "is not a relative path" : fileTargetProblem(subpath);
 }

@@ -30,7 +30,7 @@ export interface CallContext {
 }
 
 /** The parts of a grpc-js call from which its context is made. */
-export interface CallFacts {
+export interface CallContextSource {
   getPath(): string;
   readonly metadata: Metadata;
   getPeer(): string;
@@ -185,7 +185,7 @@ function run<Response>(action: () => void | Promise<void>, stream: ResponseStrea
   new Promise<void>((resolve) => resolve(action())).catch((error: unknown) => stream.end(error));
 }
 
-export function contextOf(call: CallFacts): CallContext {
+export function contextOf(call: CallContextSource): CallContext {
   const known = admitted.get(call.metadata);
   if (known) return known;
   const context = { path: call.getPath(), metadata: call.metadata, peer: call.getPeer() };
@@ -194,7 +194,7 @@ export function contextOf(call: CallFacts): CallContext {
 }
 
 /** Keeps the context for the call that has its metadata. */
-export function remember(context: CallContext): void {
+export function rememberCallContext(context: CallContext): void {
   admitted.set(context.metadata, context);
 }
 

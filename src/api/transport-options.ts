@@ -1,5 +1,7 @@
 /** The options of every gRPC connection in the cluster. */
-import type { ChannelOptions } from "@grpc/grpc-js";
+
+import type { Http2Server, ServerHttp2Session } from "node:http2";
+import type { ChannelOptions, Server } from "@grpc/grpc-js";
 
 /** Objects may be large (a COMPLETE assignment of a full node); SwarmKit's own clients take messages of any size too. */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
@@ -31,3 +33,24 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   "grpc.enable_http_proxy": 0,
   "grpc.enable_retries": 0,
 };
+
+/**
+ * The HTTP/2 flow-control window between managers (RFC 9113, section 5.2). HTTP/2 starts with 64 KiB for each round trip, so that 1.5 MiB take 24 of them
+ * while later messages wait. This value permits 100 MB/s at 80 ms.
+ */
+export const MANAGER_WINDOW_BYTES = 8 << 20;
+
+/**
+ * Widens the windows of a server's connections. grpc-js has an option for clients alone, so this accesses its HTTP/2 servers directly; a
+ * test notices when grpc-js keeps them elsewhere.
+ * @param server the server, after its ports and injectors were created
+ */
+export function widenWindows(server: Server, bytes: number): void {
+  const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> };
+  for (const one of http2Servers?.keys() ?? []) {
+    one.on("session", (session: ServerHttp2Session) => {
+      session.settings({ initialWindowSize: bytes });
+      session.setLocalWindowSize(bytes);
+    });
+  }
+}

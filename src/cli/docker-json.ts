@@ -23,7 +23,7 @@ import { containerOf, runtimeName } from "../model/workload.js";
 import { networkDriver } from "./network/columns.js";
 import type { Payload } from "./payload/kind.js";
 import { timestampText } from "./render/time-ago.js";
-import { enumWord } from "./render/words.js";
+import { formatEnum } from "./render/words.js";
 
 const mapOf = (map: Readonly<Record<string, string>> | undefined): Value => new Map(Object.entries(map ?? {}));
 
@@ -49,10 +49,10 @@ const resources = (given: Resources | undefined): Struct => ({
 const ports = (given: readonly PortConfig[] | undefined): Value =>
   (given ?? []).map(({ name, protocol, targetPort, publishedPort, publishMode }) => ({
     Name: name,
-    Protocol: enumWord(Protocol, protocol),
+    Protocol: formatEnum(Protocol, protocol),
     TargetPort: targetPort,
     PublishedPort: publishedPort,
-    PublishMode: enumWord(PublishMode, publishMode),
+    PublishMode: formatEnum(PublishMode, publishMode),
   }));
 
 function taskTemplate(spec: Task["spec"]): Struct {
@@ -71,7 +71,7 @@ function taskTemplate(spec: Task["spec"]): Struct {
             Dir: container.dir,
             User: container.user,
             Mounts: container.mounts.map(({ type, source, target, readonly }) => ({
-              Type: enumWord(MountType, type),
+              Type: formatEnum(MountType, type),
               Source: source,
               Target: target,
               ReadOnly: readonly,
@@ -92,7 +92,7 @@ function taskTemplate(spec: Task["spec"]): Struct {
       Reservations: resources(spec?.resources?.reservations),
     },
     RestartPolicy: {
-      Condition: enumWord(RestartCondition, spec?.restart?.condition ?? RestartCondition.ANY).replace(" ", "-"),
+      Condition: formatEnum(RestartCondition, spec?.restart?.condition ?? RestartCondition.ANY).replace(" ", "-"),
       MaxAttempts: spec?.restart?.maxAttempts ?? 0,
     },
     Placement: {
@@ -141,7 +141,7 @@ export function serviceShape(service: Service): Struct {
       VirtualIPs: (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => ({ NetworkID: networkId, Addr: addr })),
     },
     UpdateStatus: {
-      State: updateStatus ? enumWord(UpdateState, updateStatus.state).replace(" ", "_") : "",
+      State: updateStatus ? formatEnum(UpdateState, updateStatus.state).replace(" ", "_") : "",
       StartedAt: timestampText(updateStatus?.startedAt),
       CompletedAt: timestampText(updateStatus?.completedAt),
       Message: updateStatus?.message ?? "",
@@ -154,8 +154,8 @@ export function nodeShape({ id, meta, spec, description, status, managerStatus, 
     ...common(id, meta),
     Spec: {
       ...named(spec?.annotations),
-      Role: enumWord(NodeRole, spec?.desiredRole ?? role),
-      Availability: enumWord(Availability, spec?.availability),
+      Role: formatEnum(NodeRole, spec?.desiredRole ?? role),
+      Availability: formatEnum(Availability, spec?.availability),
     },
     Description: {
       Hostname: description?.hostname ?? "",
@@ -167,11 +167,11 @@ export function nodeShape({ id, meta, spec, description, status, managerStatus, 
         Plugins: (description?.engine?.plugins ?? []).map(({ type, name }) => ({ Type: type, Name: name })),
       },
     },
-    Status: { State: enumWord(NodeState, status?.state), Message: status?.message ?? "", Addr: status?.addr ?? "" },
+    Status: { State: formatEnum(NodeState, status?.state), Message: status?.message ?? "", Addr: status?.addr ?? "" },
     // This is absent on workers, where docker's templates find nothing either.
     ManagerStatus: managerStatus && {
       Leader: managerStatus.leader,
-      Reachability: enumWord(Reachability, managerStatus.reachability),
+      Reachability: formatEnum(Reachability, managerStatus.reachability),
       Addr: managerStatus.addr,
     },
   };
@@ -187,11 +187,11 @@ export function taskShape(task: Task): Struct {
     NodeID: nodeId,
     Status: {
       Timestamp: timestampText(status?.timestamp),
-      State: enumWord(TaskState, status?.state),
+      State: formatEnum(TaskState, status?.state),
       Message: status?.message ?? "",
       Err: status?.err ?? "",
     },
-    DesiredState: enumWord(TaskState, desiredState),
+    DesiredState: formatEnum(TaskState, desiredState),
     NetworksAttachments: networks.map(({ network, addresses }) => ({
       Network: network ? networkShape(network) : undefined,
       Addresses: addresses,

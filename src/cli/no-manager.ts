@@ -2,6 +2,7 @@
 
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, type NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
+import { humanDuration, utcText } from "../api/time.js";
 import { DeniedError, UnreachableError } from "../client/connection.js";
 import type { ClientError } from "../client/failure.js";
 import { CommandError } from "./failure.js";
@@ -59,4 +60,12 @@ export async function whyNoManager(
     if (error instanceof UnreachableError) return undefined;
     throw error;
   }
+}
+
+/** Returns the error that follows the output when the manager answered without a quorum, so that the output may be stale. */
+export function staleError(staleMs: number, nowMs: number): CommandError {
+  const since = utcText(nowMs - staleMs);
+  return new CommandError(
+    `the managers have had no leader for ${humanDuration(staleMs)}: this was the state at ${since}, and nothing can be changed until more than half of them are online`,
+  );
 }

@@ -13,7 +13,7 @@ interface Removed {
  * Makes the action of a command that removes each object it is given, and prints those that it has removed.
  * @param remove finds one object by the argument, and removes it
  */
-export function removal(
+export function removeAction(
   remove: (connection: Connection, argument: string, flags: Invocation["flags"]) => Promise<Removed>,
 ): Action {
   return async (invocation) => {

@@ -8,8 +8,8 @@ import { UsageError } from "./failure.js";
 import { LeafCommand } from "./leaf-command.js";
 import { parseSocketAddress } from "./socket-address.js";
 import { oneOf } from "./values/amount.js";
+import { readPem } from "./values/bounded-file.js";
 import { durationMs, parseDuration } from "./values/duration.js";
-import { readPem } from "./values/pem-file.js";
 
 /** The settings that the global flags of a command result in. */
 export interface Settings {
@@ -28,7 +28,7 @@ export interface Settings {
   /** The timeout for slow RPCs, such as joining a swarm. */
   readonly longTimeoutMs: number;
   /** The timeout for a service or stack to converge; undefined unless --timeout was given. */
-  readonly patienceMs: number | undefined;
+  readonly waitTimeoutMs: number | undefined;
 }
 
 /** The default of --timeout, which outlasts a leader election but does not let a script hang on an unresponsive manager. */
@@ -91,7 +91,7 @@ export function readSettings(command: Command, env: Readonly<Record<string, stri
     template,
     timeoutMs,
     longTimeoutMs: timeoutFlag === undefined ? DEFAULT_LONG_TIMEOUT_MS : timeoutMs,
-    patienceMs: timeoutFlag === undefined ? undefined : timeoutMs,
+    waitTimeoutMs: timeoutFlag === undefined ? undefined : timeoutMs,
   };
 }
 

@@ -19,11 +19,12 @@ import type {
   Service,
   Task,
 } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { LocalManagerService, type ManagerStatusResponse } from "../api/generated/tswarm/v1/manager.js";
 import { timestampMs } from "../api/time.js";
-import type { Connection } from "./connection.js";
+import { type Connection, RpcError } from "./connection.js";
 import { ClientError } from "./failure.js";
-import { localManager } from "./manager-status.js";
 import { mayBeId, pickOne } from "./resolve.js";
+import { Status } from "./rpc/status.js";
 
 /** Lists the nodes that fit the filters; all of them without filters. */
 export async function listNodes(connection: Connection, filters?: Partial<NodeFilters>): Promise<readonly Node[]> {
@@ -108,7 +109,7 @@ export async function findNode(connection: Connection, argument: string): Promis
 }
 
 async function ownNode(connection: Connection): Promise<Node> {
-  const nodeId = (await localManager(connection))?.nodeId;
+  const nodeId = (await readManagerStatus(connection))?.nodeId;
   const [node] = nodeId ? await listNodes(connection, { idPrefixes: [nodeId] }) : [];
   if (!node) throw new ClientError("the manager does not say which node it belongs to: name the node");
   return node;
@@ -125,7 +126,7 @@ export async function findCluster(connection: Connection, argument: string): Pro
 }
 
 /** Returns the only cluster that a manager knows. @throws ClientError */
-export async function theCluster(connection: Connection): Promise<Cluster> {
+export async function currentCluster(connection: Connection): Promise<Cluster> {
   const [cluster] = await listClusters(connection);
   if (!cluster) throw new ClientError("the manager knows no cluster");
   return cluster;
@@ -234,4 +235,14 @@ export function byName(a: string, b: string): number {
 
 function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** Returns the status of the manager that answers; undefined when it does not support the call. */
+export async function readManagerStatus(connection: Connection): Promise<ManagerStatusResponse | undefined> {
+  try {
+    return await connection.call(LocalManagerService.status, {});
+  } catch (error) {
+    if (error instanceof RpcError && error.code === Status.UNIMPLEMENTED) return undefined;
+    throw error;
+  }
 }

@@ -9,7 +9,7 @@ export interface PollOptions {
   /** Ends the waiting; its reason is thrown. */
   readonly signal: AbortSignal;
   /** The timeout of the whole wait; undefined for none. */
-  readonly patienceMs?: number | undefined;
+  readonly waitTimeoutMs?: number | undefined;
 }
 
 /** The minimum poll interval, below the delay that a user notices. The interval grows with the time that an attempt takes. */
@@ -25,11 +25,11 @@ const MAX_LOAD = 0.25;
  * @throws the signal's reason when it was aborted
  */
 export async function poll<T>(
-  { now, signal, patienceMs = Number.POSITIVE_INFINITY }: PollOptions,
+  { now, signal, waitTimeoutMs = Number.POSITIVE_INFINITY }: PollOptions,
   attempt: () => Promise<T | undefined>,
   dueMs: () => number = () => Number.POSITIVE_INFINITY,
 ): Promise<T | undefined> {
-  const deadlineMs = now() + patienceMs;
+  const deadlineMs = now() + waitTimeoutMs;
   for (;;) {
     signal.throwIfAborted();
     const beganMs = now();
@@ -52,7 +52,7 @@ export async function pollOrFail<T>(
   timeoutMessage: (time: string) => string,
 ): Promise<T> {
   const result = await poll(options, attempt);
-  if (result === undefined) throw new ClientError(timeoutMessage(`${(options.patienceMs ?? 0) / 1000} s`));
+  if (result === undefined) throw new ClientError(timeoutMessage(`${(options.waitTimeoutMs ?? 0) / 1000} s`));
   return result;
 }
 

@@ -1,14 +1,13 @@
 /** Released exports of the agent and the daemon, on top of their successors. */
 import { TaskError } from "../agent/runtime/contract.js";
-import { DirectMountRepair } from "../agent/runtime/process/direct-mount-repair.js";
 import { MountGuard as CurrentMountGuard, type MountRepair } from "../agent/runtime/process/mount-guard.js";
-import { SystemdMountRepair } from "../agent/runtime/process/systemd-mount-repair.js";
+import { DirectMountRepair, SystemdMountRepair } from "../agent/runtime/process/mount-repair.js";
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../api/log/log.js";
 import { Timeout } from "../api/timers/timeout.js";
-import { expandTask as currentExpandTask, factsOf, type TemplateNode } from "../model/task-template.js";
+import { expandTask as currentExpandTask, type TemplateNode, templateContextOf } from "../model/task-template.js";
+import { TemplateError } from "../model/template/syntax.js";
 import { Template } from "../model/template/template.js";
-import { TemplateError } from "../model/template/template-error.js";
 
 export class Deadline extends Timeout {
   readonly passed: Promise<void> = this.expired;
@@ -37,7 +36,7 @@ export class MountGuard extends CurrentMountGuard {
 }
 
 export function expandTemplate(text: string, task: Task, node: TemplateNode): string {
-  return withTaskError(() => new Template(text).fill(factsOf(task, node)));
+  return withTaskError(() => new Template(text).fill(templateContextOf(task, node)));
 }
 
 export function expandTask(task: Task, node: TemplateNode): Task {

@@ -1,9 +1,9 @@
 /** Released exports of tsctl, on top of their successors. Built modules of the product pass some on, so imports are used only inside functions. */
 import { readFileSync } from "node:fs";
 import type { NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
-import { HINTS } from "../cli/connection-hints.js";
 import { UsageError } from "../cli/failure.js";
 import type { Invocation } from "../cli/invocation.js";
+import { HINTS } from "../cli/local-connections.js";
 import {
   type Connection,
   openConnection as currentOpenConnection,

@@ -16,9 +16,8 @@ import { nodeCondition } from "../manager/orchestrator/node-condition.js";
 import { type Pass as CurrentPass, ServiceReconciler } from "../manager/orchestrator/service-reconciler.js";
 import type { ServiceStoreView } from "../manager/orchestrator/service-store-view.js";
 import type { Clock } from "../store/clock.js";
-import type { StoreReader } from "../store/reader.js";
 import type { Store } from "../store/store.js";
-import type { ObjectTypes } from "../store/tables.js";
+import type { ObjectTypes, StoreReader } from "../store/tables.js";
 
 export interface Grant<T> extends Omit<AllocationPlan<T>, "allocation"> {
   readonly holding: Allocation;

@@ -1,7 +1,7 @@
 /** Watches for changes of the address at which this host is reached, and of its MTU. */
 import { isDeepStrictEqual } from "node:util";
 import type { Log } from "../api/log/log.js";
-import type { HostAddresses } from "./host-facts.js";
+import type { HostAddresses } from "./host-addresses.js";
 
 export interface AddressWatchOptions {
   /** Returns the current addresses of the host. @throws Error when no address fits */

@@ -22,9 +22,9 @@ import { LogListener } from "../agent/logs/log-listener.js";
 import { OutputRecorder } from "../agent/logs/output-recorder.js";
 import { AgentNetwork } from "../agent/network/agent-network.js";
 import { DataPlaneClient } from "../agent/network/data-plane-client.js";
-import type { DataPlaneFacts, LoadBalancerChoice, PacketFilterChoice } from "../agent/network/data-plane-protocol.js";
+import type { DataPlaneFacts, LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../agent/network/dns-items.js";
-import { ipv6Blocker, ipv6Support } from "../agent/network/ipv6-carriage.js";
+import { ipv6Blocker, ipv6Support } from "../agent/network/ipv6-support.js";
 import { hostListeningPorts, hostServicePorts, isServing, silentPorts } from "../agent/network/listening-ports.js";
 import type { PublishedPort } from "../agent/network/local-task.js";
 import { encryptionsOf } from "../agent/network/network-facts.js";
@@ -35,7 +35,7 @@ import { DockerExecutor } from "../agent/runtime/docker/docker-executor.js";
 import { announceAgent, attachedFolder } from "../agent/runtime/docker/oci-runtime.js";
 import { ProcessExecutor } from "../agent/runtime/process/process-executor.js";
 import { DispatcherSession } from "../agent/session/dispatcher-session.js";
-import type { ManagerList } from "../agent/session/manager-choice.js";
+import type { ManagerList } from "../agent/session/manager-picker.js";
 import { Managers } from "../agent/session/managers.js";
 import { describeNode } from "../agent/session/node-description.js";
 import { NodeVolumes } from "../agent/volumes/node-volumes.js";
@@ -65,7 +65,7 @@ import { expandTask, type TemplateNode } from "../model/task-template.js";
 import { runtimeName } from "../model/workload.js";
 import type { TlsIdentity } from "../security/tls/tls-identity.js";
 import { DiskPressure } from "./disk-pressure.js";
-import type { Underlay } from "./host-facts.js";
+import type { Underlay } from "./host-addresses.js";
 import type { ContainerSettings } from "./options.js";
 import { sshPorts } from "./ssh-ports.js";
 import { startThread } from "./v8-settings.js";
@@ -80,8 +80,8 @@ export interface AgentSettings {
   readonly hostname: string;
   /** The UDP port for VXLAN, which is the same in the whole cluster. */
   readonly dataPathPort: number;
-  readonly loadBalancer: LoadBalancerChoice;
-  readonly packetFilter: PacketFilterChoice;
+  readonly loadBalancer: LoadBalancerSetting;
+  readonly packetFilter: PacketFilterSetting;
   readonly containers: ContainerSettings;
 }
 

@@ -8,17 +8,17 @@ const MIN_FILES = 1000;
 /** A node under disk pressure recovers only at this multiple of the limits; otherwise new tasks would fill it again at once. */
 const RECOVERY_FACTOR = 2;
 
-export interface FreeRoom {
+export interface FreeSpace {
   readonly bytes: number;
   /** How many more files can be created; Infinity for file systems that do not count them. */
   readonly files: number;
 }
 
 export class DiskPressure {
-  readonly #freeSpace: () => FreeRoom;
+  readonly #freeSpace: () => FreeSpace;
   #isFull = false;
 
-  constructor(path: string, freeSpace: () => FreeRoom = () => readFreeSpace(path)) {
+  constructor(path: string, freeSpace: () => FreeSpace = () => readFreeSpace(path)) {
     this.#freeSpace = freeSpace;
   }
 
@@ -33,7 +33,7 @@ export class DiskPressure {
   }
 }
 
-function readFreeSpace(path: string): FreeRoom {
+function readFreeSpace(path: string): FreeSpace {
   const { bavail, bsize, files, ffree } = statfsSync(path);
   return { bytes: bavail * bsize, files: files === 0 ? Number.POSITIVE_INFINITY : ffree };
 }

@@ -1,9 +1,8 @@
 /** Parses the values of tswarmd's flags. A value that is not valid throws an error, which commander reports in one line. */
 import { isIP } from "node:net";
 import { InvalidArgumentError } from "commander";
-import type { Privilege } from "../api/container-labels.js";
-import { DEFAULT_PORT } from "./addresses/choose.js";
-import { formatHostPort, parseHostPort } from "./addresses/host-port.js";
+import type { Privilege } from "../api/spec-labels.js";
+import { DEFAULT_PORT, formatHostPort, parseHostPort } from "./addresses/choose.js";
 
 /** Parses "HOST[:PORT][,HOST[:PORT]…]". @returns a "HOST:PORT" for each address, without duplicates */
 export function managerAddresses(text: string): readonly string[] {
@@ -33,7 +32,7 @@ export function addressAndPort(text: string): { readonly host: string; readonly 
 }
 
 /** Returns a parser for whole numbers within limits. */
-export function whole(min: number, max: number): (text: string) => number {
+export function integerInRange(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = Number(text);
     if (!/^\d+$/.test(text) || value < min || value > max)

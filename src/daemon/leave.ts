@@ -31,13 +31,13 @@ export function checkLeave(membership: Membership | undefined): void {
  */
 export async function leaveCluster(state: StateDirectory, { nodeId }: Membership, log: Log) {
   await clearHost(state.path, nodeId, log);
-  forget(state);
+  removeClusterState(state);
 }
 
 /**
  * Removes everything in the state folder that belongs to a cluster. The node's id goes last, since it is part of the names in the kernel.
  */
-export function forget(state: StateDirectory): void {
+export function removeClusterState(state: StateDirectory): void {
   for (const part of PARTS) rmSync(join(state.path, part), { recursive: true, force: true });
   unlinkNode(state.path);
   removeMembership(state.path);

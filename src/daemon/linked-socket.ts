@@ -1,7 +1,7 @@
 /** Places a socket of the manager in a folder that does not belong to the manager. */
 import { lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { canEnter, canWriteIn, giveFolder, type ManagerUser, ManagerUserError } from "./manager-user.js";
+import { canEnter, canWriteIn, ensureOwnedFolder, type ManagerUser, ManagerUserError } from "./manager-user.js";
 
 /** The folder for the socket, beside the link. No state folder uses this name. */
 const FOLDER = "manager-socket";
@@ -29,7 +29,7 @@ export function linkedSocket(path: string, user: ManagerUser | undefined): strin
     );
   }
   const own = join(folder, FOLDER);
-  giveFolder(own, user, MODE);
+  ensureOwnedFolder(own, user, MODE);
   if (existing && !existing.isSymbolicLink() && !existing.isSocket()) {
     throw new ManagerUserError(`--listen-control-api: ${path} is a file and no socket: name another place`);
   }

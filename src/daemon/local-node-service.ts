@@ -21,7 +21,7 @@ import { unary } from "../api/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError, unavailable } from "../api/status-error.js";
 import { JoinTokenError } from "../security/pki/join-token.js";
 import { AddressError } from "./addresses/choose.js";
-import { HostFactsError } from "./host-facts.js";
+import { HostFactsError } from "./host-addresses.js";
 import { ForeignClusterError } from "./identity/fetch-root.js";
 import { StartRefusedError } from "./start-plan.js";
 

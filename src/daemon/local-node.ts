@@ -24,7 +24,7 @@ import { hostInterfaces } from "./addresses/interfaces.js";
 import { checkAddressPools, checkDataPathPort, freePool } from "./addresses/pools.js";
 import { managerAddress } from "./flag-values.js";
 import { joinCluster } from "./identity/join-cluster.js";
-import { forget, leaveCluster } from "./leave.js";
+import { leaveCluster, removeClusterState } from "./leave.js";
 import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
 import type { LocalNodeHost } from "./local-node-service.js";
 import {
@@ -36,8 +36,8 @@ import {
   readMembership,
 } from "./membership.js";
 import { ClusterNode } from "./node.js";
-import type { NodeContext } from "./node-context.js";
 import { nodeInfo } from "./node-info.js";
+import type { NodeContext } from "./node-manager.js";
 import { withoutAbsent } from "./options.js";
 import { forceNewCluster, planStart, type ResumePlan } from "./start-plan.js";
 import { randomId } from "./state-directory.js";
@@ -237,7 +237,7 @@ export class LocalNode implements LocalNodeHost {
       const hasEntered = readMembership(state.path) !== undefined;
       await node.stopForGood();
       if (hasEntered) await leaveCluster(state, membership, log);
-      else forget(state);
+      else removeClusterState(state);
       throw error;
     } finally {
       this.#isPending = false;
@@ -250,7 +250,7 @@ export class LocalNode implements LocalNodeHost {
   #cleanUp(membership: Membership | undefined): void {
     if (membership === undefined) {
       this.#context.log("an init or a join did not come to its end: what it left is removed", "warning");
-      forget(this.#context.state);
+      removeClusterState(this.#context.state);
     }
   }
 

@@ -13,7 +13,7 @@ import { localTasksServices } from "./local-tasks-service.js";
 import { ManagerClient } from "./manager-client.js";
 import { findManagerUser } from "./manager-user.js";
 import { readMembership } from "./membership.js";
-import type { NodeContext } from "./node-context.js";
+import type { NodeContext } from "./node-manager.js";
 import { type RunFlags, readCommandLine } from "./options.js";
 import { restore } from "./restore.js";
 import { StateDirectory } from "./state-directory.js";

@@ -11,7 +11,7 @@ import {
   type ObjectCount,
 } from "../api/generated/tswarm/v1/manager.js";
 import { formatUnlockKey } from "../security/at-rest/unlock-key.js";
-import { grpcTarget, trustingCredentials } from "../security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../security/transport.js";
 
 /** The timeout of calls that the manager answers locally. It tolerates a busy host, and bounds how long `tsctl info` waits for a hung manager. */
 const STATUS_TIMEOUT_MS = 5000;
@@ -93,7 +93,7 @@ export class ManagerClient {
     request: Request,
     timeoutMs: number,
   ): Promise<Response> {
-    const client = this.#takeCached() ?? openChannel(grpcTarget(this.socket), trustingCredentials(), true);
+    const client = this.#takeCached() ?? openChannel(grpcTarget(this.socket), skipVerifyCredentials(), true);
     try {
       const response = await callUnary(client, method, request, { timeoutMs });
       this.#cache(client);
@@ -122,7 +122,7 @@ export class ManagerClient {
 }
 
 /** Whether a call failed because the manager did not answer, or not in time. The call may not have reached it. */
-export function isAway(error: unknown): boolean {
+export function isManagerUnreachable(error: unknown): boolean {
   const { code } = error as Partial<ServiceError>;
   return code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
 }

@@ -59,7 +59,7 @@ function parseUser(passwd: string, name: string): ManagerUser | undefined {
  * Creates a folder that belongs to the user alone, with everything in it. Its files may have belonged to root, from before the user
  * existed, or to another user. Links are never followed, and a file with a second hard link elsewhere keeps its owner.
  */
-export function giveFolder(path: string, user: ManagerUser | undefined, mode: number): void {
+export function ensureOwnedFolder(path: string, user: ManagerUser | undefined, mode: number): void {
   mkdirSync(dirname(path), { recursive: true, mode: PARENT_MODE });
   mkdirSync(path, { recursive: true, mode });
   chmodSync(path, mode);
@@ -76,7 +76,7 @@ function chownTree(path: string, user: ManagerUser): void {
 }
 
 /** Lets the user pass through a folder that belongs to root, without reading it. */
-export function letThrough(path: string, user: ManagerUser | undefined): void {
+export function allowTraversal(path: string, user: ManagerUser | undefined): void {
   if (!user || (statSync(path).mode & 0o001) !== 0) return;
   chownSync(path, 0, user.gid);
   chmodSync(path, 0o710);
@@ -92,7 +92,7 @@ export function canEnter(path: string, user: ManagerUser | undefined): boolean {
 }
 
 /** Returns the first ancestor folder of a file for which the user lacks search permission; undefined when there is none. */
-export function closedFolderOf(path: string, user: ManagerUser | undefined): string | undefined {
+export function inaccessibleAncestor(path: string, user: ManagerUser | undefined): string | undefined {
   if (!user) return undefined;
   const folders = [dirname(realpathSync(path))];
   while (folders[0] !== "/") folders.unshift(dirname(folders[0]!));

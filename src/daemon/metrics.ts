@@ -8,7 +8,7 @@ import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type ManagerStatusResponse, type ObjectCount, RaftRole } from "../api/generated/tswarm/v1/manager.js";
 import type { NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
 import { trackedConnections } from "../host/tracked-connections.js";
-import { formatHostPort } from "./addresses/host-port.js";
+import { formatHostPort } from "./addresses/choose.js";
 import type { LocalServer } from "./local-server.js";
 
 export interface MetricsSources {

@@ -7,7 +7,7 @@ import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../api/node-labels.js";
 import { timestampOf } from "../api/time.js";
 import { expiryOf } from "./identity/manager-certificate.js";
 import type { ClusterNode } from "./node.js";
-import type { NodeContext } from "./node-context.js";
+import type { NodeContext } from "./node-manager.js";
 import { version } from "./options.js";
 
 export interface KnownState {

@@ -3,19 +3,42 @@ import { closeSync, fchownSync, openSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
+import type { LocalSockets } from "../api/local-sockets.js";
+import type { Log } from "../api/log/log.js";
 import type { IssuedCertificate } from "./identity/renew-certificate.js";
 import { linkedSocket } from "./linked-socket.js";
 import { type LocalServer, serveLocally } from "./local-server.js";
 import { ManagerClient } from "./manager-client.js";
-import { managerFlags } from "./manager-flags.js";
 import { MANAGER_PROGRAM } from "./manager-process.js";
-import type { ManagerRunner } from "./manager-runner.js";
+import { type ManagerRunner, managerFlags } from "./manager-runner.js";
 import { ManagerSupervisor } from "./manager-supervisor.js";
 import { managerSupportService } from "./manager-support.js";
 import { ENABLED_FILE, ManagerUnit } from "./manager-unit.js";
-import { closedFolderOf, DEFAULT_MANAGER_USER, giveFolder, letThrough, ManagerUserError } from "./manager-user.js";
-import type { NodeContext } from "./node-context.js";
+import {
+  allowTraversal,
+  DEFAULT_MANAGER_USER,
+  ensureOwnedFolder,
+  inaccessibleAncestor,
+  type ManagerUser,
+  ManagerUserError,
+} from "./manager-user.js";
+import type { RunFlags } from "./options.js";
 import type { ManagerStart } from "./start-plan.js";
+import type { StateDirectory } from "./state-directory.js";
+
+/** The parts of the daemon that a node and its manager are created with, whichever cluster the node enters. */
+export interface NodeContext {
+  readonly state: StateDirectory;
+  readonly flags: RunFlags;
+  readonly sockets: LocalSockets;
+  /** The user that the manager runs as; undefined for this process's own user. */
+  readonly managerUser: ManagerUser | undefined;
+  readonly log: Log;
+  /** The log for the lines that the manager writes. */
+  readonly managerLog: Log;
+  /** Called when the agent cannot continue. */
+  readonly onFailure: (reason: string) => void;
+}
 
 export interface NodeManagerOptions extends NodeContext {
   readonly nodeId: string;
@@ -93,7 +116,7 @@ export class NodeManager {
   async prepare(): Promise<void> {
     const { sockets, managerUser, issue, log } = this.#options;
     for (const path of [MANAGER_PROGRAM, process.execPath]) {
-      const closed = closedFolderOf(path, managerUser);
+      const closed = inaccessibleAncestor(path, managerUser);
       if (closed === undefined) continue;
       throw new ManagerUserError(
         `the manager's user ${managerUser?.name} may not enter ${closed}, where ${path} is: install it elsewhere, or chmod o+x ${closed}`,
@@ -101,7 +124,7 @@ export class NodeManager {
     }
     const folder = dirname(sockets.control);
     // Only a folder of the manager's own is given to its user; any other folder keeps its owner.
-    if (dirname(sockets.node) !== folder) giveFolder(folder, managerUser, RUNTIME_MODE);
+    if (dirname(sockets.node) !== folder) ensureOwnedFolder(folder, managerUser, RUNTIME_MODE);
     else this.#controlSocket = linkedSocket(sockets.control, managerUser);
     this.#support ??= await serveLocally(sockets.support, [managerSupportService(issue, log)], managerUser, log);
   }
@@ -160,8 +183,8 @@ export class NodeManager {
         `the manager runs as root: with a user ${DEFAULT_MANAGER_USER}, or another (--manager-user), it has no rights`,
       );
     }
-    letThrough(state.path, managerUser);
-    giveFolder(state.managerPath, managerUser, STATE_MODE);
+    allowTraversal(state.path, managerUser);
+    ensureOwnedFolder(state.managerPath, managerUser, STATE_MODE);
   }
 
   #flags(start: ManagerStart): readonly string[] {

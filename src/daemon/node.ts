@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LocalTasks } from "../agent/access/local-tasks.js";
 import type { ContainerAttachments } from "../agent/attachments/container-attachments.js";
-import { ManagerList } from "../agent/session/manager-choice.js";
+import { ManagerList } from "../agent/session/manager-picker.js";
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type WeightedPeer } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
@@ -14,20 +14,18 @@ import type { Encryption } from "../model/network-encryption.js";
 import { CertificateStore } from "../security/node-certificate/certificate-store.js";
 import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
 import { AddressWatch } from "./address-watch.js";
-import { DEFAULT_LISTEN, isUnspecified } from "./addresses/choose.js";
-import { FollowedInterfaces } from "./addresses/followed-interfaces.js";
-import { formatHostPort, parseHostPort } from "./addresses/host-port.js";
+import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort } from "./addresses/choose.js";
+import { InterfaceCache } from "./addresses/interface-cache.js";
 import { type HostInterface, hostInterfaces } from "./addresses/interfaces.js";
 import { Agent, type AgentSettings } from "./agent.js";
-import { describeMove, findPlace, type HostAddresses } from "./host-facts.js";
+import { describeAddressChange, findHostAddresses, type HostAddresses } from "./host-addresses.js";
 import { AgentIdentity, systemRenewerClock } from "./identity/agent-identity.js";
-import { firstCertificate } from "./identity/first-certificate.js";
 import { readManagerCertificate, tlsInfoOfNode } from "./identity/manager-certificate.js";
+import { firstCertificate } from "./identity/renew-certificate.js";
 import { type Membership, otherManagers, unmarkJoining, writeMembership } from "./membership.js";
-import type { NodeContext } from "./node-context.js";
-import { NodeManager } from "./node-manager.js";
+import { type NodeContext, NodeManager } from "./node-manager.js";
 import { version } from "./options.js";
-import { onExpelled, onRole } from "./role.js";
+import { onRemovedFromRaft, onRole } from "./role.js";
 import { openRunFolder } from "./run-folder.js";
 import type { ManagerStart, ResumePlan } from "./start-plan.js";
 
@@ -46,7 +44,7 @@ export class ClusterNode {
   #membership: Membership;
   #addresses: HostAddresses | undefined;
   #watch: AddressWatch | undefined;
-  #interfaces: FollowedInterfaces | undefined;
+  #interfaces: InterfaceCache | undefined;
   #identity: AgentIdentity | undefined;
   #agent: Agent | undefined;
   /** The version of the node object that was received last. A manager that lags behind may send an older one. */
@@ -83,7 +81,7 @@ export class ClusterNode {
       onOpen: (isOpen) => this.#onManager(isOpen),
       onRemoved: () => {
         this.manager.dropState();
-        this.#saveMembership(onExpelled(this.#membership));
+        this.#saveMembership(onRemovedFromRaft(this.#membership));
       },
     });
   }
@@ -204,7 +202,7 @@ export class ClusterNode {
 
   async #startAgent(): Promise<void> {
     const { log, onFailure } = this.#context;
-    this.#interfaces ??= new FollowedInterfaces();
+    this.#interfaces ??= new InterfaceCache();
     const interfaces = this.#interfaces;
     this.#watch ??= new AddressWatch(this.#addresses!, {
       find: () => this.#currentAddresses(interfaces.read()),
@@ -291,7 +289,7 @@ export class ClusterNode {
   }
 
   #currentAddresses(interfaces: readonly HostInterface[]): Promise<HostAddresses> {
-    return findPlace({
+    return findHostAddresses({
       interfaces,
       settings: this.#membership.settings,
       managerAddresses: otherManagers(this.#membership),
@@ -308,7 +306,7 @@ export class ClusterNode {
   /** Applies a change of address or MTU: the agent restarts with the new values and other nodes learn of them, while tasks keep running. */
   #onAddressChange(addresses: HostAddresses): void {
     const { log, state } = this.#context;
-    log(`this node's way to the others has changed: ${describeMove(this.#addresses!, addresses)}`);
+    log(`this node's way to the others has changed: ${describeAddressChange(this.#addresses!, addresses)}`);
     const listenedAt = this.#listenAddress;
     this.#setAddresses(addresses);
     this.#updateLocalManager();

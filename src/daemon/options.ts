@@ -3,12 +3,11 @@ import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
-import type { LoadBalancerChoice, PacketFilterChoice } from "../agent/network/data-plane-protocol.js";
-import type { Privilege } from "../api/container-labels.js";
+import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
 import { DEFAULT_CONTROL_SOCKET } from "../api/local-sockets.js";
+import type { Privilege } from "../api/spec-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
-import type { RequestedAddresses } from "./addresses/choose.js";
-import { DEFAULT_LISTEN } from "./addresses/choose.js";
+import { DEFAULT_LISTEN, type RequestedAddresses } from "./addresses/choose.js";
 import {
   DEFAULT_ENGINE_CONFIG,
   DEFAULT_ENGINE_PID_FILE,
@@ -19,14 +18,14 @@ import {
   addressAndPort,
   heartbeatSeconds,
   hostPort,
+  integerInRange,
   managerAddresses,
   PRIVILEGES,
   privileges,
-  whole,
 } from "./flag-values.js";
 import { DEFAULT_MANAGER_USER } from "./manager-user.js";
 import type { NodeSettings } from "./membership.js";
-import type { Restoring } from "./restore.js";
+import type { RestoreFlags } from "./restore.js";
 import type { StartFlags } from "./start-plan.js";
 
 export interface ContainerSettings {
@@ -48,8 +47,8 @@ export interface RunFlags {
   readonly managerUser: string | undefined;
   /** The systemd unit that runs the manager; undefined when the daemon starts the manager itself. */
   readonly managerUnit: string | undefined;
-  readonly loadBalancer: LoadBalancerChoice;
-  readonly packetFilter: PacketFilterChoice;
+  readonly loadBalancer: LoadBalancerSetting;
+  readonly packetFilter: PacketFilterSetting;
   readonly containers: ContainerSettings;
   /** The address on which metrics are served; undefined when none are. */
   readonly metrics: { readonly host: string; readonly port: number } | undefined;
@@ -75,7 +74,7 @@ export interface ElectionFlags {
 export type DaemonCommand =
   | { readonly kind: "run"; readonly flags: RunFlags }
   | { readonly kind: "leave"; readonly stateDir: string; readonly force: boolean }
-  | { readonly kind: "restore"; readonly stateDir: string; readonly restoring: Restoring }
+  | { readonly kind: "restore"; readonly stateDir: string; readonly restoring: RestoreFlags }
   | { readonly kind: "engine-setup"; readonly stateDir: string; readonly setup: EngineSetup };
 
 const DEFAULT_STATE_DIR = "/var/lib/swarmd";
@@ -125,7 +124,7 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
     .option(
       "--data-path-port <port>",
       `with --init: UDP port of the overlays, 1024-49151 (default ${DEFAULT_DATA_PATH_PORT})`,
-      whole(1024, 49151),
+      integerInRange(1024, 49151),
     )
     .option(
       "--default-addr-pool <subnet,...>",
@@ -135,7 +134,7 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
     .option(
       "--default-addr-pool-mask-length <bits>",
       "with --default-addr-pool: length of the subnets' masks (default 24)",
-      whole(1, 32),
+      integerInRange(1, 32),
     )
     .option(
       "--manager-user <user>",
@@ -174,9 +173,13 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
       addressAndPort,
     )
     .option("--heartbeat-period <seconds>", "how often nodes tell a manager that they live", heartbeatSeconds, 5)
-    .option("--raft-tick-ms <ms>", "a tick of the managers' log, the same on all managers", whole(10, 10_000))
-    .option("--heartbeat-tick <ticks>", "ticks between two heartbeats of the leading manager", whole(1, 100))
-    .option("--election-tick <ticks>", "ticks without a heartbeat before another manager takes over", whole(2, 1000))
+    .option("--raft-tick-ms <ms>", "a tick of the managers' log, the same on all managers", integerInRange(10, 10_000))
+    .option("--heartbeat-tick <ticks>", "ticks between two heartbeats of the leading manager", integerInRange(1, 100))
+    .option(
+      "--election-tick <ticks>",
+      "ticks without a heartbeat before another manager takes over",
+      integerInRange(2, 1000),
+    )
     .action((flags: Flags) => {
       command = { kind: "run", flags: readRunFlags(flags) };
     });
@@ -253,8 +256,8 @@ function readRunFlags(flags: Flags): RunFlags {
     addressPoolMaskLength: (flags.defaultAddrPoolMaskLength as number | undefined) ?? 0,
     managerUser: flags.managerUser as string | undefined,
     managerUnit: flags.managerUnit as string | undefined,
-    loadBalancer: flags.loadBalancer as LoadBalancerChoice,
-    packetFilter: flags.packetFilter as PacketFilterChoice,
+    loadBalancer: flags.loadBalancer as LoadBalancerSetting,
+    packetFilter: flags.packetFilter as PacketFilterSetting,
     containers: {
       engineSocket: flags.engineSocket === "off" ? undefined : resolve(String(flags.engineSocket)),
       allowed: (flags.allow as readonly Privilege[] | undefined) ?? [],

@@ -11,7 +11,7 @@ import { readMembership } from "./membership.js";
 const SCRATCH = "restore";
 const STANDARD_INPUT = 0;
 
-export interface Restoring {
+export interface RestoreFlags {
   readonly backup: string;
   /** The file with the key of the backup; "-" for standard input. */
   readonly keyFile: string;
@@ -22,7 +22,7 @@ export interface Restoring {
  * @returns the text that is shown to the user
  * @throws Error with a message of one line; the folder is then as it was before
  */
-export async function restore(stateDir: string, { backup, keyFile }: Restoring): Promise<string> {
+export async function restore(stateDir: string, { backup, keyFile }: RestoreFlags): Promise<string> {
   if (readMembership(stateDir)) {
     throw new Error(
       `${stateDir} holds a node of a cluster: a backup takes the place of none ("tswarmd leave --force -d ${stateDir}" removes it)`,

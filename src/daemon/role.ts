@@ -19,7 +19,7 @@ export function onRole(membership: Membership, role: Membership["role"]): readon
 }
 
 /** Returns the membership after the manager's process has reported that it was removed from the cluster's managers. */
-export function onExpelled(membership: Membership): Membership {
+export function onRemovedFromRaft(membership: Membership): Membership {
   // The node object has already reported this.
   if (membership.role === "worker") return membership;
   return { ...membership, role: "worker", isExpelled: true };

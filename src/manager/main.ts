@@ -17,7 +17,7 @@ import { portOf } from "./address.js";
 import { Manager } from "./manager.js";
 import { ManagerStartError } from "./manager-error.js";
 import { DEFAULT_HEARTBEAT_MS, type ManagerOptions } from "./manager-options.js";
-import { issueBySupport } from "./member/own-renewal.js";
+import { issueThroughDaemon } from "./member/own-renewal.js";
 
 const FLAGS = {
   "state-dir": { type: "string" },
@@ -99,7 +99,7 @@ function readCommand(argv: readonly string[]): Command {
       3_600_000,
     ),
     ...(bootstrap ? { bootstrap } : {}),
-    ...(support ? { issue: (csrPem: string) => issueBySupport(support, csrPem) } : {}),
+    ...(support ? { issue: (csrPem: string) => issueThroughDaemon(support, csrPem) } : {}),
     join,
     forceNewCluster,
     raft,

@@ -3,9 +3,9 @@ import { DiskError } from "../raft/disk/disk.js";
 import { RaftStartError } from "../raft/node/boot.js";
 import { RaftError } from "../raft/node/raft.js";
 import { LogDamagedError } from "../raft/storage/log-storage.js";
-import { LogLockedError } from "../security/at-rest/locked-error.js";
 import { KeyFileError } from "../security/at-rest/sealed-keys.js";
-import { CertificateFilesError } from "../security/node-certificate/certificate-files-error.js";
+import { LogLockedError } from "../security/at-rest/unlock-key.js";
+import { CertificateFilesError } from "../security/node-certificate/node-certificate.js";
 import { CertificateError } from "../security/pki/certificate-error.js";
 
 /** This error says in one line for people why a manager cannot start, or cannot continue. */

@@ -4,6 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { localAdmission } from "../api/authorization/admission.js";
+import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../api/log/log.js";
 import type { CertificateSubject } from "../api/peer-certificate.js";
 import { failedPrecondition, permissionDenied } from "../api/status-error.js";
@@ -11,8 +12,8 @@ import { SERVER_OPTIONS } from "../api/transport-options.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import { systemClock as steadyClock } from "../raft/node/clock.js";
 import { RaftError } from "../raft/node/raft.js";
-import { LogLockedError } from "../security/at-rest/locked-error.js";
-import { type CallerIdentity, CertificateIdentity, LocalIdentity } from "../security/identity.js";
+import { LogLockedError } from "../security/at-rest/unlock-key.js";
+import { type CallerIdentity, CertificateIdentity, type KnownNodes, LocalIdentity } from "../security/identity.js";
 import { CertificateStore } from "../security/node-certificate/certificate-store.js";
 import { selfSignedCertificate } from "../security/pki/self-signed.js";
 import { TlsIdentity } from "../security/tls/tls-identity.js";
@@ -34,7 +35,6 @@ import { MemberStarter } from "./member/member-starter.js";
 import { renewOverSocket } from "./member/own-renewal.js";
 import type { RunningMember } from "./member/running-member.js";
 import { leaveManagers } from "./membership/leaving.js";
-import { knownNodes } from "./serving/known-nodes.js";
 import type { Phase } from "./serving/phase.js";
 import { RemoteServer, shutDown } from "./serving/remote-server.js";
 import type { ServedMember } from "./serving/served-member.js";
@@ -332,4 +332,18 @@ export class Manager implements ServingManager {
     if (this.#phase === "stopping") return;
     this.#options.onFailure?.(asStartError(error, logFolder(this.#options.stateDir)) as Error);
   }
+}
+
+export function knownNodes(store: () => Store | undefined): KnownNodes {
+  return {
+    isRemoved: (nodeId) => {
+      const [cluster] = store()?.view((read) => read.all("cluster")) ?? [];
+      return cluster !== undefined && Object.hasOwn(cluster.blacklistedCertificates, nodeId);
+    },
+    isManager: (nodeId) => {
+      const node = store()?.view((read) => read.get("node", nodeId));
+      // A manager that is being demoted remains a member of the log until it has been removed there.
+      return node && (node.role === NodeRole.MANAGER || node.spec?.desiredRole === NodeRole.MANAGER);
+    },
+  };
 }

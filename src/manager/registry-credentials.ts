@@ -10,7 +10,7 @@ import { containerOf } from "../model/workload.js";
 /** Results are cached by specification, because very many tasks share one. */
 const redactedSpecs = new WeakMap<TaskSpec, TaskSpec>();
 
-export function showService(service: Service): Service {
+export function redactService(service: Service): Service {
   const { spec, previousSpec } = service;
   const [redacted, previous] = [spec && redactSpec(spec), previousSpec && redactSpec(previousSpec)];
   return redacted === spec && previous === previousSpec
@@ -18,7 +18,7 @@ export function showService(service: Service): Service {
     : { ...service, spec: redacted, previousSpec: previous };
 }
 
-export function showTask(task: Task): Task {
+export function redactTask(task: Task): Task {
   const spec = task.spec && redactTaskSpec(task.spec);
   return spec === task.spec ? task : { ...task, spec };
 }

@@ -59,3 +59,14 @@ export function statusAt(
     timestamp: timestampOf(nowMs),
   };
 }
+
+/** Whether the task has been assigned to its node and has not ended, so that it holds the resources that it reserves. */
+export function isOnNode(task: Task): boolean {
+  const state = stateOf(task);
+  return task.nodeId !== "" && state >= TaskState.ASSIGNED && state <= TaskState.RUNNING;
+}
+
+/** Whether the task has its addresses and waits for a node, or for free resources on its node. */
+export function isSchedulable(task: Task): boolean {
+  return stateOf(task) === TaskState.PENDING && isWanted(task);
+}

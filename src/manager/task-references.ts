@@ -4,19 +4,19 @@ import { ResourceType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { readWorkload } from "../model/workload.js";
 
 /** A secret or config that a task depends on. */
-export interface Need {
+export interface TaskDependency {
   readonly kind: "secret" | "config";
   readonly id: string;
   /** The kind and the id in one string. */
   readonly key: string;
 }
 
-const NOTHING: readonly Need[] = [];
+const NOTHING: readonly TaskDependency[] = [];
 
 /** Returns what tasks of the specification cannot run without, each object once. */
-export function needsOfSpec(task: TaskSpec): readonly Need[] {
-  const needs = new Map<string, Need>();
-  const add = (kind: Need["kind"], id: string) => {
+export function specDependencies(task: TaskSpec): readonly TaskDependency[] {
+  const needs = new Map<string, TaskDependency>();
+  const add = (kind: TaskDependency["kind"], id: string) => {
     const key = `${kind}/${id}`;
     if (id !== "") needs.set(key, { kind, id, key });
   };

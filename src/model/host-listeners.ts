@@ -1,6 +1,6 @@
 /** Finds ports that programs of a host listen at and that the cluster publishes as well: there the cluster answers in the program's place. */
 
-export interface PublishedHere {
+export interface ProtocolPort {
   /** The protocol: "tcp", "udp" or "sctp". */
   readonly protocol: string;
   readonly port: number;
@@ -18,7 +18,7 @@ export function formatListeners(ports: Readonly<Record<"tcp" | "udp", Iterable<n
 }
 
 /** Finds the published ports that programs of hosts listen at. @returns for each such port the names of the hosts */
-export function shadowedPorts<Port extends PublishedHere>(
+export function shadowedPorts<Port extends ProtocolPort>(
   published: readonly Port[],
   hosts: readonly { readonly name: string; readonly listeners: string | undefined }[],
 ): ReadonlyMap<Port, readonly string[]> {
@@ -33,7 +33,7 @@ export function shadowedPorts<Port extends PublishedHere>(
 }
 
 /** Describes in one line which program's port the service has taken over. */
-export function describeShadowedPort({ protocol, port }: PublishedHere, hosts: readonly string[]): string {
+export function describeShadowedPort({ protocol, port }: ProtocolPort, hosts: readonly string[]): string {
   const [first, second, ...others] = hosts;
   const more = others.length > 0 ? ` and ${others.length} more` : "";
   const where = `${[first, second].filter(Boolean).join(second && !more ? " and " : ", ")}${more}`;

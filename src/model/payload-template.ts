@@ -4,10 +4,10 @@
  */
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import { factsOf, SAMPLE_NODE, sampleTask, type TemplateNode } from "./task-template.js";
+import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "./task-template.js";
 import { FUNCTIONS, type Functions, takes } from "./template/functions.js";
+import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
-import { TemplateError } from "./template/template-error.js";
 import { readWorkload, type WorkloadSettings } from "./workload.js";
 
 /** Looks up secrets and configs by their ids. */
@@ -25,7 +25,7 @@ const DRIVER = "golang";
 export function expandPayload(payload: Payload, task: Task, node: TemplateNode, specs: PayloadSpecs): Uint8Array {
   if (!payload.templating) return payload.data;
   const functions = functionsOf(readWorkload(task.spec).settings, specs);
-  return Buffer.from(attempt(payload, (text) => new Template(text, functions).fill(factsOf(task, node))));
+  return Buffer.from(attempt(payload, (text) => new Template(text, functions).fill(templateContextOf(task, node))));
 }
 
 /** Checks a template for errors that would occur in any service that uses it. @throws TemplateError */
@@ -33,7 +33,7 @@ export function checkPayload(payload: Payload): void {
   if (!payload.templating) return;
   const text = takes(1, 1, () => "");
   const functions = { ...FUNCTIONS, secret: text, config: text, env: text };
-  const context = factsOf(sampleTask({} as ServiceSpec), SAMPLE_NODE);
+  const context = templateContextOf(sampleTask({} as ServiceSpec), SAMPLE_NODE);
   attempt(payload, (template) => new Template(template, functions).check(context, "sample"));
 }
 
@@ -48,7 +48,7 @@ export function checkPayloadsOf(service: ServiceSpec, specs: PayloadSpecs): void
   const functions = functionsOf(settings, specs);
   for (const payload of payloads) {
     if (payload?.templating)
-      attempt(payload, (text) => new Template(text, functions).check(factsOf(task, SAMPLE_NODE)));
+      attempt(payload, (text) => new Template(text, functions).check(templateContextOf(task, SAMPLE_NODE)));
   }
 }
 

@@ -6,8 +6,8 @@ import { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import { taskName } from "../api/task-label.js";
+import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
-import { TemplateError } from "./template/template-error.js";
 import type { Struct } from "./template/values.js";
 import { processRuntime, readWorkload } from "./workload.js";
 
@@ -22,7 +22,7 @@ export interface TemplateNode {
 /** Expands the templates of a task. @returns the task with its templates filled in @throws TemplateError */
 export function expandTask(task: Task, node: TemplateNode): Task {
   if (!task.spec) return task;
-  const context = factsOf(task, node);
+  const context = templateContextOf(task, node);
   const spec = expandSpec(task.spec, (text) => new Template(text).fill(context));
   return spec === task.spec ? task : { ...task, spec };
 }
@@ -30,7 +30,7 @@ export function expandTask(task: Task, node: TemplateNode): Task {
 /** Checks a service's templates for errors that would occur on every node. @throws TemplateError */
 export function checkTemplates(service: ServiceSpec): void {
   if (!service.task) return;
-  const context = factsOf(sampleTask(service), SAMPLE_NODE);
+  const context = templateContextOf(sampleTask(service), SAMPLE_NODE);
   expandSpec(service.task, (text) => {
     new Template(text).check(context);
     return text;
@@ -38,7 +38,7 @@ export function checkTemplates(service: ServiceSpec): void {
 }
 
 /** Returns the data that a task's templates can refer to. */
-export function factsOf(task: Task, node: TemplateNode): Struct {
+export function templateContextOf(task: Task, node: TemplateNode): Struct {
   return {
     Service: {
       ID: task.serviceId,

@@ -5,8 +5,8 @@ import { AllowedRoles } from "../api/generated/tswarm/v1/authorization.js";
 import type { CertificateSubject } from "../api/peer-certificate.js";
 import type { CallContext } from "../api/server-call.js";
 import { permissionDenied } from "../api/status-error.js";
-import { type CallerIdentity, notPartOf } from "./identity.js";
-import { ORGANIZATIONAL_UNIT } from "./pki/organizational-unit.js";
+import { type CallerIdentity, unauthorizedRole } from "./identity.js";
+import { ORGANIZATIONAL_UNIT } from "./pki/distinguished-name.js";
 
 const RULES: ReadonlyMap<string, AllowedRoles> = new Map(Object.entries(AUTHORIZATION_RULES));
 
@@ -37,7 +37,7 @@ export class Authorizer {
         const { role, forwardedBy } = this.#identity.identify(context);
         if (role === NodeRole.MANAGER) return;
         if (isManagerCertificate(context.certificate) && this.#admitsFormerManagers(context.path)) return;
-        if (forwardedBy === undefined) throw notPartOf("[swarm-manager]");
+        if (forwardedBy === undefined) throw unauthorizedRole("[swarm-manager]");
         throw permissionDenied("Permission denied: unauthorized forwarded role, expecting: [swarm-manager]");
       }
       case AllowedRoles.LOCAL:

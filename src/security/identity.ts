@@ -5,7 +5,7 @@ import type { CertificateSubject } from "../api/peer-certificate.js";
 import { FORWARDED } from "../api/proxy/forwarded-metadata.js";
 import type { CallContext } from "../api/server-call.js";
 import { permissionDenied } from "../api/status-error.js";
-import { ORGANIZATIONAL_UNIT } from "./pki/organizational-unit.js";
+import { ORGANIZATIONAL_UNIT } from "./pki/distinguished-name.js";
 
 export interface Caller {
   readonly nodeId: string;
@@ -103,7 +103,8 @@ export class CertificateIdentity implements CallerIdentity {
 
   #roleOf(nodeId: string, organizationalUnit: string): NodeRole {
     if (organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.WORKER]) return NodeRole.WORKER;
-    if (organizationalUnit !== ORGANIZATIONAL_UNIT[NodeRole.MANAGER] || nodeId === "") throw notPartOf(BOTH_ROLES);
+    if (organizationalUnit !== ORGANIZATIONAL_UNIT[NodeRole.MANAGER] || nodeId === "")
+      throw unauthorizedRole(BOTH_ROLES);
     return (this.#nodes.isManager(nodeId) ?? true) ? NodeRole.MANAGER : NodeRole.WORKER;
   }
 }
@@ -136,7 +137,7 @@ export class LocalIdentity implements CallerIdentity {
 const BOTH_ROLES = "[swarm-worker swarm-manager]";
 
 /** Creates SwarmKit's error for a caller with the wrong role. @param units the permitted organizational units, as SwarmKit writes a list */
-export function notPartOf(units: string) {
+export function unauthorizedRole(units: string) {
   return permissionDenied(
     `Permission denied: unauthorized peer role: Permission denied: remote certificate not part of OUs: ${units}`,
   );

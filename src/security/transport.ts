@@ -2,7 +2,7 @@
  * TLS credentials for sockets of this host. Their certificates are self-signed: they encrypt, and prove nothing. Nodes connect by ./tls.
  */
 import { ChannelCredentials, ServerCredentials } from "@grpc/grpc-js";
-import type { CertifiedKey } from "./pki/certified-key.js";
+import type { CertifiedKey } from "./pki/private-key.js";
 
 /** Trusts nobody. Without any roots, TLS would read those of the public web, which takes some 30 ms each time. */
 const NO_ROOTS = Buffer.alloc(0);
@@ -18,7 +18,7 @@ export function serverCredentials({ certificatePem, keyPem }: CertifiedKey): Ser
 let trusting: ChannelCredentials | undefined;
 
 /** Returns credentials that accept any certificate. All channels share them, since creating them takes some 10 ms. */
-export function trustingCredentials(): ChannelCredentials {
+export function skipVerifyCredentials(): ChannelCredentials {
   trusting ??= ChannelCredentials.createSsl(NO_ROOTS, null, null, { rejectUnauthorized: false });
   return trusting;
 }

@@ -1,14 +1,14 @@
 /** Merges several Compose files into one that can be deployed as it is. */
 import { stringify } from "yaml";
 import type { Field } from "./compose/field.js";
-import { Notes } from "./compose/notes.js";
 import { readStackFiles, type StackRequest } from "./compose/request.js";
+import { ComposeWarnings } from "./compose/warnings.js";
 
 type Value = string | number | boolean | null | readonly Value[] | { readonly [key: string]: Value };
 
 /** Returns the content of the one file. Variables are filled in, and relative paths stay as they are. @throws StackFileError */
 export function mergedFile(request: StackRequest): object {
-  const { root } = readStackFiles(request, new Notes());
+  const { root } = readStackFiles(request, new ComposeWarnings());
   return { ...(request.name === undefined ? {} : { name: request.name }), ...(contentOf(root) as object) };
 }
 

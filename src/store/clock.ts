@@ -12,3 +12,48 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer);
   },
 };
+
+/** The rate of the cluster's clock while it is ahead. A lower one would converge sooner but stretch delays more: five seconds now take about six. */
+const SLEW_RATE = 0.8;
+/**
+ * The lead of timestamps over the clock that does not count as elapsed time. Timestamps are at least a microsecond apart, so they run ahead when
+ * much is written at once. The value covers a burst of 20,000 transactions.
+ */
+const TIMESTAMP_TOLERANCE_MS = 20;
+
+/**
+ * The clock for the timestamps of the cluster's objects, and for everything that is measured by these timestamps. It never goes back, whichever
+ * manager leads and whatever happens to a manager's clock. Otherwise a leader whose clock is behind its predecessor's would wait for hours for what
+ * was due in seconds. While it is ahead of this manager's clock, it runs slightly slower until that has caught up.
+ */
+export class ClusterClock implements Clock {
+  readonly #clock: Clock;
+  readonly #stampedMs: () => number;
+  /** The time of this manager's clock when it was last read. */
+  #ownMs: number;
+  #nowMs = 0;
+
+  /**
+   * Derives the cluster's time from the local clock and the store.
+   * @param clock this manager's clock
+   * @param stampedMs returns the latest timestamp in the store
+   */
+  constructor(clock: Clock, stampedMs: () => number) {
+    this.#clock = clock;
+    this.#stampedMs = stampedMs;
+    this.#ownMs = clock.now();
+  }
+
+  /** Returns the time in milliseconds since 1970. */
+  now(): number {
+    const ownMs = this.#clock.now();
+    const passedMs = Math.max(0, ownMs - this.#ownMs);
+    this.#ownMs = ownMs;
+    this.#nowMs = Math.max(ownMs, this.#nowMs + passedMs * SLEW_RATE, this.#stampedMs() - TIMESTAMP_TOLERANCE_MS);
+    return this.#nowMs;
+  }
+
+  after(delayMs: number, action: () => void): () => void {
+    return this.#clock.after(delayMs, action);
+  }
+}

@@ -3,9 +3,8 @@ import type { Log } from "../api/log/log.js";
 import { timestampMs } from "../api/time.js";
 import type { Change, StoreEvent } from "./change.js";
 import { History } from "./history.js";
-import type { StoreReader } from "./reader.js";
 import { Table } from "./table.js";
-import { type IndexName, KINDS, type Kind, LAZY_INDEXES, type ObjectTypes } from "./tables.js";
+import { type IndexName, KINDS, type Kind, LAZY_INDEXES, type ObjectTypes, type StoreReader } from "./tables.js";
 import { WatchHub } from "./watch-hub.js";
 
 /**

@@ -1,4 +1,4 @@
-import { MAX_TRANSACTION_BYTES } from "./limits.js";
+import { MAX_TRANSACTION_BYTES } from "./change.js";
 import type { Kind } from "./tables.js";
 
 /** The reason why the store has rejected a change. */

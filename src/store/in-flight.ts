@@ -4,8 +4,7 @@
  */
 import { Overlay } from "./overlay.js";
 import type { Proposal } from "./proposer.js";
-import type { StoreReader } from "./reader.js";
-import type { Kind } from "./tables.js";
+import type { Kind, StoreReader } from "./tables.js";
 
 export class InFlight {
   readonly #committed: StoreReader;

@@ -1,7 +1,7 @@
 /** An overlay of changes over a base state that is not modified. It shows what a reader would see if the changes were made. */
-import type { StoreReader } from "./reader.js";
+
 import { Table } from "./table.js";
-import type { IndexName, Kind, ObjectTypes } from "./tables.js";
+import type { IndexName, Kind, ObjectTypes, StoreReader } from "./tables.js";
 
 interface Layer<K extends Kind> {
   /** The created and changed objects. */

@@ -3,21 +3,19 @@
  * the log, and its list of changes becomes its log entry. Every store that applies the entries in order has the same objects.
  */
 import { RaftError } from "../raft/node/raft.js";
-import type { Change, Commit } from "./change.js";
-import type { Clock } from "./clock.js";
-import { ClusterClock } from "./cluster-clock.js";
+import { BATCH_BYTES, type Change, type Commit, MAX_CHANGES_PER_COMMIT, MAX_TRANSACTION_BYTES } from "./change.js";
+import { type Clock, ClusterClock } from "./clock.js";
 import { CommittedState, type RestoredObjects } from "./committed-state.js";
 import { EntryCodec } from "./encoding/entry-codec.js";
 import { StoreError } from "./errors.js";
 import { InFlight } from "./in-flight.js";
-import { BATCH_BYTES, MAX_CHANGES_PER_COMMIT, MAX_TRANSACTION_BYTES } from "./limits.js";
 import type { Proposal, Proposer } from "./proposer.js";
-import type { StoreReader } from "./reader.js";
+import { SliceScheduler } from "./slice-scheduler.js";
+import type { StoreReader } from "./tables.js";
 import { Transaction } from "./transaction.js";
-import { Turns } from "./turns.js";
 import { type Listener, type Selector, selects } from "./watch-hub.js";
 
-export { MAX_CHANGES_PER_COMMIT } from "./limits.js";
+export { MAX_CHANGES_PER_COMMIT } from "./change.js";
 
 /**
  * The most runs of a transaction's body. Retries are rare, as after a lost proposal or with a busy log, so ten in a row indicate a lasting problem.
@@ -66,7 +64,7 @@ export class Store {
   /** The clock for the timestamps of objects, and for everything that is measured by these timestamps. */
   readonly clock: Clock;
   /** The scheduler for all long computations on this store's objects. */
-  readonly turns = new Turns();
+  readonly turns = new SliceScheduler();
   readonly #inFlight: InFlight;
   #lastTimeMs = 0;
 

@@ -5,8 +5,7 @@ import { timestampOf } from "../api/time.js";
 import { type Change, type ChangeAction, versionOf } from "./change.js";
 import { StoreError } from "./errors.js";
 import { Overlay } from "./overlay.js";
-import type { StoreReader } from "./reader.js";
-import { type IndexName, type Kind, nameKey, type ObjectTypes, UNIQUE_NAMES } from "./tables.js";
+import { type IndexName, type Kind, nameKey, type ObjectTypes, type StoreReader, UNIQUE_NAMES } from "./tables.js";
 
 const NO_VERSION = Object.freeze({ index: 0 });
 

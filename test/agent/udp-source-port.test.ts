@@ -5,7 +5,7 @@ import type { ExecutionContext } from "ava";
 import { ipToBytes } from "../../native-bindings/address-text.js";
 import * as libc from "../../native-bindings/libc.js";
 import { inNamespace, openNamespace } from "../../netns/index.js";
-import { DNS_PORT } from "../../src/agent/dns/port.js";
+import { DNS_PORT } from "../../src/agent/dns/constants.js";
 import { PortProxy } from "../../src/agent/ipv6-clients/port-proxy.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { DnsHost, digShort } from "./dns/host.js";

@@ -2,7 +2,7 @@
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskUsageRow } from "../../src/api/generated/tswarm/v1/access.js";
 import { FlagReader } from "../../src/cli/flag-reader.js";
-import { readEnds } from "../../src/cli/task/exec.js";
+import { readStdioMode } from "../../src/cli/task/exec.js";
 import { usageColumns, usageView } from "../../src/cli/task/usage-view.js";
 import { HOST1, HOST2, id, processService, taskOf } from "./fixtures.js";
 import { tsctl } from "./run.js";
@@ -56,8 +56,8 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
 
 test("exec allocates a TTY when stdin and stdout are terminals, and decides whether to forward input", (t) => {
   const ends = (flags: Record<string, boolean>, input: boolean, output: boolean) => {
-    const terminal = { input: { isTerminal: input }, isOutputScreen: output } as Parameters<typeof readEnds>[1];
-    const { isTerminal, hasInput } = readEnds(new FlagReader(flags), terminal);
+    const terminal = { input: { isTerminal: input }, isOutputScreen: output } as Parameters<typeof readStdioMode>[1];
+    const { isTerminal, hasInput } = readStdioMode(new FlagReader(flags), terminal);
     return [isTerminal, hasInput];
   };
   t.deepEqual(ends({}, true, true), [true, true]);

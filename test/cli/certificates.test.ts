@@ -10,11 +10,11 @@ import { LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
 import { nodeCertificates } from "../../src/cli/node/certificate.js";
 import { desiredRoot } from "../../src/cli/swarm/root-certificate.js";
 import { assessRotation } from "../../src/cli/swarm/rotation.js";
-import { certificateFacts } from "../../src/security/pki/certificate-facts.js";
-import type { CertifiedKey } from "../../src/security/pki/certified-key.js";
 import { makeCsr, readCsr } from "../../src/security/pki/csr.js";
 import { issueCertificate } from "../../src/security/pki/issue.js";
 import { joinToken } from "../../src/security/pki/join-token.js";
+import { parseCertificatePem } from "../../src/security/pki/parse-certificate.js";
+import type { CertifiedKey } from "../../src/security/pki/private-key.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { CLUSTER, HOST1, HOST2, id, processService, taskOf } from "./fixtures.js";
 import { NodePeer } from "./node-peer.js";
@@ -42,7 +42,7 @@ function clusterWith(root: CertifiedKey, rotatingTo?: CertifiedKey, tokens = TOK
 
 /** The node with a certificate of that root, as it tells of it. */
 function certified(node: Node, ca: CertifiedKey, trusted: CertifiedKey = ca, notAfterMs = NOW + 90 * DAY): Node {
-  const facts = certificateFacts(ca.certificatePem);
+  const facts = parseCertificatePem(ca.certificatePem);
   const certificate = issueCertificate({
     ca,
     csr: readCsr(makeCsr().csrPem),

@@ -1,5 +1,5 @@
 import test from "ava";
-import { fullTable } from "../../src/cli/doctor/doctor.js";
+import { conntrackWarnings } from "../../src/cli/doctor/doctor.js";
 import { assessHost, type Check, obstacles } from "../../src/host/verdict.js";
 import { Peer } from "./peer.js";
 import { start, tsctl } from "./run.js";
@@ -119,7 +119,7 @@ asRoot("doctor finds the daemon, and prints a table", async (t) => {
 });
 
 test("a nearly full conntrack table is reported, with the command that enlarges it", (t) => {
-  t.deepEqual(fullTable({ used: 100, limit: 1000 }), []);
-  t.deepEqual(fullTable(undefined), []);
-  t.like(fullTable({ used: 950, limit: 1000 })[0], { remedy: "sysctl -w net.netfilter.nf_conntrack_max=2000" });
+  t.deepEqual(conntrackWarnings({ used: 100, limit: 1000 }), []);
+  t.deepEqual(conntrackWarnings(undefined), []);
+  t.like(conntrackWarnings({ used: 950, limit: 1000 })[0], { remedy: "sysctl -w net.netfilter.nf_conntrack_max=2000" });
 });

@@ -6,7 +6,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { Object as WatchedObject, WatchMessage_Event } from "../../src/api/generated/docker/swarmkit/v1/watch.js";
-import { eventLine } from "../../src/cli/events/event-line.js";
+import { eventLine } from "../../src/cli/events/follow.js";
 import { describeEvent } from "../../src/client/events/describe.js";
 import { HOST1, processService, taskOf } from "./fixtures.js";
 

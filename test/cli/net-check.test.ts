@@ -2,16 +2,20 @@
 import test from "ava";
 import { ItemState, type NodeObservation, ObserveResult } from "../../src/api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, Probe, ProbeResult } from "../../src/api/generated/tswarm/v1/probe.js";
-import { type Checked, diagnose } from "../../src/cli/net/check/diagnose.js";
-import type { Subject } from "../../src/cli/net/check/plan.js";
+import { type CompletedProbe, diagnose } from "../../src/cli/net/check/diagnose.js";
+import type { ProbeSubject } from "../../src/cli/net/check/plan.js";
 
-const NAME: Subject = { kind: "name", network: "shop", name: "web", expected: "10.0.1.2" };
-const VIRTUAL: Subject = { kind: "virtual", network: "shop", name: "web" };
-const PORT: Subject = { kind: "port", service: "web", port: "8080/tcp", target: 80, isInternal: false };
-const DATAGRAMS: Subject = { kind: "datagrams", service: "dns", port: "53/udp", stopped: ["10.0.0.5"] };
-const TUNNEL: Subject = { kind: "tunnel", network: "ingress" };
+const NAME: ProbeSubject = { kind: "name", network: "shop", name: "web", expected: "10.0.1.2" };
+const VIRTUAL: ProbeSubject = { kind: "virtual", network: "shop", name: "web" };
+const PORT: ProbeSubject = { kind: "port", service: "web", port: "8080/tcp", target: 80, isInternal: false };
+const DATAGRAMS: ProbeSubject = { kind: "datagrams", service: "dns", port: "53/udp", stopped: ["10.0.0.5"] };
+const TUNNEL: ProbeSubject = { kind: "tunnel", network: "ingress" };
 
-function checked(subject: Subject, result: Partial<ProbeResult>, more: Partial<Checked> = {}): Checked {
+function checked(
+  subject: ProbeSubject,
+  result: Partial<ProbeResult>,
+  more: Partial<CompletedProbe> = {},
+): CompletedProbe {
   const about = { nodeId: "n1", from: "one", to: "two", toNodeId: "n2", probe: Probe.fromPartial({}) };
   return { ...about, subject, result: ProbeResult.fromPartial(result), ...more };
 }
@@ -25,8 +29,8 @@ const silent = { outcome: Outcome.PROBE_SILENT };
 const answered = { outcome: Outcome.PROBE_ANSWERED };
 const refused = { outcome: Outcome.PROBE_REFUSED };
 
-const ENCRYPTED: Subject = { kind: "tunnel", network: "shop", encryption: "ipsec" };
-const BY_WIREGUARD: Subject = { kind: "tunnel", network: "back", encryption: "wireguard" };
+const ENCRYPTED: ProbeSubject = { kind: "tunnel", network: "shop", encryption: "ipsec" };
+const BY_WIREGUARD: ProbeSubject = { kind: "tunnel", network: "back", encryption: "wireguard" };
 const hostsAnswer = { followUp: { shortPasses: false, hostAnswers: true } };
 
 function shut(nodeId: string, key: string): NodeObservation {
@@ -35,7 +39,7 @@ function shut(nodeId: string, key: string): NodeObservation {
   return { nodeId, hostname: nodeId, error: "", result: ObserveResult.fromPartial({ items: [item] }) };
 }
 
-const rows: readonly (readonly [string, readonly Checked[], readonly NodeObservation[], readonly RegExp[]])[] = [
+const rows: readonly (readonly [string, readonly CompletedProbe[], readonly NodeObservation[], readonly RegExp[]])[] = [
   ["the name's own address", [checked(NAME, { ...answered, found: "10.0.1.2" })], [], []],
   ["another one", [checked(NAME, { ...answered, found: "10.9.9.9" })], [], [/^10\.9\.9\.9 instead of 10\.0\.1\.2$/]],
   ["no resolver", [checked(NAME, silent)], [], [/^the resolver does not answer$/]],
@@ -104,7 +108,7 @@ const rows: readonly (readonly [string, readonly Checked[], readonly NodeObserva
 ];
 
 test("what to do about a firewall that drops an encrypted network's packets", (t) => {
-  const remedyOf = (subject: Subject) => diagnose([checked(subject, silent, hostsAnswer)], [], 4789)[0]?.remedy;
+  const remedyOf = (subject: ProbeSubject) => diagnose([checked(subject, silent, hostsAnswer)], [], 4789)[0]?.remedy;
   t.is(remedyOf(TUNNEL), "let UDP port 4789 pass between the hosts, both ways");
   t.regex(remedyOf(ENCRYPTED) ?? "", /^let IP protocol 50 \(ESP\) pass between the hosts, both ways/);
   t.is(remedyOf(BY_WIREGUARD), "let UDP port 4788 pass between the hosts, both ways");

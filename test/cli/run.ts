@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { type Outcome, runTsctl } from "../../scripts/fabric/tsctl.js";
-import { Slots } from "../../src/agent/worker/slots.js";
+import { Semaphore } from "../../src/agent/concurrency.js";
 import type { Peer } from "./peer.js";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
@@ -77,7 +77,7 @@ export function start(
 }
 
 /** AVA begins all tests of a file together: dozens of commands at once would keep the peers from answering in time. */
-const slots = new Slots(8);
+const slots = new Semaphore(8);
 
 /** Runs a command line of tsctl to its end against a peer. */
 export function tsctl(peer: Peer | undefined, ...args: readonly string[]): Promise<Outcome> {

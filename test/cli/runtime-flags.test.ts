@@ -8,7 +8,7 @@ import { runtimeSections } from "../../src/cli/service/describe.js";
 import { REFUSED_FLAGS, whyRefused } from "../../src/cli/service/refused-flags.js";
 import { completeDraft, draftService } from "../../src/cli/service/spec/create.js";
 import { type Files, fileTarget, parseFileFlag } from "../../src/cli/service/spec/files.js";
-import { NOTHING_FOUND } from "../../src/cli/service/spec/found.js";
+import { NO_REFERENCES } from "../../src/cli/service/spec/references.js";
 import { emptyContainer, processOf } from "../../src/cli/service/spec/runtime.js";
 import { asksForChange, readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { processService } from "./fixtures.js";
@@ -108,7 +108,7 @@ const configOf = (name: string) => ({
 });
 
 const foundFiles = (secrets: Files["secrets"], configs: Files["configs"] = []) => ({
-  ...NOTHING_FOUND,
+  ...NO_REFERENCES,
   files: { secrets, configs },
 });
 

@@ -11,16 +11,16 @@ import { Cluster } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
 import { judgeValidity } from "../../src/cli/doctor/security/certificate-probes.js";
+import type { SecurityProbeContext } from "../../src/cli/doctor/security/context.js";
 import { type FindingState, runProbes } from "../../src/cli/doctor/security/probe.js";
 import { SECURITY_PROBES } from "../../src/cli/doctor/security/probes.js";
 import { processAt, readStatus, tcpListeners, unixInode } from "../../src/cli/doctor/security/processes.js";
 import { listeners } from "../../src/cli/doctor/security/socket-probes.js";
 import { askManager } from "../../src/cli/doctor/security/this-node.js";
-import type { SecurityWorld } from "../../src/cli/doctor/security/world.js";
-import type { CertifiedKey } from "../../src/security/pki/certified-key.js";
 import { makeCsr, readCsr } from "../../src/security/pki/csr.js";
 import { issueCertificate } from "../../src/security/pki/issue.js";
 import { joinToken } from "../../src/security/pki/join-token.js";
+import type { CertifiedKey } from "../../src/security/pki/private-key.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { documentText } from "./documentation.js";
 import { CLUSTER, HOST1, id } from "./fixtures.js";
@@ -291,7 +291,7 @@ test("found: a manager that lists its nodes to clients without a certificate", a
     t.context.stop.push(stop);
     const manager = { ...NOBODY, listeners: [address] };
     const info = { controlAvailable: true } as never;
-    const ask: SecurityWorld["ask"] = (at, what) => askManager(at, what, undefined);
+    const ask: SecurityProbeContext["ask"] = (at, what) => askManager(at, what, undefined);
     const [result] = await runProbes(probe, { ...emptyWorld(), info, manager, ask });
     const reason = open ? `${address} shows the nodes of the swarm to anybody` : `${address}: who are you?`;
     t.like(result, { state: open ? "fail" : "pass", reason });
@@ -300,7 +300,7 @@ test("found: a manager that lists its nodes to clients without a certificate", a
 
 const NOBODY = { pid: 1, uid: MANAGER_USER, capabilities: 0n, noNewPrivileges: true, listeners: [] as string[] };
 
-function emptyWorld(): SecurityWorld {
+function emptyWorld(): SecurityProbeContext {
   return {
     nowMs: NOW,
     sockets: {
@@ -378,7 +378,7 @@ test("a node does not probe its own locked manager", async (t) => {
     { nodeId: "a", addr: "10.0.0.1:2377" },
     { nodeId: "b", addr: "10.0.0.2:2377" },
   ];
-  const world: SecurityWorld = {
+  const world: SecurityProbeContext = {
     ...emptyWorld(),
     info: { nodeId: "a", managers, state: LocalNodeState.NODE_LOCKED } as never,
     ask: async (address) => {
@@ -403,7 +403,7 @@ const skewRows: readonly (readonly [number | undefined, FindingState])[] = [
 ];
 for (const [skewMs, state] of skewRows) {
   test(`a manager's clock that is off by ${skewMs} ms`, async (t) => {
-    const world: SecurityWorld = {
+    const world: SecurityProbeContext = {
       ...emptyWorld(),
       info: { managers: [{ nodeId: "", addr: "10.0.0.1:2377" }] } as never,
       ask: async () => ({ outcome: "refused", reason: "", skewMs }),
@@ -486,6 +486,6 @@ test("every security probe is documented", (t) => {
 });
 
 test("a listener on the loopback address of either family is not exposed", async (t) => {
-  const world = { info: {}, agent: { listeners: ["127.0.0.1:9323", "[::1]:9323"] } } as unknown as SecurityWorld;
+  const world = { info: {}, agent: { listeners: ["127.0.0.1:9323", "[::1]:9323"] } } as unknown as SecurityProbeContext;
   t.is((await listeners.probe(world))?.state, "pass");
 });

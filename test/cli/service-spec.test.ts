@@ -2,7 +2,7 @@ import test from "ava";
 import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { UsageError } from "../../src/cli/failure.js";
 import { readScales } from "../../src/cli/service/scale.js";
-import { PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL } from "../../src/cli/service/spec/behaviour.js";
+import { PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL } from "../../src/cli/service/spec/behaviour-labels.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { genericText } from "../../src/cli/service/spec/generic-resource.js";
 import { emptyContainer, processOf } from "../../src/cli/service/spec/runtime.js";

@@ -3,8 +3,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import test from "ava";
 import type { Command } from "commander";
+import { withoutAliases } from "../../scripts/compat/moved-exports.js";
 import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
-import { buildPart, buildProgram } from "../../src/cli/program.js";
+import { buildProgram } from "../../src/cli/program.js";
+import { buildPart } from "../../src/compat/cli-commands.js";
 
 const ROOT = new URL("../../", import.meta.url);
 const CLI = new URL("src/cli/", ROOT);
@@ -17,7 +19,7 @@ function loadedBy(entry: URL): Set<string> {
     const name = fileURLToPath(at).slice(fileURLToPath(ROOT).length);
     if (loaded.has(name)) continue;
     loaded.add(name);
-    const text = readFileSync(at, "utf8");
+    const text = withoutAliases(readFileSync(at, "utf8"));
     for (const [, specifier = ""] of text.matchAll(/^(?:import|export)\s(?:[^;"']*?\sfrom\s+)?["']([^"']+)["'];?$/gm)) {
       if (specifier.startsWith(".")) waiting.push(new URL(specifier, at));
       else loaded.add(specifier);

@@ -18,7 +18,6 @@ import {
 } from "../../src/cli/values/amount.js";
 import { durationMs, formatDuration, formatMeasured, parseDuration } from "../../src/cli/values/duration.js";
 import { readEnvFile } from "../../src/cli/values/env-file.js";
-import { parseNetworkFlag } from "../../src/cli/values/network-attachment.js";
 import { parseEnv, parseLabels } from "../../src/cli/values/pair.js";
 import {
   formatPort,
@@ -32,6 +31,7 @@ import {
   parseDirectory,
   parseHostname,
   parseName,
+  parseNetworkFlag,
   parseSignal,
   parseSpread,
   parseUser,

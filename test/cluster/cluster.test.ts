@@ -9,7 +9,7 @@ import { type RequestResult, readAnswers } from "../../scripts/demo/answers.js";
 import { namespacesOfNetwork, sandboxOfTask, taskProcess } from "../../scripts/demo/task-process.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { showsDrift } from "../../scripts/fabric/drift.js";
-import { passed } from "../../scripts/fabric/patience.js";
+import { passed } from "../../scripts/fabric/poll.js";
 import { running, tasks } from "./with-cluster.js";
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");

@@ -10,8 +10,8 @@ import { running, type TaskRow, tasks, withCluster } from "./with-cluster.js";
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 const SERVER = [process.execPath, join(DEMO, "web-server.mjs")];
-const PATIENCE_MS = 120_000;
-const TWO_HOSTS = { hosts: ["host1", "host2"], clients: ["client"], timeoutMs: PATIENCE_MS };
+const CLUSTER_TIMEOUT_MS = 120_000;
+const TWO_HOSTS = { hosts: ["host1", "host2"], clients: ["client"], timeoutMs: CLUSTER_TIMEOUT_MS };
 
 const json = (cluster: Cluster, ...args: string[]) => JSON.parse(cluster.control([...args, "--format", "json"]));
 const updateState = (cluster: Cluster): string => {
@@ -58,7 +58,7 @@ test.serial(
           for (const task of tasks(cluster, "web")) seen.set(`${task.id} ${task.currentState}`, task);
           return updateState(cluster) === "ROLLBACK_COMPLETED";
         },
-        PATIENCE_MS,
+        CLUSTER_TIMEOUT_MS,
       );
       t.deepEqual([...names], ["good"]);
       t.is(version(cluster), "TASK_NAME=good");

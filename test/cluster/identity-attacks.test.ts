@@ -9,8 +9,8 @@ import { NetworkSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
 import { AgentLinkService, type AgentMessage, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
-import { certificateFacts } from "../../src/security/pki/certificate-facts.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
+import { parseCertificatePem } from "../../src/security/pki/parse-certificate.js";
 import {
   TlsIdentity as Identity,
   type TlsIdentity,
@@ -117,7 +117,11 @@ test("replaying another node's CSR yields only a certificate in the caller's nam
     { role: NodeRole.WORKER, csr },
     { timeoutMs: 10_000 },
   );
-  t.is(certificateFacts(issued.certificate.toString()).subject.commonName, nodeId(WORKER), "not the one that made it");
+  t.is(
+    parseCertificatePem(issued.certificate.toString()).subject.commonName,
+    nodeId(WORKER),
+    "not the one that made it",
+  );
   const [certificatePem, rootPem] = [issued.certificate.toString(), issued.rootCa.toString()];
   t.throws(() => new Identity({ certificatePem, rootPem, keyPem: makeCsr().keyPem }), {
     message: /not the certificate's/,

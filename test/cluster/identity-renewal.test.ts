@@ -8,17 +8,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
-import { Patience } from "../../scripts/fabric/patience.js";
+import { LoadAwareDeadline } from "../../scripts/fabric/poll.js";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { InitClusterRequest } from "../../src/api/generated/tswarm/v1/node.js";
 import { AgentIdentity } from "../../src/daemon/identity/agent-identity.js";
-import { firstCertificate } from "../../src/daemon/identity/first-certificate.js";
 import { joinCluster } from "../../src/daemon/identity/join-cluster.js";
+import { firstCertificate } from "../../src/daemon/identity/renew-certificate.js";
 import { Manager } from "../../src/manager/manager.js";
 import { CertificateStore } from "../../src/security/node-certificate/certificate-store.js";
 import type { NodeCertificate } from "../../src/security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../src/security/pki/certificate-facts.js";
+import { parseCertificatePem } from "../../src/security/pki/parse-certificate.js";
 import { FakeAgent } from "../manager/fake-agent.js";
 import { ManualClock } from "../manager/manual-clock.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
@@ -90,7 +90,7 @@ class Bed {
     const { address } = bed.managers[0]!;
     for (const [at, node] of bed.nodes.entries()) {
       const { tls, certificate } = node.identity!;
-      const { commonName } = certificateFacts(certificate.certificatePem).subject;
+      const { commonName } = parseCertificatePem(certificate.certificatePem).subject;
       node.agent = new FakeAgent(address, commonName!, `host${at}`, tls.channelCredentials());
       await node.agent.start();
     }
@@ -226,9 +226,9 @@ class Bed {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    const patience = new Patience(TIMEOUT_MS);
+    const deadline = new LoadAwareDeadline(TIMEOUT_MS);
     while (!holds()) {
-      if (patience.isOver) {
+      if (deadline.isOver) {
         throw new Error(
           `it never came to this: ${what}\n${this.nodes.map(({ logged }) => logged.join("\n")).join("\n\n")}`,
         );
@@ -254,7 +254,7 @@ test("three renewals of every certificate under load: no session ends, and not o
   const look = async () => {
     for (const { identity, manager, managerFolder } of bed.nodes) {
       seen.add(identity!.certificate.certificatePem);
-      if (manager) seen.add((await managerFolder.look())!.certificatePem);
+      if (manager) seen.add((await managerFolder.inspect())!.certificatePem);
     }
   };
   await look();

@@ -8,8 +8,8 @@ import { Managers } from "../../bench/raft/managers.js";
 import { joinTokens } from "../../scripts/fabric/control-client.js";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
-import { certificateFacts } from "../../src/security/pki/certificate-facts.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { parseCertificatePem } from "../../src/security/pki/parse-certificate.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { IdleThread } from "./idle-thread.js";
 import { lightJoin, type StormCounts } from "./light-join.js";
 import { ManagerClient } from "./manager-client.js";
@@ -22,7 +22,7 @@ const THINK_MS = 50;
 const MIN_ELECTION_MS = 1000;
 
 async function nodeIds(socket: string): Promise<readonly string[]> {
-  const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
   try {
     const { nodes } = await callUnary(
       client,
@@ -81,7 +81,9 @@ test("a thousand nodes join at once: all are admitted, the leader stays, and oth
     const ids = new Set(joined.map(({ nodeId }) => nodeId));
     t.is(ids.size, NODES, "each is another node");
     t.true(
-      joined.every(({ nodeId, certificate }) => certificateFacts(certificate.toString()).subject.commonName === nodeId),
+      joined.every(
+        ({ nodeId, certificate }) => parseCertificatePem(certificate.toString()).subject.commonName === nodeId,
+      ),
     );
     if (starvedMs < MIN_ELECTION_MS / 2) {
       const after = await managers.status(leader.socket);

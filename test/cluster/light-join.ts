@@ -12,7 +12,7 @@ import { parseJoinToken, rootDigest } from "../../src/security/pki/join-token.js
 const HEAD_BYTES = 5;
 const PAUSE_MS = 500;
 /** From the first connection to the last answer: a machine that is busy needs its time. */
-const PATIENCE_MS = 300_000;
+const JOIN_RETRY_TIMEOUT_MS = 300_000;
 
 export interface StormCounts {
   /** Tries that were not answered with a certificate, by what came instead. */
@@ -32,7 +32,7 @@ const verifying = new Map<string, SecureContext>();
 export async function lightJoin(address: string, token: string, counts: StormCounts): Promise<LightNode> {
   const { csrPem, keyPem } = makeCsr();
   const request = NodeIdentityService.join.requestSerialize({ token, csr: Buffer.from(csrPem), availability: 0 });
-  const end = performance.now() + PATIENCE_MS;
+  const end = performance.now() + JOIN_RETRY_TIMEOUT_MS;
   for (let round = 1; ; round++) {
     try {
       const root = await fetchRoot(address, token);

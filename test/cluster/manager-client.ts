@@ -5,7 +5,7 @@ import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/contr
 import type { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 /** What became of a call that failed. */
 export type Failure =
@@ -85,7 +85,7 @@ export class ManagerClient {
     request: Request,
     metadata = new Metadata(),
   ): Promise<Response> {
-    this.#channel ??= openChannel(grpcTarget(this.socket), trustingCredentials(), true);
+    this.#channel ??= openChannel(grpcTarget(this.socket), skipVerifyCredentials(), true);
     try {
       return await callUnary(this.#channel, method, request, { timeoutMs: this.timeoutMs, metadata });
     } catch (error) {

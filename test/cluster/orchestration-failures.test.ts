@@ -10,8 +10,8 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { doubled } from "./orchestration/lives.js";
-import { type LivingTask, TaskLives } from "./orchestration/task-lives.js";
+import { slotOverlaps } from "./orchestration/lifecycle-events.js";
+import { TaskLifecycles, type TrackedTask } from "./orchestration/task-lifecycles.js";
 
 const MANAGERS = ["host1", "host2", "host3"];
 const HOSTS = [...MANAGERS, "host4", "host5"];
@@ -28,7 +28,7 @@ function heartbeatSeconds(): number {
 
 let cluster: Cluster;
 let operator: Operator;
-let lives: TaskLives;
+let lives: TaskLifecycles;
 
 test.before("three managers and five agents", async (t) => {
   t.timeout(300_000);
@@ -39,7 +39,7 @@ test.before("three managers and five agents", async (t) => {
     daemonArguments: ["--heartbeat-period", String(heartbeatSeconds())],
   });
   operator = Operator.of(cluster);
-  lives = new TaskLives(`${cluster.directory}/lives`);
+  lives = new TaskLifecycles(`${cluster.directory}/lives`);
 });
 
 test.afterEach.always((t) => {
@@ -60,12 +60,12 @@ function create(name: string, count = TASKS, constraints: readonly string[] = []
   });
 }
 
-const slotsOf = (tasks: readonly LivingTask[]) => tasks.map(({ slot }) => slot).join(" ");
+const slotsOf = (tasks: readonly TrackedTask[]) => tasks.map(({ slot }) => slot).join(" ");
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1).join(" ");
-const idsOf = (tasks: readonly LivingTask[]) => tasks.map(({ taskId }) => taskId).sort();
+const idsOf = (tasks: readonly TrackedTask[]) => tasks.map(({ taskId }) => taskId).sort();
 
 /** Waits until each slot has exactly one process, and the managers say so too. */
-async function untilRuns(name: string, service: Service, count = TASKS): Promise<readonly LivingTask[]> {
+async function untilRuns(name: string, service: Service, count = TASKS): Promise<readonly TrackedTask[]> {
   await operator.untilRunning(service.id, count);
   await operator.until(
     () => slotsOf(lives.running(name)) === upTo(count),
@@ -105,7 +105,7 @@ test.serial(
     const now = idsOf(after);
     t.true(stayed.every(({ taskId }) => now.includes(taskId)));
     t.true(after.every(({ node }) => node !== "host5"));
-    t.deepEqual(doubled(lives.of("dies")), []);
+    t.deepEqual(slotOverlaps(lives.of("dies")), []);
 
     cluster.heal("host5");
     await cluster.startDaemon("host5");
@@ -115,7 +115,7 @@ test.serial(
       () => "what it had is over",
     );
     t.deepEqual(idsOf(await untilRuns("dies", web)), now, "nothing moves back");
-    t.deepEqual(doubled(lives.of("dies")), []);
+    t.deepEqual(slotOverlaps(lives.of("dies")), []);
     t.is(lives.begun("dies").length, TASKS + died.length);
     await removed(web, "dies");
   },
@@ -199,7 +199,7 @@ test.serial(
     t.is(done.updateStatus?.message, "update completed");
     const after = await untilRuns("led", web, count);
     t.true(after.every(({ release }) => release === "2"));
-    t.deepEqual(doubled(lives.of("led")), []);
+    t.deepEqual(slotOverlaps(lives.of("led")), []);
     t.is(lives.begun("led").length, 2 * count, "each slot once in each release");
     await removed(web, "led");
     await operator.until(
@@ -217,7 +217,7 @@ test.serial(
     const before = await untilRuns("silent", web);
     const silent = HOSTS.slice(1);
     const standing = () => Promise.all(silent.map(async (host) => (await operator.node(cluster.nodeId(host))).status!));
-    let kept: readonly LivingTask[] = [];
+    let kept: readonly TrackedTask[] = [];
     try {
       for (const host of silent) process.kill(cluster.pid(host), "SIGSTOP");
       await operator.until(

@@ -11,8 +11,8 @@ import { Managers } from "../../bench/raft/managers.js";
 import { joinTokens } from "../../scripts/fabric/control-client.js";
 import { Operator } from "../../scripts/fabric/operator.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { slotOverlaps, type TaskLifecycleEvent } from "./orchestration/lifecycle-events.js";
 import { LightRunner } from "./orchestration/light-runner.js";
-import { doubled, type LifeEvent } from "./orchestration/lives.js";
 
 const TASKS = 1000;
 const NODES = 5;
@@ -24,7 +24,7 @@ test("an update of 1,000 tasks ends completed though the leader is killed three 
   t.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "tsw-thousand-"));
   const managers = await Managers.start(folder, 3);
-  const events: LifeEvent[] = [];
+  const events: TaskLifecycleEvent[] = [];
   const nodes: LightRunner[] = [];
   const operator = new Operator(managers.all.map(({ socket }) => socket));
   try {
@@ -69,7 +69,7 @@ test("an update of 1,000 tasks ends completed though the leader is killed three 
     t.log(`${TASKS} replaced in ${((performance.now() - updating) / 1000).toFixed(1)} s`);
     await operator.untilRunning(many.id, TASKS);
     t.deepEqual(found(), perSlot(1), "each slot has one task, of the new release");
-    t.deepEqual(doubled(events), [], "no slot had two at any moment");
+    t.deepEqual(slotOverlaps(events), [], "no slot had two at any moment");
     const begun = events.filter(({ kind }) => kind === "began");
     t.is(begun.length, 2 * TASKS, "each slot once in each release");
     t.is(new Set(begun.map(({ taskId }) => taskId)).size, 2 * TASKS, "no task began twice");

@@ -13,21 +13,21 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { doubled, emptied, mostAtOnce } from "./orchestration/lives.js";
-import { type LifeOptions, TaskLives } from "./orchestration/task-lives.js";
+import { peakConcurrency, slotGaps, slotOverlaps } from "./orchestration/lifecycle-events.js";
+import { type TaskLifecycleOptions, TaskLifecycles } from "./orchestration/task-lifecycles.js";
 
 const MANAGERS = ["host1", "host2", "host3"];
 const HOSTS = [...MANAGERS, "host4", "host5"];
 
 let cluster: Cluster;
 let operator: Operator;
-let lives: TaskLives;
+let lives: TaskLifecycles;
 
 test.before("three managers and five agents", async (t) => {
   t.timeout(300_000);
   cluster = await Cluster.start({ tag: `o${process.pid % 10000}`, hosts: HOSTS, managers: MANAGERS });
   operator = Operator.of(cluster);
-  lives = new TaskLives(`${cluster.directory}/lives`);
+  lives = new TaskLifecycles(`${cluster.directory}/lives`);
 });
 
 test.afterEach.always((t) => {
@@ -42,8 +42,11 @@ test.after.always("stop the cluster", async (t) => {
 
 type ServiceFields = Parameters<Operator["create"]>[2];
 
-const command = (name: string, life: LifeOptions) => ({ command: lives.command(), env: lives.env(name, life) });
-const create = (name: string, life: LifeOptions, more: ServiceFields) =>
+const command = (name: string, life: TaskLifecycleOptions) => ({
+  command: lives.command(),
+  env: lives.env(name, life),
+});
+const create = (name: string, life: TaskLifecycleOptions, more: ServiceFields) =>
   operator.create(name, command(name, life), more);
 const replicas = (count: number): ServiceFields => ({ mode: { $case: "replicated", value: { replicas: count } } });
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
@@ -97,7 +100,7 @@ test.serial("scaling up and down leaves one process per slot, and does not touch
   const last = lives.running("scaled");
   t.true(last.every(({ pid }) => pids.has(pid)));
   t.deepEqual(last.map(({ node }) => node).sort(), [...HOSTS].sort(), "spread over all nodes again");
-  t.deepEqual(doubled(lives.of("scaled")), []);
+  t.deepEqual(slotOverlaps(lives.of("scaled")), []);
   t.is(lives.begun("scaled").length, 15, "nothing was begun twice");
   await removed(t, "scaled", web);
 });
@@ -117,7 +120,7 @@ test.serial(
     await operator.rollBack(web.id);
     await operator.untilUpdate(web.id, UpdateState.ROLLBACK_COMPLETED);
     await untilRuns("stopfirst", web, upTo(12), "1");
-    t.deepEqual(doubled(lives.of("stopfirst")), []);
+    t.deepEqual(slotOverlaps(lives.of("stopfirst")), []);
     t.is(lives.begun("stopfirst").length, 36, "each slot once each time");
     await removed(t, "stopfirst", web);
   },
@@ -131,7 +134,7 @@ test.serial("an update that starts first: each slot has a process at every momen
   await operator.release(web.id, command("startfirst", { release: "2" }));
   await operator.untilUpdate(web.id, UpdateState.COMPLETED);
   await untilRuns("startfirst", web, upTo(12), "2");
-  t.deepEqual(emptied(lives.of("startfirst")), []);
+  t.deepEqual(slotGaps(lives.of("startfirst")), []);
   t.is(lives.begun("startfirst").length, 24, "each slot once in each release");
   await removed(t, "startfirst", web);
 });
@@ -157,7 +160,7 @@ test.serial(
     const stayed = lives.running("failing").filter(({ pid }) => pids.has(pid));
     // What fails came up for a moment, so that the next two may have been begun.
     t.true(stayed.length >= 4, `two at a time: ${stayed.length} of 8 never stopped`);
-    t.deepEqual(doubled(lives.of("failing")), []);
+    t.deepEqual(slotOverlaps(lives.of("failing")), []);
     await removed(t, "failing", web);
   },
 );
@@ -211,7 +214,7 @@ test.serial(
       others.every(({ pid }) => after.has(pid)),
       "tasks of other nodes are not touched",
     );
-    t.deepEqual(doubled(lives.of("drained")), []);
+    t.deepEqual(slotOverlaps(lives.of("drained")), []);
     await operator.setAvailability(cluster.nodeId("host4"), Availability.ACTIVE);
     await operator.scale(web.id, 12);
     await untilRuns("drained", web, upTo(12), "1");
@@ -247,7 +250,7 @@ test.serial(
     const [, second] = lives.begun("killed").filter(({ slot }) => slot === String(victim!.slot));
     const first = lives.begun("killed").find(({ taskId }) => taskId === victim!.taskId);
     t.true(second!.beganAt - first!.beganAt >= 100, "a second at least lies between their beginnings");
-    t.deepEqual(doubled(lives.of("killed")), []);
+    t.deepEqual(slotOverlaps(lives.of("killed")), []);
     await removed(t, "killed", web);
   },
 );
@@ -278,7 +281,7 @@ test.serial("a job completes each slot once within its concurrency limit, and ca
     () => "another run begins",
   );
   await done("2");
-  t.true(mostAtOnce(lives.of("job")) <= 3);
-  t.deepEqual(doubled(lives.of("job")), []);
+  t.true(peakConcurrency(lives.of("job")) <= 3);
+  t.deepEqual(slotOverlaps(lives.of("job")), []);
   await removed(t, "job", job);
 });

@@ -31,13 +31,13 @@ export const webServer = (): readonly string[] => [
 ];
 
 /** Where requests come from: a host, and what puts a command into its place there. */
-export interface Asker {
+export interface RequestOrigin {
   readonly host: string;
   readonly command: readonly string[];
 }
 
 /** The answers to some requests, each once and in order; and why a request failed. */
-export function answersTo(cluster: Cluster, url: string, { host, command }: Asker): readonly string[] {
+export function answersTo(cluster: Cluster, url: string, { host, command }: RequestOrigin): readonly string[] {
   // The server closes each connection. One that is lost ends the rest.
   const ask = `curl --silent --show-error --fail-early --max-time 15 "${url}?[1-8]" 2>&1 || true`;
   const lines = cluster

@@ -22,7 +22,7 @@ import { atLeisure, presenceOf, RestingQueue, ServiceDesk, SessionNews } from ".
 import { filesOf, overlaps, readSubnet, subnetHolds } from "../../src/compat/model.js";
 import type { ServiceStoreView } from "../../src/manager/orchestrator/service-store-view.js";
 import type { ClusterContext } from "../../src/manager/orchestrator/slot.js";
-import type { StoreReader } from "../../src/store/reader.js";
+import type { StoreReader } from "../../src/store/tables.js";
 
 function unusedPath(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-compat-"));

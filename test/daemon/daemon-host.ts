@@ -17,7 +17,7 @@ import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { type FabricHost, HostFabric, inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
-import { until as untilSo } from "../../scripts/fabric/patience.js";
+import { until as untilSo } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { localSockets } from "../../src/api/local-sockets.js";
 
@@ -144,8 +144,12 @@ export class DaemonHosts {
 }
 
 /** Asks until it holds. @throws after a minute, with what was waited for */
-export function until(what: string, holds: () => boolean | Promise<boolean>, lookMs = POLL_INTERVAL_MS): Promise<void> {
-  return untilSo(what, holds, { lookMs });
+export function until(
+  what: string,
+  holds: () => boolean | Promise<boolean>,
+  intervalMs = POLL_INTERVAL_MS,
+): Promise<void> {
+  return untilSo(what, holds, { intervalMs });
 }
 
 /** @returns whether it comes to a good end */

@@ -1,10 +1,10 @@
 /** Tests when a node's disk counts as full, and when it no longer does. */
 import test from "ava";
-import { DiskPressure, type FreeRoom } from "../../src/daemon/disk-pressure.js";
+import { DiskPressure, type FreeSpace } from "../../src/daemon/disk-pressure.js";
 
 const MIB = 1 << 20;
 const MUCH = { bytes: 10_000 * MIB, files: 1_000_000 };
-const ROWS: readonly (readonly [FreeRoom, string | undefined])[] = [
+const ROWS: readonly (readonly [FreeSpace, string | undefined])[] = [
   [MUCH, undefined],
   [{ ...MUCH, bytes: 100 * MIB }, undefined],
   [{ ...MUCH, bytes: 63 * MIB }, "less than 64 MiB free"],

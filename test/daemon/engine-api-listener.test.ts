@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
-import { until } from "../../scripts/fabric/patience.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { EngineApiListener } from "../../src/daemon/engine-api/engine-api-listener.js";
 import { listenUnix } from "../../src/daemon/engine-api/listening-socket.js";
 
@@ -17,7 +17,7 @@ test("connections are answered while the thread that serves them begins, ends an
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const path = join(folder, "docker.sock");
   const nowhere = join(folder, "nowhere.sock");
-  const door = new EngineApiListener({
+  const listener = new EngineApiListener({
     sockets: [await listenUnix(path, process.getgid!())],
     controlSocket: nowhere,
     nodeSocket: nowhere,
@@ -29,11 +29,11 @@ test("connections are answered while the thread that serves them begins, ends an
   });
   let closed: Promise<void> | undefined;
   const close = () => {
-    closed ??= door.close();
+    closed ??= listener.close();
     return closed;
   };
   t.teardown(close);
-  t.false(door.isServed);
+  t.false(listener.isServed);
   t.is(statSync(path).mode & 0o777, 0o660);
   await t.throwsAsync(listenUnix(path, undefined), { message: /another tswarmd listens there/ });
   const ask = () =>
@@ -47,13 +47,13 @@ test("connections are answered while the thread that serves them begins, ends an
     await Promise.all(Array.from({ length: 20 }, ask)),
     Array.from({ length: 20 }, () => 200),
   );
-  t.true(door.isServed);
+  t.true(listener.isServed);
   for (let at = 0; at < 12; at++) {
     // Some of these meet the thread just as it goes.
     await wait(IDLE_MS - 6 + at);
     t.is(await ask(), 200);
   }
-  await until("the API's thread ends", () => !door.isServed);
+  await until("the API's thread ends", () => !listener.isServed);
   t.is(await ask(), 200);
   await close();
   t.deepEqual(readdirSync(folder), []);

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until as untilTrue } from "../../scripts/fabric/patience.js";
+import { until as untilTrue } from "../../scripts/fabric/poll.js";
 import type { ManagerCondition } from "../../src/daemon/manager-client.js";
 import { ManagerUnit } from "../../src/daemon/manager-unit.js";
 import type { ManagerStart } from "../../src/daemon/start-plan.js";

@@ -17,12 +17,12 @@ import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { linkedSocket } from "../../src/daemon/linked-socket.js";
 import {
+  allowTraversal,
   asUser,
   canWriteIn,
-  closedFolderOf,
+  ensureOwnedFolder,
   findManagerUser,
-  giveFolder,
-  letThrough,
+  inaccessibleAncestor,
   managerEnvironment,
 } from "../../src/daemon/manager-user.js";
 
@@ -69,25 +69,25 @@ asRoot("a folder becomes its own, but nothing that a name in it leads to", (t) =
   writeFileSync(join(own, "raft", "log"), "");
   symlinkSync(foreign, join(own, "symbolic"));
   linkSync(linked, join(own, "hard"));
-  giveFolder(own, USER, 0o700);
+  ensureOwnedFolder(own, USER, 0o700);
   for (const part of ["", "raft", "raft/log", "symbolic"]) t.is(lstatSync(join(own, part)).uid, USER.uid, part);
   for (const file of [foreign, linked]) t.is(statSync(file).uid, 0, file);
   t.is(statSync(own).mode & 0o777, 0o700);
   t.is(statSync(join(path, "a")).uid, 0);
   // What it has put there itself meanwhile is left alone.
   writeFileSync(join(own, "later"), "");
-  giveFolder(own, USER, 0o700);
+  ensureOwnedFolder(own, USER, 0o700);
   t.is(statSync(join(own, "later")).uid, 0);
 });
 
 asRoot("it goes through what is root's, and reads nothing there", (t) => {
   const path = folder(t);
-  letThrough(path, USER);
+  allowTraversal(path, USER);
   t.like(statSync(path), { uid: 0, gid: USER.gid });
   t.is(statSync(path).mode & 0o777, 0o710);
   const open = folder(t);
   chmodSync(open, 0o711);
-  letThrough(open, USER);
+  allowTraversal(open, USER);
   t.is(statSync(open).gid, 0, "open to all it was before");
 });
 
@@ -121,8 +121,8 @@ asRoot("whether it can reach its program is seen before it tries", (t) => {
   const path = folder(t);
   mkdirSync(join(path, "bin"));
   writeFileSync(join(path, "bin/program"), "");
-  t.is(closedFolderOf(join(path, "bin/program"), USER), path);
-  t.is(closedFolderOf(join(path, "bin/program"), undefined), undefined);
+  t.is(inaccessibleAncestor(join(path, "bin/program"), USER), path);
+  t.is(inaccessibleAncestor(join(path, "bin/program"), undefined), undefined);
   chmodSync(path, 0o711);
-  t.is(closedFolderOf(join(path, "bin/program"), USER), undefined);
+  t.is(inaccessibleAncestor(join(path, "bin/program"), USER), undefined);
 });

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { checkLeave, forget } from "../../src/daemon/leave.js";
+import { checkLeave, removeClusterState } from "../../src/daemon/leave.js";
 import {
   isMarkedJoining,
   type Membership,
@@ -93,7 +93,7 @@ test("removing the cluster state leaves only volumes, even after an interrupted 
   markJoining(path);
   writeMembership(path, MEMBER);
   writeFileSync(join(path, "membership.json.new"), "{");
-  forget(state);
+  removeClusterState(state);
   state.unlock();
   t.deepEqual(readdirSync(path), ["volumes"]);
 });

@@ -1,6 +1,6 @@
 import test from "ava";
 import type { Membership } from "../../src/daemon/membership.js";
-import { onExpelled, onRole } from "../../src/daemon/role.js";
+import { onRemovedFromRaft, onRole } from "../../src/daemon/role.js";
 
 const MANAGER: Membership = {
   nodeId: "me",
@@ -25,7 +25,7 @@ for (const [title, before, role, step, after] of table) {
 }
 
 test("a removed manager is not promoted again until the cluster has reported it as a worker", (t) => {
-  const expelled = onExpelled(MANAGER);
+  const expelled = onRemovedFromRaft(MANAGER);
   t.like(expelled, { role: "worker", isExpelled: true });
   t.deepEqual(onRole(expelled, "manager"), ["none", expelled]);
   const [step, worker] = onRole(expelled, "worker");
@@ -34,6 +34,6 @@ test("a removed manager is not promoted again until the cluster has reported it 
 });
 
 test("the removal of its manager does not change a node that is already a worker", (t) => {
-  t.is(onExpelled(WORKER), WORKER);
-  t.is(onRole(onExpelled(WORKER), "manager")[0], "promote");
+  t.is(onRemovedFromRaft(WORKER), WORKER);
+  t.is(onRole(onRemovedFromRaft(WORKER), "manager")[0], "promote");
 });

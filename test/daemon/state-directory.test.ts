@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../scripts/fabric/patience.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { StateDirectory } from "../../src/daemon/state-directory.js";
 
 const MODULE = new URL("../../src/daemon/state-directory.js", import.meta.url).href;

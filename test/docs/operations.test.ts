@@ -7,7 +7,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../src/api/time.js";
 import { ADDRESS_QUARANTINE_MS } from "../../src/manager/allocator/offset-pool.js";
-import { HeartbeatPeriod } from "../../src/manager/dispatcher/heartbeat-period.js";
+import { HeartbeatPeriod } from "../../src/manager/dispatcher/node-sessions.js";
 import { LOSS_WINDOW_MS, maxLosses } from "../../src/manager/dispatcher/partition-guard.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../src/manager/orchestrator/progress-deadline.js";
 import { historyLimitOf } from "../../src/manager/orchestrator/service-store-view.js";

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { localSockets } from "../../src/api/local-sockets.js";
-import { Person } from "./person.js";
+import { DockerCliUser } from "./docker-cli-user.js";
 
 const HOSTS = ["host1", "host2"] as const;
 const IMAGE = "attached:1";
@@ -46,7 +46,7 @@ test.after.always(async () => {
   await cluster?.remove();
 });
 
-function people(t: ExecutionContext): [Person, Person] {
+function people(t: ExecutionContext): [DockerCliUser, DockerCliUser] {
   return HOSTS.map((host) => {
     const address = `unix://${localSockets(cluster.socketOf(host)).docker}`;
     const env = {
@@ -55,11 +55,14 @@ function people(t: ExecutionContext): [Person, Person] {
       DOCKER_CONFIG: cluster.directory,
       DOCKER_HOST: address,
     };
-    return new Person(t, env);
-  }) as [Person, Person];
+    return new DockerCliUser(t, env);
+  }) as [DockerCliUser, DockerCliUser];
 }
 
-function check(title: string, body: (t: ExecutionContext, one: Person, two: Person) => Promise<void>): void {
+function check(
+  title: string,
+  body: (t: ExecutionContext, one: DockerCliUser, two: DockerCliUser) => Promise<void>,
+): void {
   test.serial(title, async (t) => {
     t.timeout(180_000);
     await body(t, ...people(t));
@@ -121,7 +124,7 @@ check("a network that is not attachable refuses containers in Docker's words, on
   t.is(await one.docker("network rm back"), "back");
 });
 
-const addressOf = async (person: Person, name: string, network = "shop") =>
+const addressOf = async (person: DockerCliUser, name: string, network = "shop") =>
   (await person.inspect<Inspected>("container", name)).NetworkSettings.Networks[network]?.IPAddress;
 
 check("a container keeps its address when it is restarted, and while the agent is", async (t, one, two) => {

@@ -5,7 +5,7 @@ import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { localSockets } from "../../src/api/local-sockets.js";
-import { Person } from "./person.js";
+import { DockerCliUser } from "./docker-cli-user.js";
 
 const HOSTS = ["host1", "host2"] as const;
 
@@ -20,8 +20,8 @@ test("a day's work with docker alone", async (t) => {
     const [one, two] = HOSTS.map((host) => {
       const address = `unix://${localSockets(cluster.socketOf(host)).docker}`;
       const env = { PATH: process.env.PATH, HOME: directory, DOCKER_CONFIG: directory, DOCKER_HOST: address };
-      return new Person(t, env);
-    }) as [Person, Person];
+      return new DockerCliUser(t, env);
+    }) as [DockerCliUser, DockerCliUser];
     const begunMs = performance.now();
     await begin(one, two, cluster.host("host1").address);
     await runServices(one);
@@ -41,7 +41,7 @@ const NO_SWARM =
 const WORKER =
   "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager.";
 
-async function begin(one: Person, two: Person, address: string): Promise<void> {
+async function begin(one: DockerCliUser, two: DockerCliUser, address: string): Promise<void> {
   const { t } = one;
   await one.fails("node ls", NO_SWARM);
   await one.fails("swarm leave", "This node is not part of a swarm");
@@ -84,7 +84,7 @@ interface InspectedService {
   readonly UpdateStatus?: { readonly State: string };
 }
 
-async function runServices(one: Person): Promise<void> {
+async function runServices(one: DockerCliUser): Promise<void> {
   const { t } = one;
   await Promise.all([
     one.docker("network create -d overlay --label of=day back"),
@@ -154,7 +154,7 @@ secrets: { pass: { file: ./pass } }
 configs: { motd: { file: ./motd } }
 `;
 
-async function runStack(one: Person, directory: string): Promise<void> {
+async function runStack(one: DockerCliUser, directory: string): Promise<void> {
   const { t } = one;
   const file = join(directory, "shop.yml");
   writeFileSync(file, STACK);
@@ -184,7 +184,7 @@ async function runStack(one: Person, directory: string): Promise<void> {
   t.is(await one.docker("network ls --filter name=shop -q"), "");
 }
 
-async function end(one: Person, two: Person): Promise<void> {
+async function end(one: DockerCliUser, two: DockerCliUser): Promise<void> {
   const { t } = one;
   t.is(await two.docker("swarm leave"), "Node left the swarm.");
   await one.until("node ls --format {{.Hostname}}:{{.Status}}", /^host2:Down$/m);

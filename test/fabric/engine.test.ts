@@ -7,7 +7,7 @@ import test from "ava";
 import { Engine } from "../../scripts/fabric/engine.js";
 import { HostFabric } from "../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { until } from "../../scripts/fabric/patience.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { processesOf, tracesOnMachine } from "../leaks/traces.js";
 
 const IMAGE = makeImage({
@@ -38,7 +38,7 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
     await until(
       "the engine has the new runtime",
       () => docker("info", "--format", "{{json .Runtimes}}").includes("other"),
-      { lookMs: 50 },
+      { intervalMs: 50 },
     );
 
     const killed = engine.pid;

@@ -4,7 +4,7 @@ import {
   type FlowQuery,
   flowQueries,
   flowRulesOfChanges,
-  flowRulesOfLook,
+  flowRulesOfResync,
   isEmpty,
   isStale,
 } from "../../ipvs/flows.js";
@@ -113,10 +113,10 @@ for (const { title, before, after, stale, looks } of tables) {
     t.is(isEmpty(rules), looks === false);
     const found = Object.entries(flows).filter(([, flow]) => isStale(flow, rules));
     // What cannot have been there before need not be listed.
-    const possible = found.filter(([, flow]) => !isStale(flow, flowRulesOfLook(before, [], [])));
+    const possible = found.filter(([, flow]) => !isStale(flow, flowRulesOfResync(before, [], [])));
     const queries = flowQueries(rules);
     t.deepEqual(
-      possible.filter(([, flow]) => !queries.some((query) => agrees(flow, query))),
+      possible.filter(([, flow]) => !queries.some((query) => matchesFlowQuery(flow, query))),
       [],
     );
     t.deepEqual(
@@ -139,7 +139,7 @@ test("a draining destination keeps its TCP connections, but not its UDP flows", 
 });
 
 test("after a resync, flows to unwanted destinations are stale, also through frontends that only the kernel had", (t) => {
-  const rules = flowRulesOfLook([web(300, { [A]: 1 })], ["10.99.0.5"], ["tcp/81"]);
+  const rules = flowRulesOfResync([web(300, { [A]: 1 })], ["10.99.0.5"], ["tcp/81"]);
   const ends = (flow: Flow) => isStale(flow, rules);
   t.false(ends(flows["VIP→A"]));
   t.true(ends(flows["VIP→B"]));
@@ -149,7 +149,7 @@ test("after a resync, flows to unwanted destinations are stale, also through fro
   t.false(ends(flows["port 80→A"]));
 });
 
-function agrees({ original, reply }: Flow, query: FlowQuery): boolean {
+function matchesFlowQuery({ original, reply }: Flow, query: FlowQuery): boolean {
   const { protocol, destination, destinationPort } = query.original ?? {};
   return (
     (protocol ?? original.protocol) === original.protocol &&
@@ -166,7 +166,7 @@ test("conntrack queries select a removed destination when it is known, and other
     { original: { destination: VIP }, reply: { source: A } },
     { original: { protocol: 6, destinationPort: 80 }, reply: { source: A } },
   ]);
-  t.deepEqual(flowQueries(flowRulesOfLook([after], [], [])), [
+  t.deepEqual(flowQueries(flowRulesOfResync([after], [], [])), [
     { original: { destination: VIP } },
     { original: { protocol: 6, destinationPort: 80 } },
   ]);

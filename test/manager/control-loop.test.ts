@@ -1,7 +1,6 @@
 import test from "ava";
 import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { ControlLoop } from "../../src/manager/loop/control-loop.js";
-import type { Reconciler } from "../../src/manager/loop/reconciler.js";
+import { ControlLoop, type Reconciler } from "../../src/manager/loop/control-loop.js";
 import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "./manual-clock.js";

@@ -15,7 +15,7 @@ import {
   TaskStatus,
   type WeightedPeer,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 const TIMEOUT_MS = 60_000;
 
@@ -45,7 +45,7 @@ export class FakeAgent {
     address: string,
     nodeId: string,
     hostname: string,
-    credentials: ChannelCredentials = trustingCredentials(),
+    credentials: ChannelCredentials = skipVerifyCredentials(),
   ) {
     this.nodeId = nodeId;
     this.#hostname = hostname;

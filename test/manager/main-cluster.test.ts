@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { type KnownManager, ManagerLaunch } from "../../scripts/fabric/manager-launch.js";
-import { until } from "../../scripts/fabric/patience.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { MANAGER } from "../../scripts/fabric/programs.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
@@ -14,7 +14,7 @@ import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/contr
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService, ManagerState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { formatUnlockKey } from "../../src/security/at-rest/unlock-key.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { processService } from "./test-cluster.js";
 
 const PATIENCE_MS = 30_000;
@@ -95,7 +95,7 @@ class Place {
   }
 
   async call<Request, Response>(method: UnaryMethod<Request, Response>, request: Request): Promise<Response> {
-    const client = openChannel(grpcTarget(this.socket), trustingCredentials(), true);
+    const client = openChannel(grpcTarget(this.socket), skipVerifyCredentials(), true);
     try {
       return await callUnary(client, method, request, { timeoutMs: PATIENCE_MS });
     } finally {

@@ -13,7 +13,7 @@ import {
   HealthService,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../../src/api/generated/docker/swarmkit/v1/health.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { nodeId } from "./test-cluster.js";
 
 interface Outcome {
@@ -76,7 +76,7 @@ test("the manager reports readiness, serves, and exits cleanly on SIGTERM", asyn
   t.is(statSync(certificates).mode & 0o777, 0o700);
   t.deepEqual(readdirSync(certificates).sort(), ["swarm-node.crt", "swarm-node.key", "swarm-root-ca.crt"]);
   for (const file of readdirSync(certificates)) t.is(statSync(join(certificates, file)).mode & 0o777, 0o600, file);
-  const client = openChannel(grpcTarget(join(dir, "control.sock")), trustingCredentials());
+  const client = openChannel(grpcTarget(join(dir, "control.sock")), skipVerifyCredentials());
   t.teardown(() => client.close());
   const { status } = await callUnary(client, HealthService.check, { service: "ControlAPI" }, { timeoutMs: 30_000 });
   t.is(status, ServingStatus.SERVING);
@@ -108,7 +108,7 @@ test("calls during startup are answered once the manager has started", async (t)
   await first.ready;
   first.child.kill("SIGTERM");
   await first.ended;
-  const client = openChannel(grpcTarget(join(dir, "control.sock")), trustingCredentials());
+  const client = openChannel(grpcTarget(join(dir, "control.sock")), skipVerifyCredentials());
   t.teardown(() => client.close());
   run(t, flags(dir));
   // It is sent as soon as the socket is there, which is before anything else.

@@ -11,7 +11,7 @@ import type { NodeSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Manager } from "../../src/manager/manager.js";
 import type { ManagerOptions } from "../../src/manager/manager-options.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
 import { admit, agentIdentity, LONG_LIVED, sign } from "./admitted-nodes.js";
 import { FakeAgent } from "./fake-agent.js";
@@ -113,7 +113,7 @@ export class ManagerHost {
   }
 
   #client(): Client {
-    this.#clients[0] ??= openChannel(grpcTarget(this.socket), trustingCredentials(), true);
+    this.#clients[0] ??= openChannel(grpcTarget(this.socket), skipVerifyCredentials(), true);
     return this.#clients[0];
   }
 

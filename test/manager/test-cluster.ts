@@ -13,7 +13,7 @@ import { Any } from "../../src/api/generated/google/protobuf/any.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
 import { Manager } from "../../src/manager/manager.js";
 import type { ManagerOptions } from "../../src/manager/manager-options.js";
-import { grpcTarget, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
 import { admit, agentIdentity, LONG_LIVED } from "./admitted-nodes.js";
 import { FakeAgent } from "./fake-agent.js";
@@ -61,7 +61,7 @@ export class TestCluster {
       log: (line) => this.logged.push(line),
       ...options,
     });
-    this.client = openChannel(grpcTarget(this.socket), trustingCredentials());
+    this.client = openChannel(grpcTarget(this.socket), skipVerifyCredentials());
   }
 
   /** @param nodes how many agents come at once */

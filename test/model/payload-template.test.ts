@@ -2,7 +2,7 @@ import test from "ava";
 import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ConfigSpec, SecretSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { checkPayload, checkPayloadsOf, expandPayload, type PayloadSpecs } from "../../src/model/payload-template.js";
-import { TemplateError } from "../../src/model/template/template-error.js";
+import { TemplateError } from "../../src/model/template/syntax.js";
 
 const NODE = { id: "node1", hostname: "host1", architecture: "x86_64", os: "linux" };
 const SECRETS: Readonly<Record<string, SecretSpec>> = {

@@ -3,7 +3,7 @@ import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
 import { checkTemplates, expandTask } from "../../src/model/task-template.js";
-import { TemplateError } from "../../src/model/template/template-error.js";
+import { TemplateError } from "../../src/model/template/syntax.js";
 import { processRuntime, readWorkload } from "../../src/model/workload.js";
 
 const NODE = { id: "node1", hostname: "host1", architecture: "x86_64", os: "linux" };

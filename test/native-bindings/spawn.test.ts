@@ -3,8 +3,8 @@ import { constants, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
-import { collectChild, spawnChild } from "../../native-bindings/spawn.js";
-import { until } from "../../scripts/fabric/patience.js";
+import { reapChild, spawnChild } from "../../native-bindings/spawn.js";
+import { until } from "../../scripts/fabric/poll.js";
 
 const { O_CREAT, O_RDONLY, O_WRONLY } = constants;
 
@@ -15,7 +15,7 @@ function scratch(t: { teardown(work: () => void): void }): string {
 }
 
 async function ended(pid: number): Promise<void> {
-  await until("the child has ended", () => collectChild(pid));
+  await until("the child has ended", () => reapChild(pid));
 }
 
 test("a child has its own session, the files, folder and environment that were given, and nothing else of ours", async (t) => {

@@ -93,14 +93,14 @@ kernelTest(
     t.teardown(() => {
       rmSync(`${NAMESPACE_FOLDER}/${halfMade}`, { force: true });
     });
-    const leg = gatewayPortName(host!.nodeId, orphan);
-    run("ip", "-n", host!.namespace, "link", "add", leg, "type", "veth", "peer", "name", "kept");
-    const foreignLeg = gatewayPortName("othernode", orphan);
-    run("ip", "-n", host!.namespace, "link", "add", foreignLeg, "type", "veth", "peer", "name", "kept2");
+    const vethEnd = gatewayPortName(host!.nodeId, orphan);
+    run("ip", "-n", host!.namespace, "link", "add", vethEnd, "type", "veth", "peer", "name", "kept");
+    const foreignVethEnd = gatewayPortName("othernode", orphan);
+    run("ip", "-n", host!.namespace, "link", "add", foreignVethEnd, "type", "veth", "peer", "name", "kept2");
     t.deepEqual(host!.reconcile(wanted[0]!).drift, []);
     t.deepEqual([...namespacesOf(host!)].sort(), [halfMadeWanted, sandboxNamespace(host!.nodeId, "task0")].sort());
-    t.false(linksOf(host!.namespace).includes(leg));
-    t.true(linksOf(host!.namespace).includes(foreignLeg));
+    t.false(linksOf(host!.namespace).includes(vethEnd));
+    t.true(linksOf(host!.namespace).includes(foreignVethEnd));
     t.deepEqual(namespacesOf(other!), neighbours);
   },
 );

@@ -2,8 +2,8 @@
 
 import { namespaceName } from "../../netns/names.js";
 import { createNamespace, inNamespace, openNamespace } from "../../netns/namespace.js";
+import { droppedReceived } from "../../overlay/cleartext-drop.js";
 import { networkNamespace, VXLAN_SENDER } from "../../overlay/names.js";
-import { droppedReceived } from "../../overlay/received-drop.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { HostBed, pings, run, type TestHost } from "./host-bed.js";

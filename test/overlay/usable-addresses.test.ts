@@ -9,7 +9,7 @@ import { testNamespace } from "../kernel/sandbox-name.js";
 import { run } from "./host-bed.js";
 
 kernelTest("a new IPv6 address has its local route when apply returns", { needs: ["ipv6", "bridge"] }, (t) => {
-  const place = makePlace(t);
+  const place = namespaceWithLink(t);
   using namespace = openNamespace(place);
   using socket = inNamespace(namespace, () => RouteSocket.open());
   t.is(t.throws(() => socket.routeTo({ destination: "fd00:78::1" }), { instanceOf: NetlinkError }).code, "ENETUNREACH");
@@ -21,7 +21,7 @@ kernelTest("a new IPv6 address has its local route when apply returns", { needs:
 });
 
 kernelTest("an IPv6 address that never becomes usable is reported as a failure", { needs: ["ipv6", "bridge"] }, (t) => {
-  const place = makePlace(t);
+  const place = namespaceWithLink(t);
   // In the place of the rule that leads to the local addresses.
   run("ip", "-n", place, "-6", "rule", "add", "pref", "1", "prohibit");
   run("ip", "-n", place, "-6", "rule", "del", "pref", "0");
@@ -34,7 +34,7 @@ kernelTest("an IPv6 address that never becomes usable is reported as a failure",
 });
 
 /** A namespace with a link that is up. */
-function makePlace(t: ExecutionContext): string {
+function namespaceWithLink(t: ExecutionContext): string {
   const place = testNamespace("usable");
   createNamespace(place).close();
   t.teardown(() => removeNamespace(place));

@@ -10,7 +10,7 @@ import { AllowedRoles } from "../../src/api/generated/tswarm/v1/authorization.js
 import { LocalManagerService } from "../../src/api/generated/tswarm/v1/manager.js";
 import type { RemoteServerOptions } from "../../src/manager/serving/remote-server.js";
 import { TlsIdentity, verifyingCredentials } from "../../src/security/tls/tls-identity.js";
-import { trustingCredentials } from "../../src/security/transport.js";
+import { skipVerifyCredentials } from "../../src/security/transport.js";
 import { Authority, CLUSTER } from "./authority.js";
 import { MANAGER, RemoteBed } from "./remote-bed.js";
 
@@ -203,7 +203,7 @@ test("a fake manager: nodes do not talk to one with a root of its own, a worker,
   const bed = await RemoteBed.start(t, { identity: strangers.manager(MANAGER) });
   const joining = bed.client(verifyingCredentials(real.root.certificatePem));
   t.regex(await bed.call(joining, CAService.getRootCaCertificate, {}), /^UNAVAILABLE: .*certificate/);
-  t.is(await bed.call(bed.client(trustingCredentials()), CAService.getRootCaCertificate, {}), "OK");
+  t.is(await bed.call(bed.client(skipVerifyCredentials()), CAService.getRootCaCertificate, {}), "OK");
 });
 
 test("the connections of a node that is removed end at once, with what goes on over them", async (t) => {

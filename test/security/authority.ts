@@ -1,9 +1,9 @@
 /** A cluster's root and the certificates that it gives, for tests. */
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { NodeCertificate } from "../../src/security/node-certificate/node-certificate.js";
-import type { CertifiedKey } from "../../src/security/pki/certified-key.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { issueCertificate } from "../../src/security/pki/issue.js";
+import type { CertifiedKey } from "../../src/security/pki/private-key.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { TlsIdentity } from "../../src/security/tls/tls-identity.js";
 

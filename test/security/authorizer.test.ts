@@ -6,7 +6,7 @@ import { AllowedRoles } from "../../src/api/generated/tswarm/v1/authorization.js
 import type { CertificateSubject } from "../../src/api/peer-certificate.js";
 import type { CallContext } from "../../src/api/server-call.js";
 import { StatusError } from "../../src/api/status-error.js";
-import { isForMembers } from "../../src/raft/transport/raft-services.js";
+import { isRaftMethod } from "../../src/raft/transport/raft-services.js";
 import { Authorizer } from "../../src/security/authorizer.js";
 import { CertificateIdentity } from "../../src/security/identity.js";
 
@@ -22,7 +22,7 @@ const nodes = {
   isManager: (nodeId: string) => ({ m1: true, demoted: false })[nodeId],
 };
 const identity = new CertificateIdentity(() => CLUSTER, nodes);
-const authorizer = new Authorizer(identity, isForMembers);
+const authorizer = new Authorizer(identity, isRaftMethod);
 
 const CALLERS: Readonly<Record<string, CertificateSubject | undefined>> = {
   nobody: undefined,
@@ -62,7 +62,7 @@ for (const [name, certificate] of Object.entries(CALLERS)) {
   test(`every RPC, called by: ${name}`, (t) => {
     for (const [path, rule] of Object.entries(AUTHORIZATION_RULES)) {
       const context = { path, metadata: new Metadata(), peer: "10.0.0.1:1", ...(certificate ? { certificate } : {}) };
-      const learnsOfItsRemoval = name === "demoted manager" && isForMembers(path);
+      const learnsOfItsRemoval = name === "demoted manager" && isRaftMethod(path);
       const expected = learnsOfItsRemoval || (ALLOWED[name] ?? []).includes(rule);
       t.is(admits(context), expected, path);
     }

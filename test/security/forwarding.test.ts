@@ -8,8 +8,8 @@ import { HealthService } from "../../src/api/generated/docker/swarmkit/v1/health
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CallProxy } from "../../src/api/proxy/call-proxy.js";
 import { switchable } from "../../src/api/proxy/switchable.js";
-import { forwardedCaller } from "../../src/manager/serving/forwarded-caller.js";
 import { RemoteServer } from "../../src/manager/serving/remote-server.js";
+import { forwardedCaller } from "../../src/manager/serving/services.js";
 import { type TlsIdentity, verifyingCredentials } from "../../src/security/tls/tls-identity.js";
 import { CLUSTER } from "./authority.js";
 import { RemoteBed } from "./remote-bed.js";

@@ -17,7 +17,7 @@ import { notFound } from "../../src/api/status-error.js";
 import { SERVER_OPTIONS } from "../../src/api/transport-options.js";
 import { CertificateIdentity, LocalIdentity } from "../../src/security/identity.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
-import { grpcTarget, serverCredentials, trustingCredentials } from "../../src/security/transport.js";
+import { grpcTarget, serverCredentials, skipVerifyCredentials } from "../../src/security/transport.js";
 
 const NODE = "a".repeat(25);
 const nodes = { isRemoved: () => false, isManager: () => true };
@@ -54,7 +54,7 @@ async function startServer(address: string): Promise<{ server: Server; port: num
 
 test("TLS on TCP: answers, typed errors, defects and missing identities arrive as their codes", async (t) => {
   const { server, port, defects } = await startServer("127.0.0.1:0");
-  const client = openChannel(grpcTarget(`127.0.0.1:${port}`), trustingCredentials());
+  const client = openChannel(grpcTarget(`127.0.0.1:${port}`), skipVerifyCredentials());
   t.teardown(() => {
     client.close();
     server.forceShutdown();
@@ -71,7 +71,7 @@ test("TLS on a unix socket, with h2 in ALPN as other clients expect", async (t) 
   const dir = mkdtempSync(join(tmpdir(), "tsw-transport-"));
   const path = join(dir, "control.sock");
   const { server } = await startServer(`unix:${path}`);
-  const client = openChannel(grpcTarget(path), trustingCredentials());
+  const client = openChannel(grpcTarget(path), skipVerifyCredentials());
   t.teardown(() => {
     client.close();
     server.forceShutdown();

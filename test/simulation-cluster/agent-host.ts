@@ -1,7 +1,7 @@
 /** A node of the simulated cluster: the real session with a manager and the real worker, on a host that runs nothing real. */
 import { DispatcherSession } from "../../src/agent/session/dispatcher-session.js";
 import { type DispatcherTransport, grpcDispatcher } from "../../src/agent/session/dispatcher-transport.js";
-import { ManagerChoice, ManagerList } from "../../src/agent/session/manager-choice.js";
+import { ManagerList, ManagerPicker } from "../../src/agent/session/manager-picker.js";
 import { streamTransport } from "../../src/agent/session/stream-transport.js";
 import type { Clock } from "../../src/agent/worker/clock.js";
 import { Worker } from "../../src/agent/worker/worker.js";
@@ -17,7 +17,7 @@ import type { VirtualTime } from "../simulation/virtual-time.js";
 import type { ClusterWorld } from "./cluster-world.js";
 import { FakeHost } from "./fake-host.js";
 import { SimulatedClient } from "./simulated-grpc.js";
-import { TurnHost } from "./whose-turn.js";
+import { TurnHost } from "./virtual-timers.js";
 
 /** How an agent speaks with managers. */
 export type AgentKind =
@@ -111,7 +111,7 @@ export class AgentHost {
       log: () => undefined,
     });
     const list = new ManagerList(this.#managers);
-    const choice = new ManagerChoice(list, random);
+    const choice = new ManagerPicker(list, random);
     const session = new DispatcherSession({
       connect: () => this.#connect(process, choice),
       describe: () => this.description,
@@ -151,7 +151,7 @@ export class AgentHost {
     return result;
   }
 
-  #connect(process: SimulatedProcess, choice: ManagerChoice): DispatcherTransport {
+  #connect(process: SimulatedProcess, choice: ManagerPicker): DispatcherTransport {
     const { exchange, clusterId } = this.#world;
     const address = choice.pick(this.#world.time.now);
     const place = { process, name: this.name };

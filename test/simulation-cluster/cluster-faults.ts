@@ -1,6 +1,6 @@
 /** Does to a swarm what a plan says. */
 import type { Fault } from "../simulation/actions.js";
-import { inflict } from "../simulation/faults.js";
+import { injectFault } from "../simulation/faults.js";
 import type { ClusterAction, NodeFault, PeopleAction } from "./cluster-actions.js";
 import type { ClusterWorld } from "./cluster-world.js";
 import { personActs } from "./people.js";
@@ -11,7 +11,7 @@ const MIN_NODES = 4;
 export function act(world: ClusterWorld, swarm: Swarm, action: ClusterAction): void {
   if (action.kind === "people") personActs(world, swarm, action as PeopleAction);
   else if (isOfNodes(action)) disturb(world, swarm, action);
-  else inflict(swarm, action as Fault);
+  else injectFault(swarm, action as Fault);
 }
 
 function isOfNodes(action: ClusterAction): action is { readonly at: number } & NodeFault {

@@ -4,19 +4,19 @@ import { durationOf } from "../../src/api/time.js";
 import { type NewCluster, newCluster } from "../../src/manager/ca/new-cluster.js";
 import type { Store } from "../../src/store/store.js";
 import type { ManagerContext } from "../simulation/manager.js";
-import { SOUND } from "../simulation/planted.js";
+import { NO_BUGS } from "../simulation/planted.js";
 import type { ProcessHost } from "../simulation/process-host.js";
 import { SeededRandom } from "../simulation/random.js";
 import type { Manager } from "../simulation/simulated-host.js";
 import { World } from "../simulation/world.js";
 import type { ClusterPlan } from "./cluster-plan.js";
+import { SimulatedConnections } from "./connections.js";
 import { Ledger } from "./ledger.js";
-import { Lines } from "./lines.js";
 import { NodeRules } from "./node-rules.js";
 import type { PlantedInCluster } from "./planted.js";
 import { Exchange } from "./simulated-grpc.js";
 import { SimulatedManager } from "./simulated-manager.js";
-import { TurnHost, TurnTime } from "./whose-turn.js";
+import { TurnHost, TurnTime } from "./virtual-timers.js";
 
 /** Where the clocks of all hosts begin; see ProcessHost. */
 export const EPOCH_MS = 1_700_000_000_000;
@@ -25,7 +25,7 @@ const ROOT = Buffer.from("the root of a simulated cluster\n");
 
 export class ClusterWorld extends World {
   override readonly segmentBytes = 256 << 10;
-  readonly lines: Lines;
+  readonly lines: SimulatedConnections;
   readonly exchange: Exchange;
   readonly ledger: Ledger;
   readonly nodeRules: NodeRules;
@@ -36,10 +36,10 @@ export class ClusterWorld extends World {
 
   constructor(plan: ClusterPlan, flaws: PlantedInCluster) {
     const time = new TurnTime();
-    super(plan, SOUND, time);
+    super(plan, NO_BUGS, time);
     this.flaws = flaws;
     this.heartbeatMs = plan.heartbeatMs;
-    this.lines = new Lines(time, this.network, new SeededRandom(plan.seed, "lines"));
+    this.lines = new SimulatedConnections(time, this.network, new SeededRandom(plan.seed, "lines"));
     this.exchange = new Exchange(this.lines);
     this.ledger = new Ledger((rule, text) => this.rules.broken(rule, text));
     this.nodeRules = new NodeRules(this.ledger, (rule, text) => this.rules.broken(rule, text));

@@ -7,7 +7,7 @@ import {
   type TaskExit,
   type TaskSandbox,
 } from "../../src/agent/runtime/contract.js";
-import type { TaskNetwork } from "../../src/agent/worker/task-network.js";
+import type { TaskNetwork } from "../../src/agent/worker/sandbox-lifecycle.js";
 import type { TaskRecords } from "../../src/agent/worker/task-store.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { SimulatedProcess } from "../simulation/process-host.js";

@@ -7,9 +7,9 @@ import {
 import type { Network, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { clusterPlanOf } from "./cluster-plan.js";
+import { simulateClusterAndReport } from "./cluster-report.js";
 import type { PlantedInCluster } from "./planted.js";
 import { simulateCluster } from "./simulate-cluster.js";
-import { simulateClusterAndTell } from "./tell-cluster.js";
 
 const MAX_SEEDS = 12;
 
@@ -170,7 +170,7 @@ test.serial(
   async (t) => {
     const { planted } = PLANTED["an allocator that gives every network the same subnet"]!;
     const replay = "npm run sim -- --seed 1 --world cluster";
-    const { outcome, text } = await simulateClusterAndTell(1, { members: 3, agents: 5, steps: 6 }, replay, planted);
+    const { outcome, text } = await simulateClusterAndReport(1, { members: 3, agents: 5, steps: 6 }, replay, planted);
     t.is(outcome.breach?.rule, "nothing is given out twice");
     t.true(text.startsWith("seed 1 fails: nothing is given out twice"));
     t.true(text.includes(`again: ${replay}`));

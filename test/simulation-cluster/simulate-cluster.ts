@@ -2,20 +2,20 @@
  * One run: managers and nodes, a plan of what is done to them, what must be true all along (ledger.ts, node-rules.ts, and the rules of the
  * log itself); then the trouble ends, and all that is asked for must run; then all is removed, and nothing must be left.
  */
-import { CALM } from "../simulation/network.js";
-import type { Breach } from "../simulation/rules.js";
+import { HEALTHY_NETWORK } from "../simulation/network.js";
+import type { InvariantViolation } from "../simulation/rules.js";
 import { describeClusterAction } from "./cluster-actions.js";
 import { act } from "./cluster-faults.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { ClusterWorld, EPOCH_MS } from "./cluster-world.js";
-import { askForPeace, removeAll, whatIsLeft, whatIsMissing } from "./peace.js";
+import { removeAll, requestConvergence, whatIsLeft, whatIsMissing } from "./convergence.js";
 import { type PlantedInCluster, SOUND_CLUSTER } from "./planted.js";
 import { Swarm } from "./swarm.js";
-import { virtualTimers } from "./whose-turn.js";
+import { virtualTimers } from "./virtual-timers.js";
 
 export interface ClusterOutcome {
   readonly seed: number;
-  readonly breach: Breach | undefined;
+  readonly breach: InvariantViolation | undefined;
   /** Equal for runs that went alike in everything. */
   readonly hash: string;
   readonly trace: readonly string[];
@@ -89,10 +89,10 @@ async function run(world: ClusterWorld, plan: ClusterPlan) {
 
   trace.note("story", "trouble ends");
   network.mend();
-  network.weather = CALM;
+  network.weather = HEALTHY_NETWORK;
   swarm.heal();
   const healed = time.now;
-  const isAsked = askForPeace(world, swarm);
+  const isAsked = requestConvergence(world, swarm);
   const { patienceMs } = plan;
   const missing = await until(world, patienceMs, () =>
     isWhole(swarm) ? [...isAsked(), ...whatIsMissing(world, swarm)] : [tellState(swarm)],

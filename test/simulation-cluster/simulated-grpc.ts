@@ -3,11 +3,16 @@
  * connections. Messages travel as bytes, through the codecs of their services; each call has a connection of its own.
  */
 import { EventEmitter } from "node:events";
-import type { Client, ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
-import { Metadata, status } from "@grpc/grpc-js";
+import {
+  type Client,
+  Metadata,
+  type ServiceDefinition,
+  status,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
 import type { Method } from "../../src/api/proxy/raw-service.js";
 import type { SimulatedProcess } from "../simulation/process-host.js";
-import type { Line, LineEnd, Lines } from "./lines.js";
+import type { ConnectionEnd, SimulatedConnection, SimulatedConnections } from "./connections.js";
 
 /** What a certificate would say. */
 export interface Subject {
@@ -50,7 +55,7 @@ const CONNECT_TIMEOUT_MS = 20_000;
 export class Exchange {
   readonly #servers = new Map<string, SimulatedServer>();
 
-  constructor(readonly lines: Lines) {}
+  constructor(readonly lines: SimulatedConnections) {}
 
   plug(server: SimulatedServer): void {
     this.#servers.set(server.place.name, server);
@@ -87,13 +92,13 @@ export class SimulatedServer {
 }
 
 /** A call as its server sees it: what its handlers use of grpc-js' calls. */
-class ServerCall extends EventEmitter implements LineEnd {
+class ServerCall extends EventEmitter implements ConnectionEnd {
   readonly process: SimulatedProcess;
   readonly place: string;
   request: unknown;
   metadata = new Metadata();
   cancelled = false;
-  line: Line | undefined;
+  line: SimulatedConnection | undefined;
   readonly #server: SimulatedServer;
   readonly #from: string;
   #registered: Registered | undefined;
@@ -228,10 +233,10 @@ class ServerCall extends EventEmitter implements LineEnd {
 }
 
 /** A call as its client sees it: a stream of either kind. */
-class ClientCall extends EventEmitter implements LineEnd {
+class ClientCall extends EventEmitter implements ConnectionEnd {
   readonly process: SimulatedProcess;
   readonly place: string;
-  line: Line | undefined;
+  line: SimulatedConnection | undefined;
   readonly #method: Method;
   #isOver = false;
   #isPaused = false;

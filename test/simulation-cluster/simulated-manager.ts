@@ -1,9 +1,9 @@
 /** A manager of the simulated cluster: all that a running member of the log is, served as it serves nodes and people. */
 import { Metadata } from "@grpc/grpc-js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
-import { type CallContext, remember } from "../../src/api/server-call.js";
+import { type CallContext, rememberCallContext } from "../../src/api/server-call.js";
+import { knownNodes } from "../../src/manager/manager.js";
 import { RunningMember } from "../../src/manager/member/running-member.js";
-import { knownNodes } from "../../src/manager/serving/known-nodes.js";
 import { Services } from "../../src/manager/serving/services.js";
 import { CertificateIdentity, LocalIdentity } from "../../src/security/identity.js";
 import type { ManagerContext } from "../simulation/manager.js";
@@ -95,7 +95,7 @@ export class SimulatedManager {
     };
     const metadata = new Metadata();
     const context: CallContext = { path, metadata, peer: SOCKET, isLocal: true };
-    remember(context);
+    rememberCallContext(context);
     const call = {
       request: requestSerialize(request as never),
       metadata,

@@ -4,8 +4,8 @@
  */
 import test from "ava";
 import { clusterPlanOf } from "./cluster-plan.js";
+import { simulateClusterAndReport } from "./cluster-report.js";
 import { type ClusterOutcome, simulateCluster } from "./simulate-cluster.js";
-import { simulateClusterAndTell } from "./tell-cluster.js";
 
 /** Between them every kind of trouble comes, most kinds several times. */
 const SEEDS = [
@@ -22,7 +22,7 @@ for (const seeds of SEEDS) {
   test.serial(`seeds ${seeds.join(", ")}: what is asked for is what runs, and nothing is left of it`, async (t) => {
     for (const seed of seeds) {
       const replay = `npm run sim -- --seed ${seed} --world cluster --steps ${FAULTS}`;
-      const { outcome, text } = await simulateClusterAndTell(seed, { steps: FAULTS }, replay);
+      const { outcome, text } = await simulateClusterAndReport(seed, { steps: FAULTS }, replay);
       if (outcome.breach) return t.fail(text);
       outcomes.push(outcome);
       t.true(outcome.starts > 0, `seed ${seed}`);

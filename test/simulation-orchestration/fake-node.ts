@@ -6,7 +6,7 @@ import { TaskState, type TaskStatus } from "../../src/api/generated/docker/swarm
 import { timestampOf } from "../../src/api/time.js";
 import { stateOf } from "../../src/manager/task-life.js";
 import type { SeededRandom } from "../simulation/random.js";
-import type { Temper } from "./temper.js";
+import type { EventRates } from "./event-rates.js";
 
 interface Run {
   task: Task;
@@ -60,7 +60,7 @@ export class FakeNode {
   }
 
   /** A moment passes. */
-  step(temper: Temper): void {
+  step(temper: EventRates): void {
     if (this.reach === "off") return;
     for (const run of this.#runs.values()) {
       for (let moves = 1 + this.#random.int(4); moves > 0; moves--) if (!this.#move(run, temper)) break;
@@ -90,7 +90,7 @@ export class FakeNode {
   }
 
   /** @returns whether there may be more to do at once */
-  #move(run: Run, temper: Temper): boolean {
+  #move(run: Run, temper: EventRates): boolean {
     const action = nextAction(run.task.desiredState, run.state);
     if (action.kind === "rest") return false;
     if (action.kind === "advance") {
@@ -104,7 +104,7 @@ export class FakeNode {
   }
 
   /** @returns undefined while it is under way */
-  #call(call: ControllerCall, { task }: Run, temper: Temper): CallOutcome | undefined {
+  #call(call: ControllerCall, { task }: Run, temper: EventRates): CallOutcome | undefined {
     const image = task.spec?.runtime?.$case === "container" ? task.spec.runtime.value.image : "";
     const failed = { kind: "fatal", error: "it did not go well" } as const;
     const done = { kind: "done" } as const;

@@ -61,7 +61,7 @@ function newSpec(random: SeededRandom, number: number): ServiceSpec {
   });
 }
 
-export async function someoneActs(world: World): Promise<void> {
+export async function randomUserAction(world: World): Promise<void> {
   const { random } = world;
   const services = world.services();
   if (services.length === 0 || (services.length < MAX_SERVICES && random.chance(0.3))) {
@@ -95,7 +95,7 @@ function scaled(spec: ServiceSpec, random: SeededRandom): ServiceSpec {
   }
 }
 
-export async function nodeSuffers(world: World): Promise<void> {
+export async function randomNodeFault(world: World): Promise<void> {
   const { random, nodes, clock } = world;
   const node = random.pick([...nodes.values()]);
   const now = clock.now();

@@ -13,11 +13,11 @@ import { isMadeBy, updateInProgress } from "../../src/manager/orchestrator/task-
 import { updateSettings } from "../../src/manager/orchestrator/update-settings.js";
 import { isWanted, stateOf } from "../../src/manager/task-life.js";
 import type { StoreEvent } from "../../src/store/change.js";
-import type { Temper } from "./temper.js";
+import type { EventRates } from "./event-rates.js";
 import type { World } from "./world.js";
 
 /** Watches a world from now on. @returns checks what holds between steps */
-export function keepRules(world: World): (temper: Temper) => void {
+export function watchInvariants(world: World): (temper: EventRates) => void {
   world.store.watch([{ kind: "task" }, { kind: "service" }], (events) => {
     for (const event of events) {
       if (event.kind === "task") seeTask(world, event);

@@ -11,9 +11,9 @@ import {
 import { PROGRESS_DEADLINE_LABEL } from "../../src/manager/orchestrator/progress-deadline.js";
 import { isWanted, stateOf } from "../../src/manager/task-life.js";
 import { DEFAULT_RESTART } from "../../src/model/policy-defaults.js";
-import { GOOD, nodeSuffers, someoneActs, taskSpecOf } from "./people.js";
-import { keepRules } from "./rules.js";
-import { CALM, type Temper } from "./temper.js";
+import { CALM, type EventRates } from "./event-rates.js";
+import { GOOD, randomNodeFault, randomUserAction, taskSpecOf } from "./people.js";
+import { watchInvariants } from "./rules.js";
 import { World } from "./world.js";
 
 const STEPS = 120;
@@ -45,8 +45,8 @@ export async function simulate(seed: number): Promise<Outcome> {
       if (message.includes("progress")) seen.add(message.includes("lack") ? "deadline" : "progress");
     }
   });
-  const check = keepRules(world);
-  const temper: Temper = {
+  const check = watchInvariants(world);
+  const temper: EventRates = {
     failure: random.pick([0, 0.002, 0.02]),
     node: random.pick([0, 0.05, 0.2]),
     service: random.pick([0.05, 0.2]),
@@ -55,8 +55,8 @@ export async function simulate(seed: number): Promise<Outcome> {
   for (let i = 1; i <= 5; i++) await world.addNode(`n${i}`);
   await world.lead();
   for (let i = 0; i < STEPS && world.defects.length === 0; i++) {
-    if (random.chance(temper.service)) await someoneActs(world);
-    if (random.chance(temper.node)) await nodeSuffers(world);
+    if (random.chance(temper.service)) await randomUserAction(world);
+    if (random.chance(temper.node)) await randomNodeFault(world);
     if (random.chance(temper.leader)) await changeLeader(world, temper);
     await world.step(random.pick([100, 1000, 1000, 3000]), temper);
     check(temper);
@@ -73,7 +73,7 @@ export async function simulate(seed: number): Promise<Outcome> {
   };
 }
 
-async function changeLeader(world: World, temper: Temper): Promise<void> {
+async function changeLeader(world: World, temper: EventRates): Promise<void> {
   world.tell("the leader is gone");
   await world.unlead();
   for (let gap = world.random.int(4); gap > 0; gap--) await world.step(1000, temper);
@@ -81,7 +81,7 @@ async function changeLeader(world: World, temper: Temper): Promise<void> {
   world.tell("another manager leads");
 }
 
-async function makePeace(world: World, check: (temper: Temper) => void): Promise<void> {
+async function makePeace(world: World, check: (temper: EventRates) => void): Promise<void> {
   if (world.defects.length > 0) return;
   world.tell("peace");
   let alive = world.nodes.size;
@@ -108,7 +108,7 @@ function peaceful(spec: TaskSpec): TaskSpec {
   return { ...spec, placement: undefined, restart: { ...DEFAULT_RESTART, delay: { seconds: 1, nanos: 0 } } };
 }
 
-async function endAll(world: World, check: (temper: Temper) => void): Promise<void> {
+async function endAll(world: World, check: (temper: EventRates) => void): Promise<void> {
   if (world.defects.length > 0) return;
   world.tell("all services are removed");
   for (const { id } of world.services()) await world.removeService(id);
@@ -118,7 +118,11 @@ async function endAll(world: World, check: (temper: Temper) => void): Promise<vo
 }
 
 /** @param missing what is not as it should be yet */
-async function until(world: World, check: (temper: Temper) => void, missing: () => readonly string[]): Promise<void> {
+async function until(
+  world: World,
+  check: (temper: EventRates) => void,
+  missing: () => readonly string[],
+): Promise<void> {
   for (let seconds = 0; seconds < PATIENCE_S && world.defects.length === 0; seconds++) {
     await world.step(1000, CALM);
     // Nodes may still be found to be dead.

@@ -9,7 +9,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isWanted, stateOf } from "../../src/manager/task-life.js";
-import { CALM } from "./temper.js";
+import { CALM } from "./event-rates.js";
 import { World } from "./world.js";
 
 type Fields = Parameters<typeof ServiceSpec.fromPartial>[0];

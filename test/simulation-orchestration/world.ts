@@ -12,7 +12,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../src/api/time.js";
 import { ControlLoop } from "../../src/manager/loop/control-loop.js";
-import { nextJobStatus } from "../../src/manager/orchestrator/job-status.js";
+import { nextJobStatus } from "../../src/manager/orchestrator/new-task.js";
 import { ServiceOrchestrator } from "../../src/manager/orchestrator/service-orchestrator.js";
 import { hasEnded, stateOf, statusAt } from "../../src/manager/task-life.js";
 import { newObjectId } from "../../src/store/object-id.js";
@@ -20,9 +20,9 @@ import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "../manager/manual-clock.js";
 import { SeededRandom } from "../simulation/random.js";
+import type { EventRates } from "./event-rates.js";
 import { FakeNode } from "./fake-node.js";
 import { placeAll } from "./placer.js";
-import type { Temper } from "./temper.js";
 
 const SILENCE_MS = 15_000;
 
@@ -75,7 +75,7 @@ export class World {
   }
 
   /** Some time passes. Without a leader nobody places, assigns or takes reports. */
-  async step(ms: number, temper: Temper): Promise<void> {
+  async step(ms: number, temper: EventRates): Promise<void> {
     this.clock.advance(ms);
     await this.settle();
     if (this.#loop) await this.#watchNodes();

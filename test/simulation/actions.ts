@@ -1,6 +1,6 @@
 /** What is done to a simulated cluster, as data: a story can be made shorter by leaving some of it out. */
 import { MessageType } from "../../src/api/generated/raftpb/raft.js";
-import type { Weather } from "./network.js";
+import type { NetworkConditions } from "./network.js";
 
 /** A host by its place among those that there are then, whoever they are. */
 export type HostNumber = number;
@@ -33,7 +33,7 @@ export type Fault =
   | { readonly kind: "cut"; readonly from: HostNumber; readonly to: HostNumber; readonly forMs: number }
   /** Nothing goes out of a host, or nothing comes in. */
   | { readonly kind: "deafen"; readonly host: HostNumber; readonly direction: "out" | "in"; readonly forMs: number }
-  | { readonly kind: "weather"; readonly weather: Weather; readonly forMs: number }
+  | { readonly kind: "weather"; readonly weather: NetworkConditions; readonly forMs: number }
   | { readonly kind: "slow-disk"; readonly host: HostNumber; readonly syncMs: number; readonly forMs: number }
   | { readonly kind: "pause"; readonly host: HostNumber; readonly forMs: number }
   | { readonly kind: "clock-jump"; readonly host: HostNumber; readonly byMs: number }

@@ -4,14 +4,14 @@ import { corruptSector } from "../raft/disk/faulty-disk.js";
 import { SECTOR_BYTES } from "../raft/disk/memory-file.js";
 import type { Fault } from "./actions.js";
 import type { Cluster } from "./cluster.js";
-import { CALM, type Weather } from "./network.js";
+import { HEALTHY_NETWORK, type NetworkConditions } from "./network.js";
 import type { SimulatedHost } from "./simulated-host.js";
 
 const CONTEST_MS = 800;
 const MIN_MEMBERS = 3;
 const MAX_MEMBERS = 7;
 
-export function inflict(cluster: Cluster, fault: Fault): void {
+export function injectFault(cluster: Cluster, fault: Fault): void {
   const host = "host" in fault ? cluster.hostAt(fault.host) : undefined;
   const { network } = cluster;
   switch (fault.kind) {
@@ -33,7 +33,7 @@ export function inflict(cluster: Cluster, fault: Fault): void {
       }
       leader?.crash("power");
       if (leader) cluster.startLater(leader, fault.downMs);
-      setWeather(cluster, { ...CALM, maxDelayMs: fault.maxDelayMs }, CONTEST_MS);
+      setWeather(cluster, { ...HEALTHY_NETWORK, maxDelayMs: fault.maxDelayMs }, CONTEST_MS);
       return;
     }
     case "blackout":
@@ -156,9 +156,9 @@ function usedBytes(bytes: Uint8Array): number {
   return end;
 }
 
-function setWeather({ network, time }: Cluster, weather: Weather, forMs: number): void {
+function setWeather({ network, time }: Cluster, weather: NetworkConditions, forMs: number): void {
   network.weather = weather;
   time.after(forMs, () => {
-    if (network.weather === weather) network.weather = CALM;
+    if (network.weather === weather) network.weather = HEALTHY_NETWORK;
   });
 }

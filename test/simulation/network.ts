@@ -5,7 +5,7 @@
 import { SeededRandom } from "./random.js";
 import type { VirtualTime } from "./virtual-time.js";
 
-export interface Weather {
+export interface NetworkConditions {
   readonly loss: number;
   readonly duplication: number;
   readonly minDelayMs: number;
@@ -15,7 +15,7 @@ export interface Weather {
   readonly stragglerMs: number;
 }
 
-export const CALM: Weather = {
+export const HEALTHY_NETWORK: NetworkConditions = {
   loss: 0,
   duplication: 0,
   minDelayMs: 0.2,
@@ -30,7 +30,7 @@ export class Network {
   readonly #cut = new Set<string>();
   /** Of each line its own, so that what is left out of a story changes little else in it. */
   readonly #randoms = new Map<string, SeededRandom>();
-  weather: Weather = CALM;
+  weather: NetworkConditions = HEALTHY_NETWORK;
   packets = 0;
 
   constructor(time: VirtualTime, seed: number) {

@@ -6,13 +6,13 @@ import type { LogStorage, StoredState } from "../../src/raft/storage/log-storage
 import type { TransportFactory, TransportHandler } from "../../src/raft/transport/transport.js";
 import type { Proposal } from "../../src/store/proposer.js";
 import { DEFAULT_OPTIONS, type PlanOptions, planOf } from "./plan.js";
-import type { Planted } from "./planted.js";
+import type { PlantedBugs } from "./planted.js";
 import { simulate } from "./simulate.js";
 
 const MAX_SEEDS = 40;
 
 /** A storage whose member finds something else than it had when it starts again. */
-function recalls(change: (stored: StoredState) => StoredState): Planted {
+function recalls(change: (stored: StoredState) => StoredState): PlantedBugs {
   return { storage: (sound) => instead(sound, { load: async () => change(await sound.load()) }) };
 }
 
@@ -28,7 +28,7 @@ function instead<T extends object>(sound: T, changed: Partial<T>): T {
 }
 
 /** A transport that changes or answers messages. */
-function meddles(meddle: (message: Message, answer: (message: Message) => void) => Message): Planted {
+function meddles(meddle: (message: Message, answer: (message: Message) => void) => Message): PlantedBugs {
   return {
     transport:
       (sound: TransportFactory): TransportFactory =>
@@ -49,7 +49,7 @@ function meddles(meddle: (message: Message, answer: (message: Message) => void) 
   };
 }
 
-const isAcknowledged: Planted = {
+const isAcknowledged: PlantedBugs = {
   storage: (sound: LogStorage) =>
     instead(sound, {
       append: async (batch) => {
@@ -59,7 +59,7 @@ const isAcknowledged: Planted = {
 };
 
 interface Fault {
-  readonly planted: Planted;
+  readonly planted: PlantedBugs;
   readonly found: readonly string[];
   readonly options?: PlanOptions;
   /** Where the search begins: for faults that few seeds show, just before one that does. It goes on when a change has made other plans of them. */

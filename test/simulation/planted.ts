@@ -5,7 +5,7 @@ import type { TransportFactory } from "../../src/raft/transport/transport.js";
 import type { Proposal } from "../../src/store/proposer.js";
 
 /** Each takes a sound part and gives one that breaks a rule. */
-export interface Planted {
+export interface PlantedBugs {
   readonly storage?: (sound: LogStorage) => LogStorage;
   readonly machine?: (sound: StateMachine<Proposal>) => StateMachine<Proposal>;
   readonly transport?: (sound: TransportFactory) => TransportFactory;
@@ -13,4 +13,4 @@ export interface Planted {
   readonly readBarrier?: (sound: () => Promise<void>) => Promise<void>;
 }
 
-export const SOUND: Planted = {};
+export const NO_BUGS: PlantedBugs = {};

@@ -6,7 +6,7 @@ import type { SimulatedProcess } from "./process-host.js";
 import type { SeededRandom } from "./random.js";
 
 /** How slow the disk of a host is now. */
-export interface DiskPace {
+export interface DiskLatency {
   /** Of a sync; at random up to three times this. */
   syncMs: number;
 }
@@ -27,7 +27,7 @@ export interface ProcessDisk extends Disk {
 export function processDisk(
   disk: MemoryDisk,
   process: SimulatedProcess,
-  pace: DiskPace,
+  pace: DiskLatency,
   random: SeededRandom,
   onPowerLoss: () => void,
 ): ProcessDisk {

@@ -3,7 +3,7 @@ import type { Message } from "../../src/api/generated/raftpb/raft.js";
 import { MessageType } from "../../src/api/generated/raftpb/raft.js";
 import type { Trace } from "./trace.js";
 
-export interface Breach {
+export interface InvariantViolation {
   readonly rule: string;
   readonly text: string;
 }
@@ -26,7 +26,7 @@ export class Rules {
   readonly #leaders = new Map<number, string>();
   readonly #log = new Map<number, GlobalEntry>();
   readonly #states = new Map<number, { readonly hash: number; readonly by: string }>();
-  #breach: Breach | undefined;
+  #breach: InvariantViolation | undefined;
   /** Greatest index that anybody has applied. */
   highest = 0;
 
@@ -34,7 +34,7 @@ export class Rules {
     this.#trace = trace;
   }
 
-  get breach(): Breach | undefined {
+  get breach(): InvariantViolation | undefined {
     return this.#breach;
   }
 

@@ -4,17 +4,17 @@ import { versionedObjectModel } from "../linearizability/versioned-object-model.
 import type { Action } from "./actions.js";
 import { describeAction } from "./actions.js";
 import { Cluster } from "./cluster.js";
-import { inflict } from "./faults.js";
-import { CALM } from "./network.js";
+import { injectFault } from "./faults.js";
+import { HEALTHY_NETWORK } from "./network.js";
 import type { Plan } from "./plan.js";
-import { type Planted, SOUND } from "./planted.js";
+import { NO_BUGS, type PlantedBugs } from "./planted.js";
 import { guardRealTime } from "./real-time.js";
-import type { Breach } from "./rules.js";
+import type { InvariantViolation } from "./rules.js";
 import { World } from "./world.js";
 
 export interface Outcome {
   readonly seed: number;
-  readonly breach: Breach | undefined;
+  readonly breach: InvariantViolation | undefined;
   /** Equal for runs that went alike in everything. */
   readonly hash: string;
   readonly trace: readonly string[];
@@ -39,7 +39,7 @@ const LAST_WRITE_MS = 10_000;
 const LAST_KEY = "last";
 
 /** Not two at once in one process. */
-export async function simulate(plan: Plan, planted: Planted = SOUND): Promise<Outcome> {
+export async function simulate(plan: Plan, planted: PlantedBugs = NO_BUGS): Promise<Outcome> {
   const world = new World(plan, planted);
   const giveBack = guardRealTime(world.time, (text) => world.rules.broken("time is injected", text));
   try {
@@ -79,7 +79,7 @@ async function run(world: World, plan: Plan): Promise<void> {
 
   trace.note("story", "trouble ends");
   network.mend();
-  network.weather = CALM;
+  network.weather = HEALTHY_NETWORK;
   cluster.heal();
   const healed = time.now;
   const isWhole = await time.run(
@@ -96,7 +96,7 @@ async function run(world: World, plan: Plan): Promise<void> {
 function act(cluster: Cluster, action: Action): void {
   if (action.kind !== "client") {
     cluster.trace.note("fault", describeAction(action));
-    inflict(cluster, action);
+    injectFault(cluster, action);
     return;
   }
   const managers = cluster.managers();

@@ -7,7 +7,7 @@ import type { Proposal } from "../../src/store/proposer.js";
 import type { Store } from "../../src/store/store.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
 import { type ManagerStart, startManager } from "./manager.js";
-import { type DiskPace, type ProcessDisk, processDisk } from "./process-disk.js";
+import { type DiskLatency, type ProcessDisk, processDisk } from "./process-disk.js";
 import type { ProcessHost, SimulatedProcess } from "./process-host.js";
 import { SeededRandom } from "./random.js";
 import type { WatchedMachine } from "./watched-machine.js";
@@ -52,7 +52,7 @@ export class SimulatedHost {
   manager: Manager | undefined;
   readonly #world: World;
   readonly #random: SeededRandom;
-  readonly #pace: DiskPace = { syncMs: USUAL_SYNC_MS };
+  readonly #pace: DiskLatency = { syncMs: USUAL_SYNC_MS };
   #processDisk: ProcessDisk | undefined;
   #whenPowerFails: (() => void) | undefined;
   #fatalMessage: MessageType | undefined;

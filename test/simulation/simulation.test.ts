@@ -5,8 +5,8 @@
 import test from "ava";
 import { rounds } from "../soak.js";
 import { DEFAULT_OPTIONS, planOf } from "./plan.js";
+import { simulateAndReport } from "./report.js";
 import { type Outcome, simulate } from "./simulate.js";
-import { simulateAndTell } from "./tell.js";
 
 const SEEDS = rounds(30, 300);
 const SEEDS_OF_A_TEST = 15;
@@ -17,7 +17,7 @@ for (let first = 1; first <= SEEDS; first += SEEDS_OF_A_TEST) {
   const last = first + SEEDS_OF_A_TEST - 1;
   test.serial(`seeds ${first} to ${last}: the managers keep their promises`, async (t) => {
     for (let seed = first; seed <= last; seed++) {
-      const { outcome, text } = await simulateAndTell(seed, {}, `npm run sim -- --seed ${seed}`);
+      const { outcome, text } = await simulateAndReport(seed, {}, `npm run sim -- --seed ${seed}`);
       if (outcome.breach) return t.fail(text);
       outcomes.push(outcome);
       t.true(outcome.entries > 0);

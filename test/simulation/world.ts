@@ -5,7 +5,7 @@ import { Clients } from "./clients.js";
 import type { ManagerContext } from "./manager.js";
 import { Network } from "./network.js";
 import type { Plan } from "./plan.js";
-import type { Planted } from "./planted.js";
+import type { PlantedBugs } from "./planted.js";
 import { ProcessHost } from "./process-host.js";
 import { Rules } from "./rules.js";
 import type { Manager } from "./simulated-host.js";
@@ -29,7 +29,7 @@ export class World {
 
   constructor(
     plan: Pick<Plan, "seed" | "settings" | "hasTies">,
-    readonly planted: Planted,
+    readonly planted: PlantedBugs,
     time = new VirtualTime(),
   ) {
     this.time = time;

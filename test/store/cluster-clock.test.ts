@@ -1,5 +1,5 @@
 import test from "ava";
-import { ClusterClock } from "../../src/store/cluster-clock.js";
+import { ClusterClock } from "../../src/store/clock.js";
 import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "../manager/manual-clock.js";

@@ -4,10 +4,10 @@ import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { InternalRaftRequest, Snapshot } from "../../src/api/generated/docker/swarmkit/v1/raft.js";
 import type { Change } from "../../src/store/change.js";
 import { EntryCodec } from "../../src/store/encoding/entry-codec.js";
+import { GenerationalCache } from "../../src/store/encoding/generational-cache.js";
 import { MessageReader } from "../../src/store/encoding/message-reader.js";
 import { MessageWriter } from "../../src/store/encoding/message-writer.js";
 import { readObject, WIRE_KINDS, writeObject } from "../../src/store/encoding/object-kinds.js";
-import { Recent } from "../../src/store/encoding/recent.js";
 import { SharedMessages } from "../../src/store/encoding/shared-messages.js";
 import { readSnapshotPart, writeSnapshot } from "../../src/store/encoding/snapshot-part.js";
 import { KINDS, type Kind } from "../../src/store/tables.js";
@@ -82,7 +82,7 @@ test("messages of different types with the same bytes stay different", (t) => {
 });
 
 test("the cache keeps recently used values within its capacity", (t) => {
-  const recent = new Recent<number, number>(10);
+  const recent = new GenerationalCache<number, number>(10);
   for (let i = 0; i < 1000; i++) {
     recent.set(i, i);
     t.is(recent.get(i), i);

@@ -14,7 +14,7 @@ export interface LocalTasksOptions {
   readonly logsOf: (task: Task) => TaskLogs;
 }
 
-export interface LogRequest {
+export interface LocalLogRequest {
   readonly taskIds: readonly string[];
   readonly options: LogSubscriptionOptions | undefined;
   readonly signal: AbortSignal;
@@ -45,7 +45,7 @@ export class LocalTasks {
   }
 
   /** Sends the output of tasks. Resolves when all was sent, or when the signal is aborted. */
-  async readLogs({ taskIds, options, signal, send }: LogRequest): Promise<void> {
+  async readLogs({ taskIds, options, signal, send }: LocalLogRequest): Promise<void> {
     const publisher = { send, close: async () => {}, cancel: () => {} };
     const selector = { serviceIds: [], nodeIds: [], taskIds };
     const subscription = new LogSubscription(

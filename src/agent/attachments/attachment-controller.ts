@@ -4,6 +4,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { SingleFlight } from "../concurrency.js";
 import {
   type StartedTask,
   type TaskController,
@@ -15,7 +16,6 @@ import type { ContainerFiles } from "../runtime/docker/container-files.js";
 import type { EngineContainers } from "../runtime/docker/engine-containers.js";
 import { isStatus } from "../runtime/docker/engine-error.js";
 import type { ContainerDetails } from "../runtime/docker/engine-types.js";
-import { SharedWait } from "../runtime/shared-wait.js";
 import type { Clock } from "../worker/clock.js";
 
 export interface AttachmentDependencies {
@@ -43,7 +43,7 @@ export class AttachmentController implements TaskController {
   #attachedAtMs = 0;
   /** Whether the container has its networks, or had them when an earlier agent ended. */
   #isHeld: boolean;
-  readonly #exit = new SharedWait(() => this.#awaitEnd());
+  readonly #exit = new SingleFlight(() => this.#awaitEnd());
 
   constructor(
     readonly task: Task,

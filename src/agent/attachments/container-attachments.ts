@@ -10,9 +10,8 @@ import type { PublishedPort } from "../network/local-task.js";
 import { TaskError } from "../runtime/contract.js";
 import type { EngineContainers } from "../runtime/docker/engine-containers.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
-import { backOffMs } from "../worker/back-off.js";
-import type { Clock } from "../worker/clock.js";
-import type { TaskNetwork } from "../worker/task-network.js";
+import { backOffMs, type Clock } from "../worker/clock.js";
+import type { TaskNetwork } from "../worker/sandbox-lifecycle.js";
 import {
   type AttachedContainer,
   AttachmentRequestError,

@@ -3,15 +3,15 @@ import type { Log } from "../../api/log/log.js";
 import { RCODE } from "./constants.js";
 import type { Query } from "./query.js";
 import type { Upstream } from "./resolv-conf.js";
-import type { Transport } from "./resolver.js";
+import type { DnsTransport } from "./resolver.js";
 import { emptyResponse, truncatedResponse } from "./response.js";
-import type { Exchange, NoAnswer } from "./upstream-exchange.js";
+import type { NoAnswer, UpstreamExchange } from "./upstream-exchange.js";
 import { answerForClient, type UpstreamAnswer } from "./upstream-message.js";
 
 export interface ForwarderOptions {
   /** Returns the current upstream servers. */
   readonly servers: () => readonly Upstream[];
-  readonly exchange: Exchange;
+  readonly exchange: UpstreamExchange;
   /** The timeout for one server; 1,500 by default, because three servers must fit into the five seconds after which clients ask again. */
   readonly timeoutMs?: number;
   /** The limit on pending queries of one sandbox; by default a quarter of the node's limit, so that one task cannot starve the others. */
@@ -46,7 +46,12 @@ export class Forwarder {
    * @param own the sandbox's own servers, which are asked instead of the host's; none when empty
    * @returns the answer for the client, SERVFAIL where there is none
    */
-  async forward(query: Query, transport: Transport, sandbox: string, own: readonly Upstream[] = []): Promise<Buffer> {
+  async forward(
+    query: Query,
+    transport: DnsTransport,
+    sandbox: string,
+    own: readonly Upstream[] = [],
+  ): Promise<Buffer> {
     const waiting = this.#perSandbox.get(sandbox) ?? 0;
     if (waiting >= this.#options.maxPerSandbox || this.stats.outstanding >= this.#options.maxPerNode) {
       this.stats.overLimit++;
@@ -71,7 +76,7 @@ export class Forwarder {
   }
 
   /** Asks the servers in turn. After one that fails or refuses comes the next; when all do, the last answer counts. */
-  async #ask(query: Query, transport: Transport, servers: readonly Upstream[]): Promise<Buffer> {
+  async #ask(query: Query, transport: DnsTransport, servers: readonly Upstream[]): Promise<Buffer> {
     let last: UpstreamAnswer | undefined;
     for (const server of servers) {
       const result = await this.#try(query, server, transport);
@@ -88,7 +93,7 @@ export class Forwarder {
     return tooLong ? truncatedResponse(query) : answerForClient(last, query);
   }
 
-  async #try(query: Query, server: Upstream, transport: Transport): Promise<UpstreamAnswer | NoAnswer> {
+  async #try(query: Query, server: Upstream, transport: DnsTransport): Promise<UpstreamAnswer | NoAnswer> {
     try {
       return await this.#options.exchange(query, server, transport, this.#options.timeoutMs);
     } catch (error) {

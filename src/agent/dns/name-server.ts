@@ -11,11 +11,11 @@ import { Forwarder, type ForwarderStats } from "./forwarder.js";
 import { nameKey } from "./name.js";
 import type { Query } from "./query.js";
 import { ResolvConfFile, upstreamsAt } from "./resolv-conf.js";
-import { decide, type Transport } from "./resolver.js";
-import type { Random } from "./response.js";
+import { type DnsTransport, decide } from "./resolver.js";
+import type { RandomIndex } from "./response.js";
 import { SandboxListener } from "./sandbox-listener.js";
 import { SandboxNames, type SandboxNetwork, type SandboxTask } from "./sandbox-names.js";
-import { type Exchange, exchange } from "./upstream-exchange.js";
+import { exchange, type UpstreamExchange } from "./upstream-exchange.js";
 import { ZoneTable } from "./zone-table.js";
 
 export interface NamedSandbox {
@@ -38,10 +38,10 @@ export interface NameServerOptions {
   /** The path of the host's own resolver settings. */
   readonly resolvConfPath?: string;
   readonly log: Log;
-  readonly random?: Random;
+  readonly random?: RandomIndex;
   /** Returns monotonic time in milliseconds. */
   readonly now?: () => number;
-  readonly exchange?: Exchange;
+  readonly exchange?: UpstreamExchange;
   readonly upstreamTimeoutMs?: number;
   /** The limit on TCP connections of one sandbox; 64 by default, because TCP is only the fallback and each connection costs the agent a descriptor. */
   readonly maxTcpConnections?: number;
@@ -174,7 +174,7 @@ export class NameServer {
 
   #answer(
     bytes: Buffer,
-    transport: Transport,
+    transport: DnsTransport,
     names: SandboxNames,
     forward: (query: Query) => Promise<Buffer>,
   ): Buffer | Promise<Buffer> | undefined {

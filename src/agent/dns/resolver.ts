@@ -2,20 +2,25 @@
 import { MAX_MESSAGE_BYTES, RCODE } from "./constants.js";
 import { DnsFormatError } from "./format-error.js";
 import { isBadQuery, type Query, readQuery } from "./query.js";
-import { addressResponse, emptyResponse, pointerResponse, type Random } from "./response.js";
+import { addressResponse, emptyResponse, pointerResponse, type RandomIndex } from "./response.js";
 import type { SandboxNames } from "./sandbox-names.js";
 
-export type Transport = "udp" | "tcp";
+export type DnsTransport = "udp" | "tcp";
 
-export type Decision =
+export type QueryDecision =
   | { readonly kind: "answer"; readonly response: Buffer }
   | { readonly kind: "refuse"; readonly response: Buffer }
   | { readonly kind: "forward"; readonly query: Query }
   | { readonly kind: "ignore" };
 
-const IGNORE: Decision = { kind: "ignore" };
+const IGNORE: QueryDecision = { kind: "ignore" };
 
-export function decide(bytes: Buffer, transport: Transport, names: SandboxNames, random: Random): Decision {
+export function decide(
+  bytes: Buffer,
+  transport: DnsTransport,
+  names: SandboxNames,
+  random: RandomIndex,
+): QueryDecision {
   const query = readQuery(bytes);
   if (isBadQuery(query)) {
     return query.rcode === undefined ? IGNORE : { kind: "refuse", response: emptyResponse(query, query.rcode) };

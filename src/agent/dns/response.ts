@@ -26,10 +26,10 @@ import type { RecordSet } from "./record-set.js";
 export const OWN_UDP_BYTES = 1232;
 
 /** Draws a random number. @returns an integer of 0 … below - 1 */
-export type Random = (below: number) => number;
+export type RandomIndex = (below: number) => number;
 
 /** Answers with the addresses in random order, as many as fit into `limitBytes`. */
-export function addressResponse(query: Query, records: RecordSet, limitBytes: number, random: Random): Buffer {
+export function addressResponse(query: Query, records: RecordSet, limitBytes: number, random: RandomIndex): Buffer {
   const total = records.addresses.length;
   const room = limitBytes - query.questionEnd - (query.edns ? EMPTY_OPT_BYTES : 0);
   const { recordBytes } = records;
@@ -109,7 +109,7 @@ function begin(
 let positions = new Uint32Array(64);
 
 /** Returns the first `count` numbers of a random order of 0 … total - 1; valid until the next call. */
-function shuffled(total: number, count: number, random: Random): Uint32Array {
+function shuffled(total: number, count: number, random: RandomIndex): Uint32Array {
   if (positions.length < total) positions = new Uint32Array(total * 2);
   for (let index = 0; index < total; index++) positions[index] = index;
   for (let index = 0; index < count; index++) {

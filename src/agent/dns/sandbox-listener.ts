@@ -3,14 +3,14 @@ import type { Socket as UdpSocket } from "node:dgram";
 import { closeSync, openSync } from "node:fs";
 import type { Server, Socket as TcpSocket } from "node:net";
 import { listenTcp, openUdpSocket } from "../../../netns/index.js";
-import { DNS_PORT, RESOLVER_ADDRESS } from "./port.js";
-import type { Transport } from "./resolver.js";
+import { DNS_PORT, RESOLVER_ADDRESS } from "./constants.js";
+import type { DnsTransport } from "./resolver.js";
 import { serveTcpConnection } from "./tcp-connection.js";
 
 export interface SandboxListenerOptions {
   readonly namespacePath: string;
   /** Answers a query. Never rejects. @returns the answer; undefined for a packet that gets none */
-  readonly answer: (query: Buffer, transport: Transport) => Buffer | Promise<Buffer> | undefined;
+  readonly answer: (query: Buffer, transport: DnsTransport) => Buffer | Promise<Buffer> | undefined;
   readonly maxTcpConnections: number;
   readonly tcpIdleTimeoutMs: number;
   readonly maxOutstandingPerConnection: number;

@@ -7,7 +7,7 @@ import dgram from "node:dgram";
 import net from "node:net";
 import type { Query } from "./query.js";
 import type { Upstream } from "./resolv-conf.js";
-import type { Transport } from "./resolver.js";
+import type { DnsTransport } from "./resolver.js";
 import { FrameReader, frame } from "./tcp-framing.js";
 import { readUpstreamAnswer, type UpstreamAnswer, upstreamQuery } from "./upstream-message.js";
 
@@ -18,14 +18,14 @@ export interface NoAnswer {
 }
 
 /** Asks `server` once, and gives up after `timeoutMs`. */
-export type Exchange = (
+export type UpstreamExchange = (
   query: Query,
   server: Upstream,
-  transport: Transport,
+  transport: DnsTransport,
   timeoutMs: number,
 ) => Promise<UpstreamAnswer | NoAnswer>;
 
-export const exchange: Exchange = (query, server, transport, timeoutMs) => {
+export const exchange: UpstreamExchange = (query, server, transport, timeoutMs) => {
   const id = randomInt(0x10000);
   const message = upstreamQuery(query, id);
   const accept = (bytes: Buffer) => readUpstreamAnswer(bytes, query, id);

@@ -2,11 +2,37 @@
  * Runs a task's health checks one at a time, and derives its health by Docker's rules. It reports once when the task first becomes healthy, and once when it
  * becomes unhealthy, which ends the checks.
  */
-import type { HealthMonitor } from "../runtime/contract.js";
+import type { HealthMonitor, HealthOptions, TaskController } from "../runtime/contract.js";
 import type { Clock } from "../worker/clock.js";
 import type { HealthTimes } from "./health-spec.js";
-import { afterCheck, type HealthState, pauseMs } from "./health-state.js";
 import { type CheckResult, notYetText, unhealthyText } from "./health-text.js";
+
+/** The health of a task, with the number of consecutive failed checks. */
+export type HealthState =
+  /** The task has not been healthy yet. */
+  | { readonly phase: "starting"; readonly failures: number }
+  /** The task has been healthy; `failures` counts the checks that have failed in a row since. */
+  | { readonly phase: "healthy"; readonly failures: number }
+  /** The task stays unhealthy: it is stopped. */
+  | { readonly phase: "unhealthy"; readonly failures: number };
+
+/** Returns the state after a check. @param beganMs when the check began, counted from the task's start */
+export function afterCheck(
+  { phase, failures }: HealthState,
+  { retries, startPeriodMs }: HealthTimes,
+  isGood: boolean,
+  beganMs: number,
+): HealthState {
+  if (phase === "unhealthy") return { phase, failures };
+  if (isGood) return { phase: "healthy", failures: 0 };
+  if (phase === "starting" && beganMs < startPeriodMs) return { phase, failures };
+  return { phase: failures + 1 >= retries ? "unhealthy" : phase, failures: failures + 1 };
+}
+
+/** Returns how long to wait before the next check. @param nowMs counted from the task's start */
+export function pauseMs({ phase }: HealthState, times: HealthTimes, nowMs: number): number {
+  return phase === "starting" && nowMs < times.startPeriodMs ? times.startIntervalMs : times.intervalMs;
+}
 
 /** The health check of a task, for runtimes whose engine does not run checks itself. */
 export interface HealthCheck {
@@ -100,3 +126,37 @@ export class HealthWatch implements HealthMonitor {
 
 /** The status of a check that could not be run; a shell uses it for a command that exists but is not executable. */
 const CANNOT_RUN = 126;
+
+/** Owns the health monitor of one task, from the task's start or adoption until its end. */
+export class TaskHealth {
+  readonly #clock: Clock;
+  readonly #onNotYet: (reason: string) => void;
+  #watch: HealthMonitor | undefined;
+
+  /** Creates the tracker. `onNotYet` is called with the reason after each failed check of a task that has never been healthy. */
+  constructor(clock: Clock, onNotYet: (reason: string) => void) {
+    this.#clock = clock;
+    this.#onNotYet = onNotYet;
+  }
+
+  /** Whether checks are running, for a task that this agent started or adopted. */
+  get isWatched(): boolean {
+    return this.#watch !== undefined;
+  }
+
+  /**
+   * Starts the checks, unless they are running already.
+   * @param phase the phase of a task that is not watched yet
+   * @returns undefined for a task without checks
+   */
+  watch(controller: TaskController, phase: HealthOptions["phase"]): HealthMonitor | undefined {
+    this.#watch ??= controller.health?.({ clock: this.#clock, phase, onNotYet: this.#onNotYet });
+    return this.#watch;
+  }
+
+  /** Stops the checks. */
+  end(): void {
+    this.#watch?.stop();
+    this.#watch = undefined;
+  }
+}

@@ -7,7 +7,7 @@ import type {
   RowUpdate,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { ClusterView, Endpoint, EndpointDirectory } from "../cluster-view.js";
-import { AgentRelayMachine, type RelayIdentity, type RelayOutput } from "./relay-machine.js";
+import { AgentRelayMachine, type AgentRelayOutput, type RelayIdentity } from "./agent-relay-machine.js";
 
 /** An open link to a manager, as the directory uses it. */
 export interface RelayLink {
@@ -109,7 +109,7 @@ export class RelayDirectory implements EndpointDirectory {
     this.#link = undefined;
   }
 
-  #perform(output: RelayOutput): void {
+  #perform(output: AgentRelayOutput): void {
     for (const message of output.send) this.#link?.send(message);
     for (const update of output.updates) this.#notify(update);
     for (const row of output.acknowledged) {

@@ -1,6 +1,10 @@
 /** Provides the logs of tasks whose output is in files, with one source for each output stream. */
-import { LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { FileSource } from "./file-source.js";
+import { type LogMessage, LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { MergeLane } from "../../api/logs/ordered-merge.js";
+import { timestampOfNanos } from "../../api/time.js";
+import type { OutputFile } from "./output-file.js";
+import { type OutputLine, OutputReader, type ReadFrom } from "./output-reader.js";
 import type { OutputRecorder } from "./output-recorder.js";
 import { splitTail } from "./tail-split.js";
 import type { LogRequest, LogSource, TaskLogs } from "./task-logs.js";
@@ -13,7 +17,7 @@ export class FileLogs implements TaskLogs {
   }
 
   poll(): Promise<void> {
-    return this.#outputs.look();
+    return this.#outputs.resync();
   }
 
   knows(taskId: string): boolean {
@@ -40,5 +44,99 @@ export class FileLogs implements TaskLogs {
           wake,
         }),
     );
+  }
+}
+
+export interface FileSourceOptions {
+  readonly task: Task;
+  readonly nodeId: string;
+  readonly stream: LogStream;
+  /** Returns the output file; undefined while there is none. */
+  readonly file: () => OutputFile | undefined;
+  readonly lane: MergeLane<LogMessage>;
+  readonly from: () => Promise<ReadFrom>;
+  readonly follow: boolean;
+  /** Called when the file has grown. */
+  readonly wake: () => void;
+}
+
+/** Reads one output stream of one task from its file. */
+export class FileSource implements LogSource {
+  readonly #options: FileSourceOptions;
+  #reader: OutputReader | undefined;
+  #unsubscribe: () => void = () => {};
+  /** The offset to stop at when the reader does not follow: output that is written later is not waited for. */
+  #untilOffset: number | undefined;
+  /** Whether the task has ended; its last bytes may not have been noticed yet. */
+  #isTaskOver = false;
+  #hasFinalSize = false;
+
+  constructor(options: FileSourceOptions) {
+    this.#options = options;
+  }
+
+  get taskId(): string {
+    return this.#options.task.id;
+  }
+
+  get isClosed(): boolean {
+    return this.#options.lane.isClosed;
+  }
+
+  taskIsOver(): void {
+    this.#isTaskOver = true;
+  }
+
+  async fill(): Promise<void> {
+    const { lane, follow } = this.#options;
+    if (lane.isFilled || lane.isClosed) return;
+    const reader = await this.#open();
+    if (!reader) {
+      if (!follow || this.#isTaskOver) lane.close();
+      else lane.rest();
+      return;
+    }
+    if (this.#isTaskOver && !this.#hasFinalSize) {
+      this.#hasFinalSize = true;
+      await reader.refresh();
+    }
+    while (reader.hasMore(this.#untilOffset)) {
+      const lines = await reader.next(this.#untilOffset);
+      if (lines.length > 0) return lane.offer(lines.map((line) => this.#message(line)));
+    }
+    if (follow && !this.#isTaskOver) return lane.rest();
+    const rest = await reader.rest();
+    if (rest) lane.offer([this.#message(rest)]);
+    lane.close();
+  }
+
+  takeLost(): number {
+    const lost = this.#reader?.lostBytes ?? 0;
+    if (this.#reader) this.#reader.lostBytes = 0;
+    return lost;
+  }
+
+  async close(): Promise<void> {
+    this.#unsubscribe();
+    const reader = this.#reader;
+    this.#reader = undefined;
+    await reader?.close();
+  }
+
+  async #open(): Promise<OutputReader | undefined> {
+    if (this.#reader) return this.#reader;
+    const { file, from, follow, wake } = this.#options;
+    const output = file();
+    this.#reader = output && (await OutputReader.open(output, await from()));
+    if (!output || !this.#reader) return undefined;
+    if (follow) this.#unsubscribe = output.onGrowth(wake);
+    else this.#untilOffset = output.sizeBytes;
+    return this.#reader;
+  }
+
+  #message({ data, nanos }: OutputLine): LogMessage {
+    const { task, nodeId, stream } = this.#options;
+    const context = { serviceId: task.serviceId, nodeId, taskId: task.id };
+    return { context, timestamp: timestampOfNanos(nanos), stream, data, attrs: [] };
   }
 }

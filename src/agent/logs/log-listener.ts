@@ -1,12 +1,10 @@
 /** Listens for log subscriptions at the manager that the node has its session with, and serves those that concern this node. */
 
-import type { Client, ServiceError } from "@grpc/grpc-js";
-import { status } from "@grpc/grpc-js";
+import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { LogBrokerService, type SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../api/log/log.js";
-import { backOffMs } from "../worker/back-off.js";
-import type { Clock } from "../worker/clock.js";
+import { backOffMs, type Clock } from "../worker/clock.js";
 import { openPublisher } from "./log-publisher.js";
 import { LogSubscription } from "./log-subscription.js";
 import type { TaskLogs } from "./task-logs.js";

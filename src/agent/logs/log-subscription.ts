@@ -7,14 +7,13 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { compareTimes, nanosOf } from "../../api/logs/log-time.js";
-import { notice, outputStreams } from "../../api/logs/notice.js";
+import { linesOfTail, notice, outputStreams, TAIL_ALL } from "../../api/logs/log-protocol.js";
 import { OrderedMerge } from "../../api/logs/ordered-merge.js";
-import { linesOfTail, TAIL_ALL } from "../../api/logs/tail.js";
+import { compareTimes, nanosOf } from "../../api/time.js";
 import type { LogPublisher } from "./log-publisher.js";
 import type { LogSource, TaskLogs } from "./task-logs.js";
 
-export interface LogSubscriptionOptionsHere {
+export interface LogSubscriptionDependencies {
   readonly nodeId: string;
   /** Returns the tasks of this node, with the status that it gives them. */
   readonly tasks: () => readonly Task[];
@@ -31,7 +30,7 @@ const ALL: LogSubscriptionOptions = { streams: [], follow: false, tail: TAIL_ALL
 const NOTHING: LogSelector = { serviceIds: [], nodeIds: [], taskIds: [] };
 
 export class LogSubscription {
-  readonly #deps: LogSubscriptionOptionsHere;
+  readonly #deps: LogSubscriptionDependencies;
   readonly #selector: LogSelector;
   readonly #options: LogSubscriptionOptions;
   readonly #merge = new OrderedMerge<LogMessage>((a, b) => compareTimes(a.timestamp, b.timestamp));
@@ -40,7 +39,7 @@ export class LogSubscription {
   #isWoken = false;
   #resolveSleep: () => void = () => {};
 
-  constructor({ selector, options }: SubscriptionMessage, dependencies: LogSubscriptionOptionsHere) {
+  constructor({ selector, options }: SubscriptionMessage, dependencies: LogSubscriptionDependencies) {
     this.#deps = dependencies;
     this.#selector = selector ?? NOTHING;
     this.#options = options ?? ALL;

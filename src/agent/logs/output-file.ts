@@ -5,7 +5,7 @@ import { appendFile, mkdir, open, readFile, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Log } from "../../api/log/log.js";
 import { replaceStateFile } from "../state-file.js";
-import { decodeMarks, encodeMarks, MARK_BYTES, type Mark, thinMarks } from "./time-marks.js";
+import { compactMarks, decodeMarks, encodeMarks, MARK_BYTES, type TimeMark } from "./time-marks.js";
 
 /** The delay that batches new marks into one append. A crash meanwhile costs only the precision of a second's timestamps. */
 const WRITE_DELAY_MS = 1000;
@@ -23,9 +23,9 @@ export class OutputFile {
   readonly #log: Log;
   readonly #listeners = new Set<() => void>();
   /** The newest marks, in their order. */
-  #recent: Mark[] = [];
+  #recent: TimeMark[] = [];
   #recentFrom = 0;
-  #unwritten: Mark[] = [];
+  #unwritten: TimeMark[] = [];
   #written = 0;
   #isLoaded = false;
   #hasWarned = false;
@@ -58,7 +58,7 @@ export class OutputFile {
    * Polls the file's size and modification time, and adds a mark if it has grown. Errors are logged: what is not marked now is marked by the next check.
    * @returns whether the file has grown
    */
-  async look(): Promise<boolean> {
+  async refresh(): Promise<boolean> {
     const before = this.#sizeBytes;
     await this.#serialize(async () => {
       // A synchronous call takes some microseconds on a local disk; through the thread pool it takes many times that, and there
@@ -90,10 +90,10 @@ export class OutputFile {
    * the next agent gives the same times.
    * @throws Error of the file system
    */
-  async marks(from: number): Promise<readonly Mark[]> {
+  async marks(from: number): Promise<readonly TimeMark[]> {
     if (this.#unwritten.length > 0) await this.#serialize(() => this.#write());
     if (from >= this.#recentFrom) return this.#recent;
-    let marks: readonly Mark[] = [];
+    let marks: readonly TimeMark[] = [];
     await this.#serialize(async () => {
       marks = await this.#read();
     });
@@ -126,7 +126,7 @@ export class OutputFile {
     this.#isLoaded = true;
     const handle = await open(this.#marksPath).catch(unlessMissing);
     if (!handle) return;
-    let marks: readonly Mark[];
+    let marks: readonly TimeMark[];
     try {
       const { size } = await handle.stat();
       const length = Math.min(size, (MAX_RECENT + 1) * MARK_BYTES);
@@ -142,7 +142,7 @@ export class OutputFile {
     this.#setRecent(marks, this.#written <= marks.length);
   }
 
-  async #read(): Promise<Mark[]> {
+  async #read(): Promise<TimeMark[]> {
     const bytes = await readFile(this.#marksPath).catch(unlessMissing);
     if (!bytes) return [];
     const marks = decodeMarks(bytes);
@@ -167,7 +167,7 @@ export class OutputFile {
   }
 
   /** Replaces the marks in memory. @param isAll whether there are no earlier marks */
-  #setRecent(marks: readonly Mark[], isAll: boolean): void {
+  #setRecent(marks: readonly TimeMark[], isAll: boolean): void {
     // A mark covers what follows the mark before it, so the first one can be used only where that one is known.
     const count = Math.min(MAX_RECENT, isAll ? marks.length : marks.length - 1);
     this.#recent = marks.slice(marks.length - count);
@@ -202,9 +202,14 @@ export class OutputFile {
   }
 
   async #compact(): Promise<void> {
-    const marks = thinMarks(await this.#read(), this.keptFrom, MAX_MARKS / 2);
+    const marks = compactMarks(await this.#read(), this.keptFrom, MAX_MARKS / 2);
     await replaceStateFile(this.#marksPath, encodeMarks(marks));
     this.#written = marks.length;
+  }
+
+  /** @deprecated Use {@link refresh}. */
+  look(): Promise<boolean> {
+    return this.refresh();
   }
 }
 

@@ -3,7 +3,7 @@
  */
 import { type FileHandle, open } from "node:fs/promises";
 import type { OutputFile } from "./output-file.js";
-import { type Mark, offsetSince, timeOf } from "./time-marks.js";
+import { offsetSince, type TimeMark, timeOf } from "./time-marks.js";
 
 /** The length at which lines are split, as in Docker's logs. A piece that does not end in a line break continues in the next one. */
 export const MAX_LINE_BYTES = 16 * 1024;
@@ -31,7 +31,7 @@ export class OutputReader {
   readonly #handle: FileHandle;
   #sinceNanos = 0n;
   /** The marks that were last read from disk. */
-  #marks: readonly Mark[] = [];
+  #marks: readonly TimeMark[] = [];
   /** The part of an incomplete line that has been read already; it ends at the position. */
   #partialLine: Buffer = Buffer.alloc(0);
   #position = 0;
@@ -54,7 +54,7 @@ export class OutputReader {
     if (!handle) return undefined;
     const reader = new OutputReader(file, handle);
     try {
-      await reader.look();
+      await reader.refresh();
       await reader.#seek(from);
     } catch (error) {
       await handle.close();
@@ -64,7 +64,7 @@ export class OutputReader {
   }
 
   /** Refreshes the file's size through the open descriptor, which also works after the file was unlinked. */
-  async look(): Promise<void> {
+  async refresh(): Promise<void> {
     await this.#file.seen(await this.#handle.stat({ bigint: true }));
   }
 
@@ -107,7 +107,7 @@ export class OutputReader {
     await this.#handle.close();
   }
 
-  async #marksFor(start: number, end: number): Promise<readonly Mark[]> {
+  async #marksFor(start: number, end: number): Promise<readonly TimeMark[]> {
     if (start >= this.#file.recentFrom) return await this.#file.marks(start);
     if ((this.#marks.at(-1)?.offset ?? 0) < end) this.#marks = await this.#file.marks(start);
     return this.#marks;
@@ -192,5 +192,10 @@ export class OutputReader {
     const buffer = Buffer.alloc(length);
     const { bytesRead } = await this.#handle.read(buffer, 0, length, position);
     return buffer.subarray(0, bytesRead);
+  }
+
+  /** @deprecated Use {@link refresh}. */
+  look(): Promise<void> {
+    return this.refresh();
   }
 }

@@ -8,7 +8,7 @@ import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../../api/log/log.js";
 import { OutputFile } from "./output-file.js";
-import { LookPace, TaskWatch } from "./task-watch.js";
+import { AdaptivePollInterval, OutputWatcher } from "./output-watcher.js";
 
 export const STREAMS = ["stdout", "stderr"] as const;
 export type StreamName = (typeof STREAMS)[number];
@@ -30,13 +30,13 @@ const RESCAN_DEBOUNCE_MS = 20;
 
 interface TaskRecord {
   readonly files: Readonly<Record<StreamName, OutputFile>>;
-  readonly watch: TaskWatch;
+  readonly watch: OutputWatcher;
 }
 
 export class OutputRecorder {
   readonly #options: OutputRecorderOptions;
   readonly #records = new Map<string, TaskRecord>();
-  readonly #pollInterval = new LookPace();
+  readonly #pollInterval = new AdaptivePollInterval();
   #folderWatcher: FSWatcher | undefined;
   #listing: Promise<void> | undefined;
   #debounceTimer: NodeJS.Timeout | undefined;
@@ -70,7 +70,7 @@ export class OutputRecorder {
   }
 
   /** Rescans the folder for the output files of new tasks. */
-  async look(): Promise<void> {
+  async resync(): Promise<void> {
     // A listing that is in progress may have started too early.
     await this.#listing;
     await this.#list();
@@ -120,7 +120,7 @@ export class OutputRecorder {
   #listSoon(): void {
     this.#debounceTimer ??= setTimeout(() => {
       this.#debounceTimer = undefined;
-      void this.look();
+      void this.resync();
     }, RESCAN_DEBOUNCE_MS).unref();
   }
 
@@ -130,9 +130,9 @@ export class OutputRecorder {
     const fileOf = (stream: StreamName) =>
       new OutputFile(join(folder, id, stream), join(folder, id, MARKS_FOLDER, stream), keptBytes, log);
     const files = { stdout: fileOf("stdout"), stderr: fileOf("stderr") };
-    const watch = new TaskWatch({
+    const watch = new OutputWatcher({
       folder: join(folder, id),
-      look: async () => (await Promise.all(STREAMS.map((stream) => files[stream].look()))).some(Boolean),
+      look: async () => (await Promise.all(STREAMS.map((stream) => files[stream].refresh()))).some(Boolean),
       pace: this.#pollInterval,
       onBlind: (error) => this.#warnOnce(error),
     });
@@ -154,5 +154,10 @@ export class OutputRecorder {
       `the kernel does not tell of what tasks write, so times in logs are coarse: ${message}`,
       "warning",
     );
+  }
+
+  /** @deprecated Use {@link resync}. */
+  look(): Promise<void> {
+    return this.resync();
   }
 }

@@ -9,14 +9,14 @@
 
 export const MARK_BYTES = 16;
 
-export interface Mark {
+export interface TimeMark {
   /** The length of the file, in bytes. */
   readonly offset: number;
   /** The time of the last write before the mark, according to the file system. */
   readonly nanos: bigint;
 }
 
-export function encodeMarks(marks: readonly Mark[]): Buffer {
+export function encodeMarks(marks: readonly TimeMark[]): Buffer {
   const bytes = Buffer.allocUnsafe(marks.length * MARK_BYTES);
   marks.forEach(({ offset, nanos }, at) => {
     bytes.writeBigUInt64LE(BigInt(offset), at * MARK_BYTES);
@@ -26,8 +26,8 @@ export function encodeMarks(marks: readonly Mark[]): Buffer {
 }
 
 /** Decodes marks. Half a mark at the end, which a crash left, does not count; nor does what follows a mark that is out of order. */
-export function decodeMarks(bytes: Buffer): Mark[] {
-  const marks: Mark[] = [];
+export function decodeMarks(bytes: Buffer): TimeMark[] {
+  const marks: TimeMark[] = [];
   for (let at = 0; at + MARK_BYTES <= bytes.length; at += MARK_BYTES) {
     const mark = { offset: Number(bytes.readBigUInt64LE(at)), nanos: bytes.readBigUInt64LE(at + 8) };
     const before = marks.at(-1);
@@ -38,13 +38,13 @@ export function decodeMarks(bytes: Buffer): Mark[] {
 }
 
 /** Returns when the byte before `end` was written; 0 when there is no mark. */
-export function timeOf(marks: readonly Mark[], end: number): bigint {
+export function timeOf(marks: readonly TimeMark[], end: number): bigint {
   const at = firstAt(marks, ({ offset }) => offset >= end);
   return (marks[at] ?? marks.at(-1))?.nanos ?? 0n;
 }
 
 /** Returns an offset before which everything was written before the given time. */
-export function offsetSince(marks: readonly Mark[], nanos: bigint): number {
+export function offsetSince(marks: readonly TimeMark[], nanos: bigint): number {
   const at = firstAt(marks, (mark) => mark.nanos >= nanos);
   return marks[at - 1]?.offset ?? 0;
 }
@@ -53,7 +53,7 @@ export function offsetSince(marks: readonly Mark[], nanos: bigint): number {
  * Reduces the number of marks: those for dropped output are removed and, if needed, every second one of the older half.
  * @param from the offset where the kept output begins
  */
-export function thinMarks(marks: readonly Mark[], from: number, maxMarks: number): Mark[] {
+export function compactMarks(marks: readonly TimeMark[], from: number, maxMarks: number): TimeMark[] {
   const before = firstAt(marks, ({ offset }) => offset > from) - 1;
   const kept = marks.slice(Math.max(0, before));
   if (kept.length <= maxMarks) return kept;
@@ -62,7 +62,7 @@ export function thinMarks(marks: readonly Mark[], from: number, maxMarks: number
 }
 
 /** Returns the first index that fits, provided that all after it fit too; the length when none does. */
-function firstAt(marks: readonly Mark[], fits: (mark: Mark) => boolean): number {
+function firstAt(marks: readonly TimeMark[], fits: (mark: TimeMark) => boolean): number {
   let low = 0;
   let high = marks.length;
   while (low < high) {

@@ -11,24 +11,24 @@ import { bareAddress, withPrefixLength } from "../../model/address.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
-import type { TaskNetwork } from "../worker/task-network.js";
+import type { TaskNetwork } from "../worker/sandbox-lifecycle.js";
 import type { DataPlaneClient } from "./data-plane-client.js";
 import type { DataPlaneChange, DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
 import { ENCRYPTION } from "./encrypted-networks.js";
 import type { RowOwner } from "./endpoint-rows.js";
-import { ipv6Blocker } from "./ipv6-carriage.js";
+import { ipv6Blocker } from "./ipv6-support.js";
+import { JoinedNetworks } from "./joined-networks.js";
 import { type LocalTask, type PublishedPort, readTask } from "./local-task.js";
 import { NetworkCheckpoint } from "./network-checkpoint.js";
 import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-facts.js";
 import type { NetworkKey } from "./network-key-ring.js";
 import type { LocalNetworkState, StoredTask } from "./network-state-file.js";
-import { NodeNetworks } from "./node-networks.js";
+import { hostsFile, resolvConf } from "./resolver-files.js";
 import { RowPublisher } from "./row-publisher.js";
-import { hostsFile, resolvConf } from "./task-files.js";
 import { type SandboxSockets, untilListening, untilServed } from "./task-readiness.js";
 
 /** The resolver as the network uses it: it answers inside sandboxes. */
-export interface SandboxNames {
+export interface SandboxResolver {
   add(sandbox: {
     readonly task: LocalTask;
     readonly namespacePath: string;
@@ -43,7 +43,7 @@ export interface AgentNetworkOptions extends SandboxSockets {
   readonly dataPlane: DataPlaneClient;
   readonly facts: DataPlaneFacts;
   readonly directory: EndpointDirectory;
-  readonly names: SandboxNames;
+  readonly names: SandboxResolver;
   /** Returns the path of a sandbox's namespace file. */
   readonly namespacePath: (sandboxId: string) => string;
   /** Fills in the placeholders of a task. @throws TaskError */
@@ -65,7 +65,7 @@ const DRAIN_DEADLINE_MS = 5000;
 export class AgentNetwork implements TaskNetwork {
   readonly #options: AgentNetworkOptions;
   readonly #rows: RowPublisher;
-  readonly #networks: NodeNetworks;
+  readonly #networks: JoinedNetworks;
   readonly #checkpoint: NetworkCheckpoint;
   readonly #tasks = new Map<string, StoredTask>();
   #unsubscribe: () => void = () => {};
@@ -74,7 +74,7 @@ export class AgentNetwork implements TaskNetwork {
     const { directory, owner, now, stateDir, log } = options;
     this.#options = options;
     this.#rows = new RowPublisher(directory, owner, now);
-    this.#networks = new NodeNetworks({ directory, rows: this.#rows, change: (change) => this.#change(change) });
+    this.#networks = new JoinedNetworks({ directory, rows: this.#rows, change: (change) => this.#change(change) });
     this.#checkpoint = new NetworkCheckpoint(stateDir, () => this.#local, directory, log);
   }
 

@@ -5,8 +5,8 @@ import type { LocalTask } from "./local-task.js";
 import type { NetworkFacts } from "./network-facts.js";
 import type { NetworkKey } from "./network-key-ring.js";
 
-export type LoadBalancerChoice = "auto" | "ipvs" | "nftables";
-export type PacketFilterChoice = "auto" | "nftables" | "iptables-nft" | "iptables-legacy";
+export type LoadBalancerSetting = "auto" | "ipvs" | "nftables";
+export type PacketFilterSetting = "auto" | "nftables" | "iptables-nft" | "iptables-legacy";
 
 export interface DataPlaneOptions {
   readonly nodeId: string;
@@ -18,8 +18,8 @@ export interface DataPlaneOptions {
   /** The MTU of the link that carries VXLAN, in bytes. */
   readonly underlayMtu: number;
   readonly bridgeName: string;
-  readonly loadBalancer: LoadBalancerChoice;
-  readonly packetFilter: PacketFilterChoice;
+  readonly loadBalancer: LoadBalancerSetting;
+  readonly packetFilter: PacketFilterSetting;
   /** The interval between two resyncs of the whole kernel state, in milliseconds. */
   readonly lookIntervalMs: number;
 }

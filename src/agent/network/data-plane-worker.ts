@@ -6,11 +6,10 @@
 import { setPriority } from "node:os";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
-import { isUnitProcess } from "../own-unit.js";
+import { enterHostMountNamespace, isUnitProcess } from "../daemon-unit.js";
 import { DataPlane } from "./data-plane.js";
 import type { DataPlaneOptions, DataPlaneProblem, FromDataPlane, ToDataPlane } from "./data-plane-protocol.js";
 import { GatewayAddresses } from "./gateway-addresses.js";
-import { seeHostMounts } from "./host-mounts.js";
 import { chooseBridgeSubnet, openKernel } from "./kernel.js";
 import { NetworkKeyStore } from "./network-key-store.js";
 import { observeNode } from "./observation.js";
@@ -51,7 +50,7 @@ const post = (message: FromDataPlane) => port.postMessage(message);
 function start(): void {
   // On Linux a process id of 0 means the calling thread.
   setPriority(0, NICE);
-  if (isUnitProcess()) seeHostMounts();
+  if (isUnitProcess()) enterHostMountNamespace();
   const kernel = openKernel(options);
   const addresses = new GatewayAddresses(join(options.stateDir, "network", "gateway.json"), () =>
     chooseBridgeSubnet(options.bridgeName),
@@ -118,7 +117,7 @@ function start(): void {
   const beginResync = () => {
     resyncStarted = performance.now();
     resyncSpentMs = 0;
-    timed(() => plane.lookAtNode());
+    timed(() => plane.resyncNode());
     announceKey();
     pendingResync = [...plane.sandboxIds()];
     setImmediate(continueResync);
@@ -127,7 +126,7 @@ function start(): void {
   const continueResync = () => {
     const sandboxId = pendingResync.pop();
     if (sandboxId !== undefined) {
-      timed(() => plane.lookAtSandbox(sandboxId));
+      timed(() => plane.resyncSandbox(sandboxId));
       setImmediate(continueResync);
       return;
     }

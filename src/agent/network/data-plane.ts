@@ -104,8 +104,18 @@ export class DataPlane {
     return problems;
   }
 
-  /** Resyncs the node-wide state: links, FDB and neighbour entries, and the host's rules. */
+  /** @deprecated Use {@link resyncNode}. */
   lookAtNode(): readonly DataPlaneProblem[] {
+    return this.resyncNode();
+  }
+
+  /** @deprecated Use {@link resyncSandbox}. */
+  lookAtSandbox(sandboxId: string): readonly DataPlaneProblem[] {
+    return this.resyncSandbox(sandboxId);
+  }
+
+  /** Resyncs the node-wide state: links, FDB and neighbour entries, and the host's rules. */
+  resyncNode(): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
     const dirty = new DirtyState();
     dirty.everything = true;
@@ -118,7 +128,7 @@ export class DataPlane {
   }
 
   /** Resyncs the packet-filter rules and load-balancer services of one sandbox. */
-  lookAtSandbox(sandboxId: string): readonly DataPlaneProblem[] {
+  resyncSandbox(sandboxId: string): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
     const sandbox = this.#sandboxes.get(sandboxId);
     return sandbox ? this.#attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];

@@ -1,6 +1,6 @@
 /** The packet-filter rules of a node's ingress sandbox. The load balancer, not these rules, chooses a backend. */
 import type { PacketRule, PacketRules } from "../../../netns/packet-filter/rules.js";
-import { passedOnAnswers } from "./mesh-return.js";
+import { forwardedReplyRule } from "./mesh-return.js";
 
 export interface IngressRulesInput {
   /** The interface on the ingress network. */
@@ -30,5 +30,5 @@ export function ingressRules(input: IngressRulesInput): PacketRules {
     match: { inInterface: input.overlayInterface, connectionState: ["new", "invalid"] },
     action: { kind: "drop" },
   };
-  return [snat, answersOnly, passedOnAnswers(input.overlayInterface)];
+  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface)];
 }

@@ -88,7 +88,7 @@ export interface TunnelPort {
   observe(needs: TunnelNeeds | undefined): readonly ObservedItem[];
 }
 
-export type NamespacePlace = "host" | { readonly sandboxId: string };
+export type TargetNamespace = "host" | { readonly sandboxId: string };
 
 export interface KernelPort {
   readonly facts: Omit<DataPlaneFacts, "gatewaySubnet">;
@@ -107,7 +107,7 @@ export interface KernelPort {
   /** Returns a driver for one sandbox; undefined where no driver works. */
   loadBalancer(sandboxId: string): LoadBalancer | undefined;
   /** Runs `work` with the thread inside the namespace. @throws when there is no such namespace */
-  inside<T>(place: NamespacePlace, work: () => T): T;
+  inside<T>(place: TargetNamespace, work: () => T): T;
   /** Ends the UDP flows to these ports in the thread's namespace, so that a stale flow does not keep its old path. */
   forgetUdpFlows(destinationPorts: ReadonlySet<number>): void;
 }

@@ -39,12 +39,12 @@ export function keepsClientAddress(gateways: readonly Endpoint[]): boolean {
 }
 
 /** Returns the route for answers to what came in through the gateway bridge. */
-export function gatewayReturn(bridgeAddress: string, interfaceName: string): ReturnRoute {
+export function gatewayReturnRoute(bridgeAddress: string, interfaceName: string): ReturnRoute {
   return { mark: RETURN_FLAG, mask: 0xffffffff, table: RETURN_FLAG, via: bridgeAddress, interfaceName };
 }
 
 /** Marks connections from the gateway bridge in a task's sandbox, where the answers are the task's own. */
-export function gatewayNote(interfaceName: string): PacketRule {
+export function gatewayMarkRule(interfaceName: string): PacketRule {
   return {
     key: "return/note/gateway",
     hook: "prerouting",
@@ -54,7 +54,7 @@ export function gatewayNote(interfaceName: string): PacketRule {
 }
 
 /** Marks the answers of tasks in the ingress sandbox, which forwards them. */
-export function passedOnAnswers(overlayInterface: string): PacketRule {
+export function forwardedReplyRule(overlayInterface: string): PacketRule {
   return {
     key: "mesh/back",
     hook: "prerouting",
@@ -82,7 +82,7 @@ export function returnRoutes(
   });
 }
 
-export function returnNotes(
+export function returnMarkRules(
   gateways: readonly Endpoint[],
   ingressSubnet: string,
   interfaceName: string,

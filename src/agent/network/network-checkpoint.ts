@@ -1,7 +1,7 @@
 /** Decides when the state of this node's networks is written to its files, from which the agent continues after a restart. */
 import type { Log } from "../../api/log/log.js";
 import type { EndpointDirectory } from "../cluster-view.js";
-import { GatheredWrites } from "./gathered-writes.js";
+import { WriteCoalescer } from "../concurrency.js";
 import { type LocalNetworkState, NetworkStateFile } from "./network-state-file.js";
 
 /** The delay that batches row changes, because each write stores the whole table. Rows that a crash loses meanwhile come from the manager again. */
@@ -9,7 +9,7 @@ const ROWS_WRITE_DELAY_MS = 500;
 
 export class NetworkCheckpoint {
   readonly #file: NetworkStateFile;
-  readonly #writes: GatheredWrites;
+  readonly #writes: WriteCoalescer;
   readonly #directory: EndpointDirectory;
   readonly #log: Log;
   #rowsTimer: NodeJS.Timeout | undefined;
@@ -20,7 +20,7 @@ export class NetworkCheckpoint {
    */
   constructor(stateDir: string, local: () => LocalNetworkState, directory: EndpointDirectory, log: Log) {
     this.#file = new NetworkStateFile(`${stateDir}/network`);
-    this.#writes = new GatheredWrites(() => this.#file.writeLocal(local()));
+    this.#writes = new WriteCoalescer(() => this.#file.writeLocal(local()));
     this.#directory = directory;
     this.#log = log;
   }

@@ -13,11 +13,11 @@ import type {
   ReturnRoute,
   Sandbox,
 } from "../../../overlay/wanted.js";
-import { tunnelNamespace } from "../../../wireguard/names.js";
+import { tunnelNamespace } from "../../../wireguard/wanted.js";
 import { bareAddress } from "../../model/address.js";
-import { carriesIpv6, networkMtu } from "./ipv6-carriage.js";
+import { carriesIpv6, networkMtu } from "./ipv6-support.js";
 import type { LocalAttachment, LocalTask } from "./local-task.js";
-import { gatewayReturn, ingressGateways, returnRoutes } from "./mesh-return.js";
+import { gatewayReturnRoute, ingressGateways, returnRoutes } from "./mesh-return.js";
 import type { NetworkFacts } from "./network-facts.js";
 import type { RowTable } from "./row-table.js";
 
@@ -167,7 +167,7 @@ export function interfaceNames(overlayCount: number, hasGateway: boolean): Inter
 }
 
 /** Returns whether a task may reach the outside. One whose networks are all internal may not. */
-export function hasWayOut(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
+export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
   return task.attachments.length === 0 || task.attachments.some((one) => !networks.get(one.networkId)?.internal);
 }
 
@@ -181,7 +181,7 @@ export function ingressAttachment(task: LocalTask, networks: ReadonlyMap<string,
 }
 
 export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
-  const gatewayPrefix = hasWayOut(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
+  const gatewayPrefix = hasExternalAccess(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
   const names = interfaceNames(task.attachments.length, gatewayPrefix !== undefined);
   const ingress = ingressAttachment(task, state.networks);
   const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
@@ -226,7 +226,7 @@ function ingressSandbox(state: NodeNetworkState): Sandbox | undefined {
 }
 
 function gatewayRoute({ bridge }: NodeNetworkState, { gateway }: InterfaceNames): ReturnRoute {
-  return gatewayReturn(bareAddress(bridge.addressPrefix), gateway!);
+  return gatewayReturnRoute(bareAddress(bridge.addressPrefix), gateway!);
 }
 
 function overlayInterface(

@@ -13,7 +13,7 @@ import {
 import type { Encryption } from "../../model/network-encryption.js";
 import type { DataPlane } from "./data-plane.js";
 import type { DataPlaneOptions } from "./data-plane-protocol.js";
-import type { KernelPort, NamespacePlace } from "./kernel-port.js";
+import type { KernelPort, TargetNamespace } from "./kernel-port.js";
 import { encryptionsOf } from "./network-facts.js";
 import { INGRESS_SANDBOX } from "./node-wanted.js";
 import { ITEM_STATES, observedItem } from "./observed-item.js";
@@ -67,7 +67,7 @@ function sandboxItems(plane: DataPlane, kernel: KernelPort, sandboxId: string): 
 /** Observes one namespace. A namespace that is missing is itself the drift, so its rules and services need no item each. */
 function observed(
   kernel: KernelPort,
-  place: NamespacePlace,
+  place: TargetNamespace,
   observe: () => readonly ObservedItem[],
 ): readonly ObservedItem[] {
   try {

@@ -1,9 +1,9 @@
 /** Computes the packet-filter rules of a task's sandbox, as a pure function. */
 import type { PacketRule, PacketRules } from "../../../netns/packet-filter/rules.js";
 import type { Endpoint } from "../cluster-view.js";
-import { DNS_PORT } from "../dns/port.js";
+import { DNS_PORT } from "../dns/constants.js";
 import type { PublishedPort } from "./local-task.js";
-import { gatewayNote, RESTORE_MARK, returnNotes } from "./mesh-return.js";
+import { gatewayMarkRule, RESTORE_MARK, returnMarkRules } from "./mesh-return.js";
 
 const RESOLVER = "127.0.0.11/32";
 
@@ -41,8 +41,8 @@ export function sandboxRules(input: SandboxRulesInput): PacketRules {
 /** Returns the rules that route replies back along the path of their requests. */
 function returnPathRules({ ingress, gateway, gateways, hostPorts }: SandboxRulesInput): readonly PacketRule[] {
   const markRules = [
-    ...(ingress ? returnNotes(gateways, ingress.subnet, ingress.interfaceName) : []),
-    ...(gateway && hostPorts.length > 0 ? [gatewayNote(gateway.interfaceName)] : []),
+    ...(ingress ? returnMarkRules(gateways, ingress.subnet, ingress.interfaceName) : []),
+    ...(gateway && hostPorts.length > 0 ? [gatewayMarkRule(gateway.interfaceName)] : []),
   ];
   return markRules.length === 0 ? [] : [...markRules, RESTORE_MARK];
 }

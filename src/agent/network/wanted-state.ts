@@ -12,12 +12,12 @@ import type { GatewayAddresses } from "./gateway-addresses.js";
 import { hostRules } from "./host-rules.js";
 import { ingressRules } from "./ingress-rules.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "./ipsec-wanted.js";
-import { carriesIpv6 } from "./ipv6-carriage.js";
+import { carriesIpv6 } from "./ipv6-support.js";
 import type { LocalTask } from "./local-task.js";
 import { ingressGateways, keepsClientAddress } from "./mesh-return.js";
 import type { NetworkFacts } from "./network-facts.js";
 import type { NetworkKeyStore } from "./network-key-store.js";
-import { hasWayOut, INGRESS_SANDBOX, ingressAttachment, interfaceNames, nodeWanted } from "./node-wanted.js";
+import { hasExternalAccess, INGRESS_SANDBOX, ingressAttachment, interfaceNames, nodeWanted } from "./node-wanted.js";
 import { RowTable } from "./row-table.js";
 import { sandboxRules } from "./sandbox-rules.js";
 import { type TunnelNeeds, tunnelNeeds } from "./tunnel-wanted.js";
@@ -54,7 +54,7 @@ export class WantedState {
 
   setTask(task: LocalTask): void {
     this.tasks.set(task.id, task);
-    if (hasWayOut(task, this.networks)) this.#addresses.take(task.id);
+    if (hasExternalAccess(task, this.networks)) this.#addresses.take(task.id);
   }
 
   /** Releases the gateway addresses of sandboxes that were removed. */
@@ -155,7 +155,7 @@ export class WantedState {
   #taskSandboxRules(sandboxId: string): PacketRules {
     const task = this.tasks.get(sandboxId);
     if (!task) return [];
-    const gatewayPrefix = hasWayOut(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
+    const gatewayPrefix = hasExternalAccess(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
     const names = interfaceNames(task.attachments.length, gatewayPrefix !== undefined);
     const ingress = ingressAttachment(task, this.networks);
     return sandboxRules({

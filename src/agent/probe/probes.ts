@@ -17,9 +17,9 @@ import {
 } from "../../api/generated/tswarm/v1/probe.js";
 import { invalidArgument } from "../../api/status-error.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { halfClosedSeconds, outlivesLateSegment, udpFlowDestinations } from "./conntrack-probes.js";
+import { resolveIn } from "./dns-probe.js";
 import { createOutsideHost } from "./outside-host.js";
-import { resolveIn } from "./resolve.js";
-import { datagramWays, halfClosedSeconds, outlivesLateSegment } from "./tracking.js";
 
 /** The limit on probes in one request, which bounds it to some three minutes if all of them time out. */
 const MAX_PROBES = 4096;
@@ -153,7 +153,7 @@ const SENDERS: Readonly<Record<ProbeKind, Send>> = {
     return seconds === undefined ? result(ProbeOutcome.PROBE_SILENT) : result(ProbeOutcome.PROBE_ANSWERED, { seconds });
   },
   [ProbeKind.PROBE_DATAGRAM_WAYS]: async (namespace, { port }) =>
-    result(ProbeOutcome.PROBE_ANSWERED, { found: datagramWays(namespace, port).join(" ") }),
+    result(ProbeOutcome.PROBE_ANSWERED, { found: udpFlowDestinations(namespace, port).join(" ") }),
 };
 
 const ECHOES = {

@@ -22,7 +22,7 @@ import { RPC_TIMEOUT_MS, type SessionCommand, type SessionInput, SessionMachine 
 import type { StatusBatch } from "./status-queue.js";
 
 /** The receiver of the node's assignments; the worker is one. */
-export interface AssignmentTaker {
+export interface AssignmentHandler {
   streamOpened(): void;
   apply(message: AssignmentsMessage): "applied" | "resync";
   /** Returns the last status of every task. */
@@ -33,7 +33,7 @@ export interface DispatcherSessionOptions {
   /** Connects to one of the managers; called for each attempt. @throws when no manager is known */
   readonly connect: () => DispatcherTransport;
   readonly describe: () => NodeDescription;
-  readonly assignments: AssignmentTaker;
+  readonly assignments: AssignmentHandler;
   /** Receives the node as the managers see it: role, availability, network attachments. */
   readonly onNode: (node: Node) => void;
   readonly onManagers?: (managers: readonly WeightedPeer[]) => void;
@@ -239,7 +239,7 @@ export class DispatcherSession {
   #broken(epoch: number, error: unknown): void {
     this.#options.onBroken?.((error as Error).message);
     const { sessionInvalid, silent } = error instanceof DispatcherError ? error : UNKNOWN_FAILURE;
-    const reason = connectionTrouble((error as Error).message, new Date());
+    const reason = describeConnectionError((error as Error).message, new Date());
     this.#step({ kind: "broken", epoch, reason, sessionInvalid, silent });
   }
 
@@ -265,7 +265,7 @@ export class DispatcherSession {
  * Explains why no connection was established, without the text that grpc-js puts around the reason, and with the clock's time where that is
  * the cause. Pure.
  */
-export function connectionTrouble(message: string, now: Date): string {
+export function describeConnectionError(message: string, now: Date): string {
   const text = message.replace(WRAPPED, "$1").trim();
   return VALIDITY_ERROR.test(text) ? `${text}: this host's clock says ${now.toISOString().slice(0, 16)}Z` : text;
 }

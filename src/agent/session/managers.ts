@@ -6,7 +6,7 @@ import type { OpenLink } from "../link/link-client.js";
 import type { BrokerConnection } from "../logs/log-listener.js";
 import { type DispatcherTransport, dispatcherClientOn, grpcDispatcher } from "./dispatcher-transport.js";
 import { ManagerChannels } from "./manager-channels.js";
-import { ManagerChoice, type ManagerFailure, type ManagerList } from "./manager-choice.js";
+import { type ManagerFailure, type ManagerList, ManagerPicker } from "./manager-picker.js";
 import { streamTransport } from "./stream-transport.js";
 
 export interface ManagersOptions {
@@ -27,8 +27,8 @@ export class Managers {
   readonly #options: ManagersOptions;
   readonly #channels: ManagerChannels;
   readonly #unsubscribe: () => void;
-  readonly #forSession: ManagerChoice;
-  readonly #forLink: ManagerChoice;
+  readonly #forSession: ManagerPicker;
+  readonly #forLink: ManagerPicker;
   #sessionAddress: string | undefined;
   /**
    * Managers that do not know tswarm's stream, each with the time until which the stream is not tried again: they may be replaced by newer ones.
@@ -40,8 +40,8 @@ export class Managers {
     const { identity } = options;
     this.#channels = new ManagerChannels(identity.channelCredentials());
     this.#unsubscribe = identity.onChange(() => this.#channels.renew());
-    this.#forSession = new ManagerChoice(options.list, options.random);
-    this.#forLink = new ManagerChoice(options.list, options.random);
+    this.#forSession = new ManagerPicker(options.list, options.random);
+    this.#forLink = new ManagerPicker(options.list, options.random);
   }
 
   /** Connects to a manager for a session. @throws Error when no manager is known */

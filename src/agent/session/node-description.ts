@@ -2,7 +2,7 @@
 import { arch, cpus, hostname, totalmem } from "node:os";
 import type { NodeDescription, NodeTLSInfo, PluginDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 
-export interface NodeFacts {
+export interface NodeDescriptionInput {
   readonly hostname?: string;
   readonly engineVersion: string;
   readonly engineLabels: Readonly<Record<string, string>>;
@@ -17,7 +17,7 @@ export interface NodeFacts {
 /** Maps Node.js names of machine types to those that SwarmKit's placement knows (uname -m). */
 const MACHINES: Readonly<Record<string, string>> = { x64: "x86_64", arm64: "aarch64", arm: "armv7l", ia32: "i686" };
 
-export function describeNode(facts: NodeFacts): NodeDescription {
+export function describeNode(facts: NodeDescriptionInput): NodeDescription {
   const plugins = [...facts.runtimes.map((name) => ({ type: "Runtime", name })), ...(facts.plugins ?? [])];
   plugins.sort((a, b) => (a.type === b.type ? compare(a.name, b.name) : compare(a.type, b.type)));
   return {

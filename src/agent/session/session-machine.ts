@@ -6,7 +6,7 @@
  */
 import type { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { backOffMs, LONGEST_PAUSE_MS } from "../worker/back-off.js";
+import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../worker/clock.js";
 import type { SessionFailure } from "./dispatcher-transport.js";
 import { type StatusBatch, StatusQueue } from "./status-queue.js";
 
@@ -211,7 +211,7 @@ export class SessionMachine {
       this.#disconnectedAtMs = nowMs;
       if (nowMs - this.#phase.sinceMs >= STABLE_MS) this.#failures = 0;
     }
-    const maxBackoffMs = this.#isFastRetry(nowMs) ? FAST_RETRY_MAX_BACKOFF_MS : LONGEST_PAUSE_MS;
+    const maxBackoffMs = this.#isFastRetry(nowMs) ? FAST_RETRY_MAX_BACKOFF_MS : MAX_RETRY_BACKOFF_MS;
     const pauseMs = backOffMs(this.#failures++, this.#random(), maxBackoffMs);
     const commands = this.#close({ silent });
     this.#phase = { kind: "pausing", untilMs: nowMs + pauseMs };

@@ -14,7 +14,7 @@ export interface StatusUpdate {
 export type StatusBatch = readonly StatusUpdate[];
 
 /** How long the statuses of a burst are collected into one batch. It trades fewer calls against the delay until a manager learns of a change. */
-export const GATHER_MS = 15;
+export const STATUS_BATCH_DELAY_MS = 15;
 /** A status that follows an idle period of this length is not part of a burst, so it is sent at once: batching would only add latency. */
 export const QUIET_MS = 100;
 /** The limit on statuses in one call, which bounds the size of the message and the work of resending a rejected batch one by one. */
@@ -36,7 +36,7 @@ export class StatusQueue {
   put(nowMs: number, taskId: string, status: TaskStatus): void {
     this.#singleRetries = this.#singleRetries.filter((update) => update.taskId !== taskId);
     this.#waiting.set(taskId, status);
-    this.#sendAtMs ??= nowMs + (nowMs - this.#lastPutMs >= QUIET_MS ? 0 : GATHER_MS);
+    this.#sendAtMs ??= nowMs + (nowMs - this.#lastPutMs >= QUIET_MS ? 0 : STATUS_BATCH_DELAY_MS);
     this.#lastPutMs = nowMs;
   }
 

@@ -1,7 +1,7 @@
 /** Decides which of a node's stores has a volume, or is to have it. Pure. */
 import { LOCAL_DRIVER, type VolumeDraft, VolumeError } from "./contract.js";
 
-export type VolumePlace = "folder" | "engine";
+export type VolumeStoreKind = "folder" | "engine";
 
 export interface StoreFacts {
   /** Whether the node has an engine, even one that does not answer at present. */
@@ -15,7 +15,11 @@ export interface StoreFacts {
  * @param isForTask whether the volume is removed with a task if it has no name
  * @throws VolumeError when there can be no such volume on this node
  */
-export function volumePlace(draft: VolumeDraft, { hasEngine, isInFolder }: StoreFacts, isForTask = false): VolumePlace {
+export function chooseVolumeStore(
+  draft: VolumeDraft,
+  { hasEngine, isInFolder }: StoreFacts,
+  isForTask = false,
+): VolumeStoreKind {
   const { name, driver, options } = draft;
   const isLocal = driver === "" || driver === LOCAL_DRIVER;
   if (name !== "" && isInFolder(name)) {

@@ -1,10 +1,10 @@
 /** Stores volumes in the node's Docker Engine. */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { TASK_NAME_LABEL } from "../../api/container-labels.js";
+import { TASK_NAME_LABEL } from "../../api/spec-labels.js";
+import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "../runtime/docker/engine-client.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
-import { Slots } from "../worker/slots.js";
 import {
   noSuchVolume,
   type Volume,
@@ -39,7 +39,7 @@ export class EngineVolumes implements VolumeStore {
   readonly #client: EngineClient;
   readonly #nodeId: string;
   readonly #tasks: string;
-  readonly #holds = new Slots(MAX_CONCURRENT_HOLDS);
+  readonly #holds = new Semaphore(MAX_CONCURRENT_HOLDS);
 
   /**
    * Creates the store of a Docker Engine's volumes.

@@ -1,6 +1,7 @@
 /** Reads the volumes that services mount. Pure. */
-import { IMAGE_VOLUME_DRIVER } from "../../api/container-labels.js";
+
 import { type Mount, Mount_Type as Type } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { IMAGE_VOLUME_DRIVER } from "../../api/spec-labels.js";
 import { type VolumeDraft, VolumeError } from "./contract.js";
 
 /** Returns the volume of a mount of type volume. */

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EngineClient } from "../runtime/docker/engine-client.js";
-import { volumePlace } from "./choose-store.js";
+import { chooseVolumeStore } from "./choose-store.js";
 import { noSuchVolume, type Volume, type VolumeDraft, VolumeError, type VolumeUser } from "./contract.js";
 import { EngineVolumes } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
@@ -127,7 +127,7 @@ export class NodeVolumes {
 
   #storeOf(draft: VolumeDraft, isForTask = false) {
     const facts = { hasEngine: this.#hasEngine(), isInFolder: (name: string) => this.#folder.has(name) };
-    return volumePlace(draft, facts, isForTask);
+    return chooseVolumeStore(draft, facts, isForTask);
   }
 
   /**

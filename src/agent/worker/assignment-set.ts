@@ -26,7 +26,9 @@ export interface TaskChanges {
   readonly removedIds: readonly string[];
 }
 
-export type ApplyResult = { readonly kind: "applied"; readonly changes: TaskChanges } | { readonly kind: "resync" };
+export type AssignmentResult =
+  | { readonly kind: "applied"; readonly changes: TaskChanges }
+  | { readonly kind: "resync" };
 
 interface Sets {
   readonly tasks: Map<string, Task>;
@@ -64,7 +66,7 @@ export class AssignmentSet {
     this.#revision = undefined;
   }
 
-  apply(message: AssignmentsMessage): ApplyResult {
+  apply(message: AssignmentsMessage): AssignmentResult {
     if (message.type === AssignmentsMessage_Type.COMPLETE) return this.#replace(message);
     if (this.#revision === undefined || message.appliesTo !== this.#revision) {
       this.#revision = undefined;
@@ -87,7 +89,7 @@ export class AssignmentSet {
     return { kind: "applied", changes: { updated: [...updated.values()], removedIds: [...removedIds] } };
   }
 
-  #replace(message: AssignmentsMessage): ApplyResult {
+  #replace(message: AssignmentsMessage): AssignmentResult {
     const before = this.#sets;
     this.#sets = emptySets();
     this.#revision = message.resultsIn;

@@ -1,4 +1,6 @@
 /** The clock that is injected into the parts of the agent, and the backoff between their retries. */
+
+import { exponentialBackoffMs } from "../../api/exponential-backoff.js";
 import { pause } from "../../api/timers/timeout.js";
 
 export interface Clock {
@@ -15,3 +17,17 @@ export const systemClock: Clock = {
   steady: () => performance.now(),
   pause,
 };
+
+/** The initial backoff, the same as that of SwarmKit's agent for its session. */
+export const INITIAL_RETRY_BACKOFF_MS = 100;
+/** The maximum backoff, the same as that of SwarmKit's agent for its session. */
+export const MAX_RETRY_BACKOFF_MS = 8000;
+
+/**
+ * Returns the agent's backoff between retries, which grows from 100 ms to 8 s.
+ * @param attempt 0 for the pause after the first failure
+ * @param random between 0 and 1
+ */
+export function backOffMs(attempt: number, random: number, maxMs = MAX_RETRY_BACKOFF_MS): number {
+  return exponentialBackoffMs({ firstMs: INITIAL_RETRY_BACKOFF_MS, maxMs }, attempt, random);
+}

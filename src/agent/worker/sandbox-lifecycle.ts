@@ -1,13 +1,31 @@
 /** The network side of a task's life cycle: what a task needs of the node's network, and which of those steps are still due. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../api/log/log.js";
 import type { TaskSandbox } from "../runtime/contract.js";
-import { backOffMs } from "./back-off.js";
-import type { Clock } from "./clock.js";
-import type { TaskNetwork } from "./task-network.js";
+import { backOffMs, type Clock } from "./clock.js";
 
-export interface SandboxTimes {
+/** The operations that a task needs of the node's network. */
+export interface TaskNetwork {
+  /**
+   * Creates (or adopts) the task's sandbox and publishes its endpoints as connected; resolves once the sandbox can be entered and
+   * other nodes can reach it (or a deadline passed). Idempotent. @throws TaskError
+   */
+  connect(task: Task): Promise<TaskSandbox>;
+  /** Puts the running task into rotation, in DNS and in the load balancers. Idempotent. */
+  activate(task: Task): Promise<void>;
+  /** Takes the task out of rotation; resolves when every node has applied that, or when the deadline passed. */
+  drain(task: Task): Promise<void>;
+  /** Withdraws the endpoints of a task that ended by itself, at once. */
+  withdraw(taskId: string): void;
+  /** Removes the sandbox. Idempotent. */
+  release(taskId: string): Promise<void>;
+  /** Returns the ports that the running task has on this node itself; undefined when it has none. */
+  portStatus?(task: Task): PortStatus | undefined;
+}
+
+export interface SandboxLifecycleDependencies {
   readonly clock: Clock;
   readonly random: () => number;
   readonly lingerMs: number;
@@ -16,7 +34,7 @@ export interface SandboxTimes {
 
 export class SandboxLifecycle {
   readonly #network: TaskNetwork;
-  readonly #deps: SandboxTimes;
+  readonly #deps: SandboxLifecycleDependencies;
   readonly #taskId: string;
   readonly #label: string;
   #connected = false;
@@ -32,7 +50,13 @@ export class SandboxLifecycle {
    * Creates the life cycle of one task's sandbox.
    * @param mayExist whether an earlier agent may have left a sandbox behind
    */
-  constructor(network: TaskNetwork, dependencies: SandboxTimes, taskId: string, label: string, mayExist: boolean) {
+  constructor(
+    network: TaskNetwork,
+    dependencies: SandboxLifecycleDependencies,
+    taskId: string,
+    label: string,
+    mayExist: boolean,
+  ) {
     this.#network = network;
     this.#deps = dependencies;
     this.#taskId = taskId;

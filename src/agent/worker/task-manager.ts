@@ -11,14 +11,12 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../api/log/log.js";
 import { taskLabel } from "../../api/task-label.js";
-import { TaskHealth } from "../health/task-health.js";
+import type { Semaphore } from "../concurrency.js";
+import { TaskHealth } from "../health/health-watch.js";
 import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";
-import { backOffMs } from "./back-off.js";
-import type { Clock } from "./clock.js";
-import { SandboxLifecycle } from "./sandbox-lifecycle.js";
-import type { Slots } from "./slots.js";
-import type { TaskNetwork } from "./task-network.js";
-import { exitError, type ProcessFacts, processFacts, stepStatus, taskStatus } from "./task-status.js";
+import { backOffMs, type Clock } from "./clock.js";
+import { SandboxLifecycle, type TaskNetwork } from "./sandbox-lifecycle.js";
+import { exitError, stepStatus, type TaskRuntimeStatus, taskRuntimeStatus, taskStatus } from "./task-status.js";
 import {
   applyOutcome,
   type CallOutcome,
@@ -36,7 +34,7 @@ export interface TaskDependencies {
   readonly controllerFor: (task: Task) => TaskController;
   readonly network: TaskNetwork;
   /** Limits how many tasks are started at once. */
-  readonly starts: Slots;
+  readonly starts: Semaphore;
   readonly clock: Clock;
   readonly random: () => number;
   /** How long the sandbox of a task that ended by itself stays after its end. */
@@ -53,7 +51,7 @@ export class TaskManager {
   readonly #health: TaskHealth;
   #task: Task;
   #controller: TaskController | undefined;
-  #facts: ProcessFacts | undefined;
+  #facts: TaskRuntimeStatus | undefined;
   #preparation: AbortController | undefined;
   /** When the task first failed to prepare or start, if it has made no progress since. */
   #failingSinceMs: number | undefined;
@@ -70,7 +68,7 @@ export class TaskManager {
     this.#task = task;
     this.#deps = dependencies;
     this.#label = taskLabel(task);
-    this.#facts = processFacts(task.status);
+    this.#facts = taskRuntimeStatus(task.status);
     this.#health = new TaskHealth(dependencies.clock, (reason) => this.#notYetHealthy(reason));
     this.#sandbox = new SandboxLifecycle(
       dependencies.network,

@@ -5,7 +5,7 @@ import type { StartedTask, TaskExit } from "../runtime/contract.js";
 import type { StepStatus } from "./task-step.js";
 
 /** What is known about the task's process so far. */
-export interface ProcessFacts extends StartedTask {
+export interface TaskRuntimeStatus extends StartedTask {
   readonly exitCode: number;
 }
 
@@ -16,7 +16,7 @@ export function stepStatus(status: TaskStatus | undefined): StepStatus {
 export function taskStatus(
   step: StepStatus,
   before: TaskStatus | undefined,
-  facts: ProcessFacts | undefined,
+  facts: TaskRuntimeStatus | undefined,
   portStatus: PortStatus | undefined,
   nowMs: number,
 ): TaskStatus {
@@ -37,7 +37,7 @@ export function taskStatus(
   };
 }
 
-export function processFacts(status: TaskStatus | undefined): ProcessFacts | undefined {
+export function taskRuntimeStatus(status: TaskStatus | undefined): TaskRuntimeStatus | undefined {
   const runtime = status?.runtimeStatus;
   if (!runtime) return undefined;
   const { containerId, pid, exitCode } = runtime.value;

@@ -12,15 +12,14 @@ import type { Log } from "../../api/log/log.js";
 import { taskLabel } from "../../api/task-label.js";
 import { expandPayload, type PayloadSpecs } from "../../model/payload-template.js";
 import { expandTask, type TemplateNode } from "../../model/task-template.js";
-import { TemplateError } from "../../model/template/template-error.js";
+import { TemplateError } from "../../model/template/syntax.js";
 import { runtimeName } from "../../model/workload.js";
+import { Semaphore } from "../concurrency.js";
 import { type Executor, type Payloads, type TaskController, TaskError } from "../runtime/contract.js";
 import { AssignmentSet, type Assignments, type TaskChanges } from "./assignment-set.js";
-import { backOffMs } from "./back-off.js";
-import { type Clock, systemClock } from "./clock.js";
-import { Slots } from "./slots.js";
+import { backOffMs, type Clock, systemClock } from "./clock.js";
+import type { TaskNetwork } from "./sandbox-lifecycle.js";
 import { type TaskDependencies, TaskManager } from "./task-manager.js";
-import type { TaskNetwork } from "./task-network.js";
 import { type TaskRecords, TaskStore } from "./task-store.js";
 
 export interface WorkerOptions {
@@ -69,7 +68,7 @@ export class Worker {
     this.#deps = {
       controllerFor: (task) => this.#controllerFor(task),
       network: options.network,
-      starts: new Slots(options.startsAtOnce ?? 16),
+      starts: new Semaphore(options.startsAtOnce ?? 16),
       clock: options.clock ?? systemClock,
       random: options.random ?? Math.random,
       lingerMs: options.lingerMs ?? 3000,

@@ -5,7 +5,7 @@ import {
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
 } from "@grpc/grpc-js";
-import { type CallContext, contextOf, type DefectLog, remember, statusOf } from "../server-call.js";
+import { type CallContext, contextOf, type DefectLog, rememberCallContext, statusOf } from "../server-call.js";
 import { resourceExhausted } from "../status-error.js";
 
 /**
@@ -92,7 +92,7 @@ function createInterceptor(
         begin({
           onReceiveMetadata: (metadata, proceed) => {
             try {
-              remember(contextFor(method, call, metadata));
+              rememberCallContext(contextFor(method, call, metadata));
             } catch (error) {
               call.sendStatus(statusOf(error, method.path, log));
               return;

@@ -95,7 +95,7 @@ class BufferedLane<T> implements MergeLane<T> {
   #at = 0;
   #isAwaited = true;
   /** The state of the source once it holds nothing. */
-  #next: "awaited" | "resting" | "closed" = "awaited";
+  #next: "awaited" | "idle" | "closed" = "awaited";
 
   constructor(number: number, usedUp: () => void, owner: LaneOwner<T>) {
     this.number = number;
@@ -135,7 +135,7 @@ class BufferedLane<T> implements MergeLane<T> {
   }
 
   rest(): void {
-    this.#become("resting");
+    this.#become("idle");
   }
 
   expect(): void {
@@ -159,7 +159,7 @@ class BufferedLane<T> implements MergeLane<T> {
     this.#usedUp();
   }
 
-  #become(next: "awaited" | "resting" | "closed"): void {
+  #become(next: "awaited" | "idle" | "closed"): void {
     if (this.#next === "closed") return;
     this.#next = next;
     if (!this.isFilled) this.#setAwaited(next === "awaited");

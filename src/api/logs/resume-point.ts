@@ -4,8 +4,8 @@
  */
 import type { LogMessage } from "../generated/docker/swarmkit/v1/logbroker.js";
 import type { Timestamp } from "../generated/google/protobuf/timestamp.js";
-import { compareTimes, nanosOf, timestampOfNanos } from "./log-time.js";
-import { isNotice } from "./notice.js";
+import { compareTimes, nanosOf, timestampOfNanos } from "../time.js";
+import { isNotice } from "./log-protocol.js";
 
 /** What was read of one stream of one task. */
 interface StreamPosition {

@@ -8,7 +8,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { wasReset } from "../server-call.js";
-import { passedOn } from "./forwarded-metadata.js";
+import { withoutHopByHopKeys } from "./forwarded-metadata.js";
 import type { Method } from "./raw-service.js";
 
 interface FinalStatus {
@@ -115,7 +115,7 @@ export class ForwardedCall {
     const upstream = this.#upstream;
     upstream.on("metadata", (metadata: Metadata) => {
       this.#answered = true;
-      if (!this.#isFinished) call.sendMetadata(passedOn(metadata));
+      if (!this.#isFinished) call.sendMetadata(withoutHopByHopKeys(metadata));
     });
     upstream.on("data", (message: Buffer) => {
       if (this.#isFinished) return;
@@ -143,7 +143,7 @@ export class ForwardedCall {
   #settle(): void {
     if (!this.#status || !this.#ended || !this.#finish()) return;
     const { code, details, metadata } = this.#status;
-    const trailers = passedOn(metadata);
+    const trailers = withoutHopByHopKeys(metadata);
     if (code !== status.OK) this.#sendStatus(this.#translated({ code, details, metadata: trailers }));
     else if (!this.#answer) this.#call.end(trailers);
     else if (this.#response) this.#answer(null, this.#response, trailers);

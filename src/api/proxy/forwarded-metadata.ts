@@ -44,7 +44,7 @@ const HOP_BY_HOP_KEYS: readonly string[] = [
 ];
 
 /** Removes hop-by-hop keys and the forwarded identity from metadata. @returns a copy without the keys that concern one connection alone */
-export function passedOn(metadata: Metadata): Metadata {
+export function withoutHopByHopKeys(metadata: Metadata): Metadata {
   const copy = metadata.clone();
   for (const key of HOP_BY_HOP_KEYS) copy.remove(key);
   return copy;
@@ -63,7 +63,7 @@ export function forwardedMetadata(context: CallContext, caller: ForwardedCaller 
       `more than one redirect to leader from: [${redirects.map(String).join(" ")}]`,
     );
   }
-  const metadata = passedOn(context.metadata);
+  const metadata = withoutHopByHopKeys(context.metadata);
   metadata.set(REDIRECT_KEY, context.peer);
   if (caller !== "self") {
     // These are set for a caller without a certificate too: otherwise the call would look like this manager's own.

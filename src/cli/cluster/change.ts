@@ -2,7 +2,7 @@ import { ControlService, type KeyRotation } from "../../api/generated/docker/swa
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../client/connection.js";
-import { theCluster } from "../../client/objects.js";
+import { currentCluster } from "../../client/objects.js";
 import { retryOnConflict } from "../../client/retry-on-conflict.js";
 import { CommandError } from "../failure.js";
 
@@ -20,7 +20,7 @@ export async function changeCluster(
   change: (spec: ClusterSpec) => ClusterSpec,
   rotation: Partial<KeyRotation> = {},
 ): Promise<ClusterChange> {
-  const cluster = await theCluster(connection);
+  const cluster = await currentCluster(connection);
   return retryOnConflict("the cluster", cluster, {
     async write(current) {
       if (current.spec === undefined) throw new CommandError("the cluster has no specification to change");
@@ -30,8 +30,8 @@ export async function changeCluster(
         spec: change(current.spec),
         rotation: { ...NO_ROTATION, ...rotation },
       });
-      return { before: current, after: after ?? (await theCluster(connection)) };
+      return { before: current, after: after ?? (await currentCluster(connection)) };
     },
-    reread: () => theCluster(connection),
+    reread: () => currentCluster(connection),
   });
 }

@@ -5,7 +5,7 @@ import { type ClientCertificate, clientCertificates, isClientName, withoutClient
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import type { Connection } from "../../client/connection.js";
-import { listNodes, theCluster } from "../../client/objects.js";
+import { currentCluster, listNodes } from "../../client/objects.js";
 import { makeCsr } from "../../security/pki/csr.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -135,7 +135,7 @@ async function revoke({ connect, terminal }: Invocation, name: string) {
 }
 
 async function known(connection: Connection): Promise<readonly ClientCertificate[]> {
-  return clientCertificates((await theCluster(connection)).spec?.annotations?.labels);
+  return clientCertificates((await currentCluster(connection)).spec?.annotations?.labels);
 }
 
 async function list(invocation: Invocation) {

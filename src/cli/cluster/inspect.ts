@@ -1,7 +1,7 @@
 import { Cluster } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { timestampOf } from "../../api/time.js";
-import { clusterName, findCluster, theCluster } from "../../client/objects.js";
-import { keysRotatedAtMs } from "../../model/network-keys.js";
+import { clusterName, currentCluster, findCluster } from "../../client/objects.js";
+import { keysRotatedAtMs } from "../../model/network-encryption.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
@@ -21,7 +21,7 @@ export const inspectClusters: Action = async (invocation) => {
   return inspectEach<Cluster>(
     { ...invocation, args },
     {
-      find: (argument) => (argument === "" ? theCluster(connection) : findCluster(connection, argument)),
+      find: (argument) => (argument === "" ? currentCluster(connection) : findCluster(connection, argument)),
       shape: clusterShape,
       toJson: (cluster) => Cluster.toJSON(withoutTokens(cluster)),
       describe: async (cluster) => describe(cluster, invocation.terminal.now()),

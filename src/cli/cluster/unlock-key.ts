@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import type { Connection } from "../../client/connection.js";
-import { theCluster } from "../../client/objects.js";
+import { currentCluster } from "../../client/objects.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -24,7 +24,7 @@ export const unlockKey: Action = async (invocation) => {
   const connection = await invocation.connect();
   let since: number | undefined;
   if (flags.rotate === true) {
-    if (!hasAutolock(await theCluster(connection))) throw noKey();
+    if (!hasAutolock(await currentCluster(connection))) throw noKey();
     const { after } = await changeCluster(connection, (spec) => spec, { managerUnlockKey: true });
     since = after.meta?.version?.index;
     if (!isQuiet && !asJson) terminal.write("Successfully rotated manager unlock key.\n\n");

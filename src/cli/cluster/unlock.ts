@@ -1,5 +1,5 @@
 import { LocalManagerService, ManagerState } from "../../api/generated/tswarm/v1/manager.js";
-import { localManager } from "../../client/manager-status.js";
+import { readManagerStatus } from "../../client/objects.js";
 import { parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
@@ -8,7 +8,7 @@ import type { Action } from "../invocation.js";
 /** Implements `tsctl unlock`. The key is never an argument, which other users of the host could see. */
 export const unlock: Action = async (invocation) => {
   const connection = await invocation.connect();
-  const local = await localManager(connection);
+  const local = await readManagerStatus(connection);
   if (local && local.state !== ManagerState.MANAGER_LOCKED) throw new CommandError("swarm is not locked");
   const key = checkedUnlockKey(await invocation.terminal.readSecret("Enter unlock key: "));
   await connection.call(LocalManagerService.unlock, { unlockKey: key });

@@ -9,7 +9,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { addListFlags, printList } from "../render/list.js";
 import { parseSocketAddress } from "../socket-address.js";
-import { readPem } from "../values/pem-file.js";
+import { readPem } from "../values/bounded-file.js";
 import {
   type Contexts,
   contextNamed,

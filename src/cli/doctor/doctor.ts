@@ -82,7 +82,7 @@ export const doctor: Action = async (invocation) => {
     }));
     const blockers = obstacles(checks).map((check) => ({ ...check, state: "fail" as const }));
     invocation.terminal.write(
-      remedies([...blockers, ...fullTable(connections), ...addressWarnings, ...firewall, ...security]) ||
+      remedies([...blockers, ...conntrackWarnings(connections), ...addressWarnings, ...firewall, ...security]) ||
         (security.length > 0 ? ALL_PASS : ""),
     );
   }
@@ -195,7 +195,7 @@ async function inspectSecurity(invocation: Invocation, info: NodeInfoResponse | 
 }
 
 /** Describes a connection tracking table that is nearly full. */
-export function fullTable(
+export function conntrackWarnings(
   connections: TrackedConnections | undefined,
 ): readonly Pick<SecurityResult, "name" | "state" | "remedy">[] {
   if (!connections || connections.used < 0.9 * connections.limit) return [];

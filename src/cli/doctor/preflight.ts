@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, statfsSync } from "node:fs";
 import { createServer } from "node:net";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
-import { type Finding, fail, pass, type SecurityResult, unknown, warn } from "./security/probe.js";
+import { fail, pass, type SecurityFinding, type SecurityResult, unknown, warn } from "./security/probe.js";
 
 /** The default port of managers, the same as in Docker Swarm. */
 const MANAGER_PORT = 2377;
@@ -42,7 +42,7 @@ export async function preflightChecks(): Promise<readonly SecurityResult[]> {
   ];
 }
 
-async function portIsFree(port: string, listen: () => Promise<void>): Promise<Finding> {
+async function portIsFree(port: string, listen: () => Promise<void>): Promise<SecurityFinding> {
   try {
     await listen();
     return pass(`${port} is free`);
@@ -66,7 +66,7 @@ async function listenUdp(): Promise<void> {
   socket.close();
 }
 
-function diskFinding(folder: string): Finding {
+function diskFinding(folder: string): SecurityFinding {
   const { bavail, bsize } = statfsSync(folder);
   const found = `${((Number(bavail) * Number(bsize)) / 2 ** 30).toFixed(1)} GiB free in ${folder}`;
   return Number(bavail) * Number(bsize) < MIN_FREE_BYTES ? fail(`${found}: 1 GiB is needed`) : pass(found);

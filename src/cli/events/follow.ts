@@ -1,5 +1,5 @@
 import { type ClusterEvent, describeEvent, EVENT_TYPES } from "../../client/events/describe.js";
-import { changes } from "../../client/events/watch.js";
+import { watchChanges } from "../../client/events/watch.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -7,7 +7,6 @@ import { withTemplates } from "../leaf-command.js";
 import { fillTemplate } from "../render/format-template.js";
 import { visible } from "../render/table.js";
 import { isWord, type Matchers, readFilters } from "../values/filter.js";
-import { eventLine } from "./event-line.js";
 
 const byType =
   (type: string) =>
@@ -29,7 +28,7 @@ const showEvents: Action = async (invocation) => {
   const { terminal, settings } = invocation;
   const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), FILTERS);
   const connection = await invocation.connect();
-  for await (const change of changes(connection, () => terminal.now())) {
+  for await (const change of watchChanges(connection, () => terminal.now())) {
     const event = describeEvent(change, terminal.now());
     if (event === undefined || !fits(event)) continue;
     terminal.write(`${textOf(event, settings)}\n`);
@@ -59,4 +58,10 @@ function textOf(
   const shape = { Type: type, Action: action, Actor: { ID: id, Attributes: attributes }, Scope: "swarm", Time: timeMs };
   if (template === undefined) return JSON.stringify(shape);
   return fillTemplate(template, { ...shape, Actor: { ID: id, Attributes: new Map(Object.entries(attributes)) } });
+}
+
+/** Formats an event as one line: `2026-12-20T08:00:00.000Z service update id (name=web, replicas.new=3, replicas.old=1)`. */
+export function eventLine({ timeMs, type, action, id, attributes }: ClusterEvent): string {
+  const pairs = Object.entries(attributes).map(([key, value]) => `${key}=${value}`);
+  return `${new Date(timeMs).toISOString()} ${type} ${action} ${id} (${pairs.join(", ")})`;
 }

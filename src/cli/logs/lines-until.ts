@@ -1,7 +1,7 @@
 /** Drops lines that were written after a given time, since the cluster can only filter by the time at which to begin. */
 import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
-import { nanosOf } from "../../api/logs/log-time.js";
+import { nanosOf } from "../../api/time.js";
 
 export class LinesUntil {
   readonly #until: bigint;

@@ -1,6 +1,5 @@
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
-import { nanosOf, timestampOfNanos } from "../../api/logs/log-time.js";
-import { timestampOf } from "../../api/time.js";
+import { nanosOf, timestampOf, timestampOfNanos } from "../../api/time.js";
 import { UsageError } from "../failure.js";
 import { parseDuration } from "../values/duration.js";
 

@@ -1,10 +1,11 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../client/connection.js";
 import { nodeName } from "../../client/objects.js";
 import { retryOnConflict } from "../../client/retry-on-conflict.js";
 import { CommandError } from "../failure.js";
+import { oneOf } from "../values/amount.js";
 
 /**
  * Changes a node as it is at this moment; when someone else was faster, the change is applied to their result.
@@ -29,4 +30,11 @@ export function changeNode(
       return (await connection.call(ControlService.getNode, { nodeId: node.id })).node;
     },
   });
+}
+
+const AVAILABILITIES = { active: Availability.ACTIVE, pause: Availability.PAUSE, drain: Availability.DRAIN } as const;
+
+/** Reads the availability of a node. @throws UsageError */
+export function parseAvailability(text: string, flag: string): Availability {
+  return AVAILABILITIES[oneOf("active", "pause", "drain")(text, flag)];
 }

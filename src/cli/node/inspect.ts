@@ -1,8 +1,7 @@
 import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manager.js";
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
-import { localManager } from "../../client/manager-status.js";
-import { findNode, listClusters, listNetworks, listTasks, nodeName } from "../../client/objects.js";
+import { findNode, listClusters, listNetworks, listTasks, nodeName, readManagerStatus } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nodeShape } from "../docker-json.js";
 import { addPretty, inspectEach } from "../inspect.js";
@@ -11,7 +10,7 @@ import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import {
   availability,
-  enumWord,
+  formatEnum,
   hexadecimal,
   labelLines,
   managerStatus,
@@ -21,14 +20,14 @@ import {
 import { renderTasks } from "../task/columns.js";
 import { nodeCertificates } from "./certificate.js";
 import { containersText, engineOf } from "./containers.js";
-import { diskProblem, encryptionText, networkProblems } from "./network-problems.js";
+import { diskProblem, encryptionText, networkProblems } from "./problems.js";
 
 /** Implements `tsctl node inspect NODE…`. */
 export const inspectNodes: Action = async (invocation) => {
   const connection = await invocation.connect();
   const [cluster] = invocation.settings.format === "json" ? [] : await listClusters(connection);
   const problems = networkProblems(invocation.settings.format === "json" ? [] : await listNetworks(connection));
-  const local = invocation.settings.format === "json" ? undefined : await localManager(connection);
+  const local = invocation.settings.format === "json" ? undefined : await readManagerStatus(connection);
   const certificate = nodeCertificates(cluster, invocation.terminal.now());
   return inspectEach<Node>(invocation, {
     find: (argument) => findNode(connection, argument),
@@ -97,7 +96,7 @@ function describe(
 }
 
 function roleText(node: Node): string {
-  const role = enumWord(NodeRole, node.role);
-  const desired = enumWord(NodeRole, node.spec?.desiredRole);
+  const role = formatEnum(NodeRole, node.role);
+  const desired = formatEnum(NodeRole, node.spec?.desiredRole);
   return role === desired ? role : `${role}, becoming ${desired}`;
 }

@@ -1,17 +1,16 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { localManager } from "../../client/manager-status.js";
-import { byName, listClusters, listNetworks, listNodes, nodeName } from "../../client/objects.js";
+import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
-import { availability, capital, enumWord, managerStatus, nodeState } from "../render/words.js";
+import { availability, capital, formatEnum, managerStatus, nodeState } from "../render/words.js";
 import { hasLabel, isWord, type Matchers, readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
 import { containersText, engineOf } from "./containers.js";
-import { diskProblem, networkProblems } from "./network-problems.js";
+import { diskProblem, networkProblems } from "./problems.js";
 
 const RECOVERING =
   "the manager's disk has lost entries that it had acknowledged; it does not vote until the leader has given them back";
@@ -27,9 +26,9 @@ const TLS_STATUSES: Readonly<Record<CertificateState, string>> = {
 const FILTERS: Matchers<Node> = {
   id: ({ id }, value) => id.startsWith(value),
   name: (node, value) => nodeName(node).startsWith(value),
-  role: ({ role }, value) => isWord("role", ["manager", "worker"], enumWord(NodeRole, role), value),
+  role: ({ role }, value) => isWord("role", ["manager", "worker"], formatEnum(NodeRole, role), value),
   membership: ({ spec }, value) =>
-    isWord("membership", ["accepted", "pending"], enumWord(Membership, spec?.membership), value),
+    isWord("membership", ["accepted", "pending"], formatEnum(Membership, spec?.membership), value),
   label: ({ description }, value) => hasLabel(description?.engine?.labels, value),
   "node.label": ({ spec }, value) => hasLabel(spec?.annotations?.labels, value),
 };
@@ -40,7 +39,7 @@ export const listNodesCommand: Action = async (invocation) => {
   const connection = await invocation.connect();
   const [found, local, [cluster], networks] = await Promise.all([
     listNodes(connection),
-    localManager(connection),
+    readManagerStatus(connection),
     listClusters(connection),
     listNetworks(connection),
   ]);
@@ -81,7 +80,7 @@ export const listNodesCommand: Action = async (invocation) => {
       status: nodeState(node),
       message: node.status?.message ?? "",
       availability: availability(node),
-      role: enumWord(NodeRole, node.role),
+      role: formatEnum(NodeRole, node.role),
       managerStatus: managerStatus(node, local),
       address: nodeAddress(node),
       version: node.description?.engine?.engineVersion ?? "",

@@ -1,8 +1,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
-import { localManager } from "../../client/manager-status.js";
-import { findNode, nodeName } from "../../client/objects.js";
+import { findNode, nodeName, readManagerStatus } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { forEachArgument } from "../inspect.js";
@@ -38,7 +37,7 @@ interface RoleMessages {
 /** Puts the node of the manager that answers last, since that manager exits once its node is demoted. */
 async function ownLast(connection: Connection, args: readonly string[]): Promise<readonly string[]> {
   if (args.length === 1) return args;
-  const local = await localManager(connection);
+  const local = await readManagerStatus(connection);
   const isOwn = async (argument: string) => {
     // An error in an argument is reported when its turn comes.
     const node = await findNode(connection, argument).catch(() => undefined);

@@ -7,10 +7,9 @@ import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
-import { parseAvailability } from "../swarm/availability.js";
 import { oneOf } from "../values/amount.js";
 import { parseLabels } from "../values/pair.js";
-import { changeNode } from "./change.js";
+import { changeNode, parseAvailability } from "./change.js";
 
 const ROLES = { manager: NodeRole.MANAGER, worker: NodeRole.WORKER } as const;
 

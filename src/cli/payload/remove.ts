@@ -1,7 +1,7 @@
 import { findPayload } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
-import { removal } from "../remove.js";
+import { removeAction } from "../remove.js";
 import { type PayloadKind, payloadKind, payloadName } from "./kind.js";
 
 /** Defines `tsctl secret rm` or `tsctl config rm`. */
@@ -11,7 +11,7 @@ export function payloadRmCommand(name: PayloadKind["name"]): CommandDefinition {
 
 /** Implements `tsctl secret rm SECRET…` and `tsctl config rm CONFIG…`. */
 export function removePayloads(kind: PayloadKind): Action {
-  return removal(async (connection, argument) => {
+  return removeAction(async (connection, argument) => {
     const payload = await findPayload(connection, kind.name, argument);
     await kind.remove(connection, payload.id);
     return { id: payload.id, name: payloadName(payload) };

@@ -1,7 +1,7 @@
 /** Renders `--format` with a template, as docker's lists do: `{{.Name}}`, `{{json .}}`, `table {{.ID}}\t{{.Name}}`. */
 import { TITLE_FUNCTIONS } from "../../model/template/functions.js";
+import { TemplateError } from "../../model/template/syntax.js";
 import { Template } from "../../model/template/template.js";
-import { TemplateError } from "../../model/template/template-error.js";
 import type { Struct } from "../../model/template/values.js";
 import { UsageError } from "../failure.js";
 import type { Fields } from "./list.js";

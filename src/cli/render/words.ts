@@ -1,4 +1,4 @@
-import { enumWord } from "../../api/enum-word.js";
+import { formatEnum } from "../../api/format.js";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -12,14 +12,14 @@ import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manage
 import { formatCpus, formatSize } from "../values/amount.js";
 import { timeAgo } from "./time-ago.js";
 
-export { enumWord };
+export { formatEnum };
 
 export function nodeState(node: Node): string {
-  return enumWord(NodeState, node.status?.state);
+  return formatEnum(NodeState, node.status?.state);
 }
 
 export function availability(node: Node): string {
-  return enumWord(Availability, node.spec?.availability);
+  return formatEnum(Availability, node.spec?.availability);
 }
 
 /**
@@ -34,11 +34,11 @@ export function managerStatus(node: Node, local?: ManagerStatusResponse): string
   if (local?.lostQuorum) {
     return local.peers.some(({ nodeId, reachable }) => nodeId === node.id && reachable) ? "reachable" : "unreachable";
   }
-  return status.leader ? "leader" : enumWord(Reachability, status.reachability);
+  return status.leader ? "leader" : formatEnum(Reachability, status.reachability);
 }
 
 export function taskState(state: TaskState): string {
-  return enumWord(TaskState, state);
+  return formatEnum(TaskState, state);
 }
 
 /** Describes a task's state and since when it holds: `Running 5 seconds ago`. */
@@ -51,8 +51,8 @@ export function updateState(service: Service): string {
   const status = service.updateStatus;
   if (status === undefined || status.state === UpdateState.UNKNOWN) return "";
   return status.message === ""
-    ? enumWord(UpdateState, status.state)
-    : `${enumWord(UpdateState, status.state)}: ${status.message}`;
+    ? formatEnum(UpdateState, status.state)
+    : `${formatEnum(UpdateState, status.state)}: ${status.message}`;
 }
 
 /** Names a service's mode: `replicated` or `global`, or the same for a job. */

@@ -32,7 +32,7 @@ export const SERVICE_GROUP: GroupEntry = {
     {
       usage: "logs <service...>",
       summary: "Show what the tasks of services have written, from all nodes, in the order of time. Takes tasks too",
-      load: async () => (await import("../logs/commands.js")).SERVICE_LOGS_COMMAND,
+      load: async () => (await import("../logs/logs.js")).SERVICE_LOGS_COMMAND,
     },
     {
       usage: "scale <service=replicas...>",

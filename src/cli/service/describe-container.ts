@@ -1,11 +1,12 @@
 /** Describes the settings that only containers have. */
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../api/container-labels.js";
+
 import type { ContainerSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmor,
   type Privileges,
   Privileges_SeccompOpts_SeccompMode as Seccomp,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
 import type { Section } from "../render/sections.js";
 import { labelLines } from "../render/words.js";
 

@@ -11,7 +11,7 @@ import { PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workl
 import type { NameOf } from "../names.js";
 import type { PayloadTypes } from "../render/protobuf-json.js";
 import type { Section } from "../render/sections.js";
-import { enumWord, resourcesText } from "../render/words.js";
+import { formatEnum, resourcesText } from "../render/words.js";
 import { formatDuration } from "../values/duration.js";
 import { quote } from "../values/shell-words.js";
 import { containerSections, logDriverText } from "./describe-container.js";
@@ -102,7 +102,7 @@ export function taskSpecSections(task: TaskSpec | undefined, networkOf: NameOf):
 
 function restartText(restart: RestartPolicy | undefined): string {
   if (restart === undefined) return "";
-  const parts = [enumWord(Condition, restart.condition).replaceAll(" ", "-")];
+  const parts = [formatEnum(Condition, restart.condition).replaceAll(" ", "-")];
   if (restart.delay) parts.push(`delay ${formatDuration(restart.delay)}`);
   if (restart.maxAttempts > 0) parts.push(`at most ${restart.maxAttempts} attempts`);
   if (restart.window) parts.push(`window ${formatDuration(restart.window)}`);
@@ -114,8 +114,8 @@ export function updateText(update: UpdateConfig | undefined): string {
   if (update === undefined) return "";
   const parts = [
     update.parallelism === 0 ? "all at once" : `${update.parallelism} at once`,
-    enumWord(Order, update.order).replaceAll(" ", "-"),
-    `on failure ${enumWord(FailureAction, update.failureAction)}`,
+    formatEnum(Order, update.order).replaceAll(" ", "-"),
+    `on failure ${formatEnum(FailureAction, update.failureAction)}`,
   ];
   if (update.delay) parts.push(`delay ${formatDuration(update.delay)}`);
   if (update.monitor) parts.push(`monitor ${formatDuration(update.monitor)}`);

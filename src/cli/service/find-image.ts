@@ -4,7 +4,7 @@ import { engineSocket, lookUpImage } from "../../client/image/look-up.js";
 import { familiarText, type ImageReference, parseImage, withDigest } from "../../model/image-reference.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import type { FoundImage, ImageEdit } from "./spec/image.js";
+import type { ImageEdit, ResolvedImage } from "./spec/image.js";
 import { platformText, runsOn } from "./spec/platforms.js";
 
 /**
@@ -12,7 +12,7 @@ import { platformText, runsOn } from "./spec/platforms.js";
  * @param text the image
  * @throws CommandError when it does not run on a requested platform, or when credentials that the nodes need cannot be read
  */
-export async function findImage(invocation: Invocation, text: string, edit: ImageEdit): Promise<FoundImage> {
+export async function findImage(invocation: Invocation, text: string, edit: ImageEdit): Promise<ResolvedImage> {
   const image = parseImage(text);
   // An image that another client wrote in a different form stays as it is.
   if (!image) return { image: text, platforms: undefined, registryAuth: undefined };

@@ -5,11 +5,11 @@ import { findNetwork, findPayload, networkName } from "../../client/objects.js";
 import { readWorkload } from "../../model/workload.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import type { NetworkFlag } from "../values/network-attachment.js";
+import type { NetworkFlag } from "../values/text.js";
 import type { ServiceDraft } from "./spec/create.js";
 import { type FileFlag, type Files, fileTarget } from "./spec/files.js";
-import type { Found } from "./spec/found.js";
-import type { FoundImage, ImageEdit } from "./spec/image.js";
+import type { ImageEdit, ResolvedImage } from "./spec/image.js";
+import type { ResolvedReferences } from "./spec/references.js";
 import type { ServiceUpdate } from "./spec/update.js";
 
 /** Finds the objects that `service create` names. @throws CommandError when one is unknown */
@@ -17,7 +17,7 @@ export async function findForDraft(
   invocation: Invocation,
   connection: Connection,
   { networks, secrets, configs, image }: ServiceDraft,
-): Promise<Found> {
+): Promise<ResolvedReferences> {
   return {
     attachments: await attachmentsOf(connection, networks, "--network"),
     left: [],
@@ -33,7 +33,7 @@ export async function findForUpdate(
   connection: Connection,
   service: Service,
   update: ServiceUpdate,
-): Promise<Found> {
+): Promise<ResolvedReferences> {
   const left = await Promise.all(update.networksToRemove.map((network) => findNetwork(connection, network)));
   return {
     attachments: await attachmentsOf(connection, update.networksToAdd, "--network-add"),
@@ -48,7 +48,7 @@ async function findNewImage(
   invocation: Invocation,
   service: Service,
   edit: ImageEdit,
-): Promise<FoundImage | undefined> {
+): Promise<ResolvedImage | undefined> {
   const workload = readWorkload(service.spec?.task);
   const isConcerned = edit.image !== undefined || edit.platforms !== undefined || edit.withAuth;
   if (workload.kind !== "container" || !isConcerned) return undefined;
@@ -56,7 +56,7 @@ async function findNewImage(
 }
 
 /** Finds an image. The code is loaded only here, so that services that run processes are created faster. */
-async function find(invocation: Invocation, image: string, edit: ImageEdit): Promise<FoundImage> {
+async function find(invocation: Invocation, image: string, edit: ImageEdit): Promise<ResolvedImage> {
   const { findImage } = await import("./find-image.js");
   return findImage(invocation, image, edit);
 }

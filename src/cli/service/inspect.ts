@@ -8,7 +8,7 @@ import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
-import { enumWord, labelLines, serviceMode, updateState } from "../render/words.js";
+import { formatEnum, labelLines, serviceMode, updateState } from "../render/words.js";
 import { renderTasks } from "../task/columns.js";
 import { nodesOf } from "../task/nodes.js";
 import { formatPort, publishModeName } from "../values/port.js";
@@ -54,7 +54,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Update ended", timestampText(service.updateStatus?.completedAt)],
     ["Run of the job", jobRunText(service)],
     ["Labels", labelLines(spec?.annotations?.labels)],
-    ["Endpoint mode", enumWord(Mode, spec?.endpoint?.mode)],
+    ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Ports", servicePorts(service).map((port) => `${formatPort(port)} ${publishModeName(port.publishMode)}`)],
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],
     ["Runs", runtimeSections(spec?.task)],

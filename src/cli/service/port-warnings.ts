@@ -12,7 +12,7 @@ import { LISTENERS_LABEL } from "../../api/node-labels.js";
 import type { Connection } from "../../client/connection.js";
 import { listNetworks, listNodes, nodeName } from "../../client/objects.js";
 import { describeShadowedPort, shadowedPorts } from "../../model/host-listeners.js";
-import { isInternalOnly } from "../../model/service-networks.js";
+import { isInternalOnly } from "../../model/service-spec.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { protocolName } from "../values/port.js";

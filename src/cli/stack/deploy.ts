@@ -1,9 +1,8 @@
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { ConcurrentChangeError } from "../../stacks/deploy/concurrent-changes.js";
-import { type DeployOptions, deploy } from "../../stacks/deploy/deploy.js";
+import { type DeployOptions, deploy, prune } from "../../stacks/deploy/deploy.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
-import { prune } from "../../stacks/deploy/prune.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
 import { RolloutError } from "../../stacks/deploy/rollout.js";
 import { lastLines, type TaskFailure } from "../../stacks/deploy/task-failure.js";
@@ -38,7 +37,7 @@ const deployStack: Action = async (invocation) => {
   const options: DeployOptions = {
     now: terminal.now,
     signal: interrupt.signal,
-    patienceMs: settings.patienceMs,
+    waitTimeoutMs: settings.waitTimeoutMs,
     detach: waiting.detach,
     verifyMs: changesAnything(plan) ? waiting.verifyMs : 0,
     ignoreOrder: flags.isFalse("--wait-order"),

@@ -21,7 +21,7 @@ const removeStacks: Action = async (invocation) => {
       const left = await removeStack(connection, stack, {
         now: terminal.now,
         signal: interrupt.signal,
-        patienceMs: settings.patienceMs,
+        waitTimeoutMs: settings.waitTimeoutMs,
         detach,
         did: (change) => display.did(change),
         tell: (text) => display.tell(text),

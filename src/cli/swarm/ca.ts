@@ -2,14 +2,14 @@ import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { CAConfig, type ExternalCA } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
-import { theCluster } from "../../client/objects.js";
+import { currentCluster } from "../../client/objects.js";
 import { changeCluster } from "../cluster/change.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
-import { readPem } from "../values/pem-file.js";
+import { readPem } from "../values/bounded-file.js";
 import { parseCertExpiry } from "./cluster-settings.js";
 import { parseExternalCa } from "./external-ca.js";
 import { desiredRoot, isRotating } from "./root-certificate.js";
@@ -27,7 +27,7 @@ export const ca: Action = async (invocation) => {
   const connection = await invocation.connect();
   let cluster: Cluster;
   if (change) {
-    if (lacksSigner(change)) checkIsCurrentRoot(await theCluster(connection), change.certificate);
+    if (lacksSigner(change)) checkIsCurrentRoot(await currentCluster(connection), change.certificate);
     cluster = (await changeCluster(connection, (spec) => withNewRoot(spec, change))).after;
     // When the swarm keeps its root, no node gets another certificate.
     if (!flags.isSet("--detach") && isRotating(cluster)) {
@@ -35,7 +35,7 @@ export const ca: Action = async (invocation) => {
       if (!rotated) return ExitCode.interrupted;
       cluster = rotated;
     }
-  } else cluster = await theCluster(connection);
+  } else cluster = await currentCluster(connection);
   const root = cluster.rootCa?.caCert.toString() ?? "";
   if (settings.format === "json") {
     const { digest } = desiredRoot(cluster);

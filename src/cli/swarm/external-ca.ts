@@ -1,7 +1,7 @@
 import { ExternalCA, ExternalCA_CAProtocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { UsageError } from "../failure.js";
+import { readPem } from "../values/bounded-file.js";
 import { splitPair } from "../values/pair.js";
-import { readPem } from "../values/pem-file.js";
 
 /**
  * Reads `protocol=cfssl,url=https://ca:8888/api/v1/cfssl/sign,cacert=FILE`; all other names are options for the protocol.

@@ -4,8 +4,7 @@ import { LocalNodeState, type NodeInfoResponse } from "../../api/generated/tswar
 import { humanDuration } from "../../api/time.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { localManager } from "../../client/manager-status.js";
-import { listNodes, theCluster } from "../../client/objects.js";
+import { currentCluster, listNodes, readManagerStatus } from "../../client/objects.js";
 import type { Struct } from "../../model/template/values.js";
 import { hasAutolock } from "../cluster/list.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -73,7 +72,7 @@ function fromDaemon(response: NodeInfoResponse): Info {
 /** Returns the facts from a manager on another host, whose daemon cannot be asked. */
 async function ofManager(invocation: Invocation): Promise<Info> {
   const connection = await invocation.connect();
-  const [facts, local] = await Promise.all([clusterFacts(connection), localManager(connection)]);
+  const [facts, local] = await Promise.all([clusterFacts(connection), readManagerStatus(connection)]);
   const self = facts.nodes.find(({ id }) => id === local?.nodeId);
   const managers = facts.nodes.flatMap(({ id, managerStatus }) =>
     managerStatus ? [{ nodeId: id, addr: managerStatus.addr }] : [],
@@ -92,7 +91,7 @@ async function ofManager(invocation: Invocation): Promise<Info> {
 }
 
 async function clusterFacts(connection: Connection): Promise<ClusterFacts> {
-  const [cluster, nodes] = await Promise.all([theCluster(connection), listNodes(connection)]);
+  const [cluster, nodes] = await Promise.all([currentCluster(connection), listNodes(connection)]);
   return { cluster, nodes };
 }
 

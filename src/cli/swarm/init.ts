@@ -5,10 +5,10 @@ import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { parseAvailability } from "../node/change.js";
 import { printJson } from "../render/list.js";
 import { parseCidr } from "../values/address.js";
 import { parseWhole } from "../values/amount.js";
-import { parseAvailability } from "./availability.js";
 import {
   addInitNodeSettingFlags,
   addInitRetentionFlags,
@@ -17,7 +17,7 @@ import {
   withSettings,
 } from "./cluster-settings.js";
 import { joinAdvice } from "./join-token.js";
-import { addAddressFlags, becomeMember, readAddressFlags } from "./member-already.js";
+import { addAddressFlags, becomeMember, readAddressFlags } from "./membership.js";
 
 /** Implements `tsctl init`. */
 export const init: Action = async (invocation) => {

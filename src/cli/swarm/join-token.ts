@@ -1,7 +1,6 @@
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
-import { localManager } from "../../client/manager-status.js";
-import { listNodes, theCluster } from "../../client/objects.js";
+import { currentCluster, listNodes, readManagerStatus } from "../../client/objects.js";
 import { changeCluster } from "../cluster/change.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -17,7 +16,7 @@ export const joinToken: Action = async (invocation) => {
   const asJson = settings.format === "json";
   if (isQuiet && asJson) throw new UsageError("--quiet prints the bare token: leave out --format json");
   const connection = await invocation.connect();
-  const cluster = flags.rotate === true ? await rotate(connection, role) : await theCluster(connection);
+  const cluster = flags.rotate === true ? await rotate(connection, role) : await currentCluster(connection);
   if (flags.rotate === true && !isQuiet && !asJson) terminal.write(`Successfully rotated ${role} join token.\n\n`);
   const token = cluster.rootCa?.joinTokens?.[role];
   if (!token) throw new CommandError("the manager tells no join tokens: a certificate that may only look gets none");
@@ -48,7 +47,7 @@ async function rotate(connection: Connection, role: "worker" | "manager"): Promi
 
 /** Returns the address at which other nodes join: that of the manager that answers, else that of the leader. @throws CommandError */
 async function managerAddress(connection: Connection): Promise<string> {
-  const [nodes, local] = await Promise.all([listNodes(connection), localManager(connection)]);
+  const [nodes, local] = await Promise.all([listNodes(connection), readManagerStatus(connection)]);
   const managers = nodes.filter(({ managerStatus }) => managerStatus?.addr);
   const chosen = managers.find(({ id }) => id === local?.nodeId) ?? managers.find((node) => node.managerStatus?.leader);
   if (!chosen) throw new CommandError("no manager of the cluster says where it can be reached");

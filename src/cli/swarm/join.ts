@@ -7,13 +7,13 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { parseAvailability } from "../node/change.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import type { Terminal } from "../terminal.js";
-import { parseAvailability } from "./availability.js";
 import { addJoinTokenFlags, readJoinToken } from "./join-token-source.js";
 import { parseManagers } from "./manager-address.js";
-import { addAddressFlags, becomeMember, readAddressFlags } from "./member-already.js";
+import { addAddressFlags, becomeMember, readAddressFlags } from "./membership.js";
 
 /** The interval for polling the progress of a join; it only delays messages, not the result. */
 const POLL_INTERVAL_MS = 500;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
-import { listNodes, nodeName, theCluster } from "../../client/objects.js";
+import { currentCluster, listNodes, nodeName } from "../../client/objects.js";
 import type { Invocation } from "../invocation.js";
 import { Redraw } from "../render/redraw.js";
 import { visible } from "../render/table.js";
@@ -35,7 +35,7 @@ export async function waitForRotation(
   const restore = terminal.onInterrupt(() => interrupt.abort());
   try {
     for (;;) {
-      const [cluster, nodes] = await Promise.all([theCluster(connection), listNodes(connection)]);
+      const [cluster, nodes] = await Promise.all([currentCluster(connection), listNodes(connection)]);
       if (versionOf(cluster) >= versionOf(begun)) {
         const progress = assessRotation(cluster, nodes);
         show(progress);

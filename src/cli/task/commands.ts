@@ -26,7 +26,7 @@ export const TASK_GROUP: GroupEntry = {
     {
       usage: "logs <task...>",
       summary: "Show what tasks have written, named by id or as SERVICE.SLOT; with --follow until they end",
-      load: async () => (await import("../logs/commands.js")).TASK_LOGS_COMMAND,
+      load: async () => (await import("../logs/logs.js")).TASK_LOGS_COMMAND,
     },
     EXEC_ENTRY,
     {

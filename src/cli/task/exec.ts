@@ -26,7 +26,7 @@ const execInTask: Action = async (invocation) => {
   const [argument = "", ...rest] = args;
   const command = rest[0] === "--" ? rest.slice(1) : rest;
   if (command.length === 0) throw new UsageError("there is no command to run: tsctl exec TASK COMMAND [ARG…]");
-  const stdio = readEnds(flags, terminal);
+  const stdio = readStdioMode(flags, terminal);
   const env = parseEnv(flags.texts("--env"), "--env", terminal.env);
   const dir = flags.value("--workdir", parseDirectory) ?? "";
   const user = flags.value("--user", parseUser) ?? "";
@@ -77,7 +77,7 @@ Examples:
 };
 
 /** Reads how to connect the command. @throws UsageError */
-export function readEnds(
+export function readStdioMode(
   flags: FlagReader,
   { input, isOutputScreen }: Pick<Terminal, "input" | "isOutputScreen">,
 ): StdioMode {

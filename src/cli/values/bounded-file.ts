@@ -1,4 +1,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
+import { utf16Order } from "../../model/text/decode.js";
+import { MAX_PEM_BYTES } from "../../security/pki/pem.js";
+import { UsageError } from "../failure.js";
 
 /**
  * Reads the beginning of a file, so that one that is much too long, or a device without an end, costs neither time nor memory.
@@ -19,4 +22,19 @@ export function readBounded(path: string, maxBytes: number): Buffer {
   } finally {
     closeSync(file);
   }
+}
+
+/** Reads the text of a PEM file. @throws UsageError that shows nothing of the file's content */
+export function readPem(path: string, flag: string): string {
+  let bytes: Buffer;
+  try {
+    bytes = readBounded(path, MAX_PEM_BYTES);
+  } catch (error) {
+    throw new UsageError(`${flag}: cannot read ${path}: ${(error as Error).message}`);
+  }
+  const order = utf16Order(bytes);
+  const text = order ? new TextDecoder(`utf-16${order}`).decode(bytes) : bytes.toString();
+  if (bytes.length > MAX_PEM_BYTES || !/-----BEGIN [A-Z0-9 ]+-----/.test(text))
+    throw new UsageError(`${flag}: ${path} is not a PEM file`);
+  return text;
 }

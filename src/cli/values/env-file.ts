@@ -1,8 +1,9 @@
 /** Reads files with environment variables by docker's rules: one variable in a line, and quotes are part of the value. */
+
+import { decodeText } from "../../model/text/decode.js";
 import { UsageError } from "../failure.js";
 import { readBounded } from "./bounded-file.js";
 import { splitPair } from "./pair.js";
-import { textLines } from "./text-file.js";
 
 /**
  * The limit on the size of a file: a service with everything that belongs to it has to fit into one entry of the managers' log, which is not much
@@ -47,4 +48,13 @@ export function readEnvFile(
     } else env.set(name, value);
   }
   return [...env].map(([name, value]) => `${name}=${value}`);
+}
+
+/** Splits a file into its lines. @param where names the file in messages, which quote nothing of it @throws UsageError */
+export function textLines(bytes: Uint8Array, where: string): readonly string[] {
+  const decoded = decodeText(bytes);
+  if ("text" in decoded) return decoded.text.split(/\r\n|\n|\r/);
+  throw new UsageError(
+    `${where}: line ${decoded.badLine} is not UTF-8 but in a code page of its own: save the file as UTF-8`,
+  );
 }

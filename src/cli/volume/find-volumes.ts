@@ -9,20 +9,20 @@ import { byName, findNode, listNodes, nodeName } from "../../client/objects.js";
 import { CommandError } from "../failure.js";
 import { timestampText } from "../render/time-ago.js";
 
-export interface FoundVolume extends NodeVolume {
+export interface LocatedVolume extends NodeVolume {
   readonly nodeId: string;
   /** The name of the volume's node. */
   readonly node: string;
 }
 
 /** Returns a volume as JSON; the keys are documented and must not change. */
-export function volumeJson(volume: FoundVolume): Record<string, unknown> {
+export function volumeJson(volume: LocatedVolume): Record<string, unknown> {
   const { name, driver, nodeId, node, mountpoint, createdAt, labels, options, users } = volume;
   return { name, driver, nodeId, node, mountpoint, created: timestampText(createdAt), labels, options, users };
 }
 
 export interface VolumeListing {
-  readonly volumes: readonly FoundVolume[];
+  readonly volumes: readonly LocatedVolume[];
   /** The reasons why some nodes may have more volumes: "host3 is down". */
   readonly problems: readonly string[];
 }
@@ -39,7 +39,7 @@ export async function nodesToAsk(connection: Connection, argument: string | unde
 
 /** Asks the nodes for their volumes. A node that does not answer does not affect the others. @param name the name of the volumes; empty for all */
 export async function findVolumes(connection: Connection, nodes: readonly Node[], name = ""): Promise<VolumeListing> {
-  const volumes: FoundVolume[] = [];
+  const volumes: LocatedVolume[] = [];
   const problems: string[] = [];
   const waiting = [...nodes];
   const askNext = async () => {
@@ -88,7 +88,7 @@ export async function findVolume(
   nodes: readonly Node[],
   name: string,
   purpose: "show" | "remove",
-): Promise<FoundVolume> {
+): Promise<LocatedVolume> {
   if (name === "") throw new CommandError("no such volume: the argument is empty");
   const { volumes, problems } = await findVolumes(connection, nodes, name);
   const [first, ...others] = volumes;

@@ -6,14 +6,14 @@ import { withTemplates } from "../leaf-command.js";
 import { renderSections } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
-import { type FoundVolume, findVolume, nodesToAsk, volumeJson } from "./find-volumes.js";
+import { findVolume, type LocatedVolume, nodesToAsk, volumeJson } from "./find-volumes.js";
 
 /** Implements `tsctl volume inspect VOLUME…`. */
 const inspectVolumes: Action = async (invocation) => {
   const node = new FlagReader(invocation.flags).value("--node", nonEmpty);
   const connection = await invocation.connect();
   const nodes = await nodesToAsk(connection, node);
-  return inspectEach<FoundVolume>(invocation, {
+  return inspectEach<LocatedVolume>(invocation, {
     find: (argument) => findVolume(connection, nodes, argument, "show"),
     toJson: volumeJson,
     shape: ({ name, driver, mountpoint, labels, options, createdAt }) => ({
@@ -37,7 +37,7 @@ export const VOLUME_INSPECT_COMMAND: CommandDefinition = {
   run: inspectVolumes,
 };
 
-function describe(volume: FoundVolume): string {
+function describe(volume: LocatedVolume): string {
   return renderSections([
     ["Name", volume.name],
     ["Node", volume.node],

@@ -2,7 +2,14 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { createdMs, serviceName } from "../objects.js";
 import { permanentFailure } from "./permanent-failure.js";
-import { ATTEMPT_BEFORE, type Progress, type ServiceView, type SlotProgress, slotKey, stoppingTasks } from "./view.js";
+import {
+  PREVIOUS_ATTEMPT_PREFIX,
+  type Progress,
+  type ServiceView,
+  type SlotProgress,
+  slotKey,
+  stoppingTasks,
+} from "./view.js";
 
 /** Determines the progress of a job's present run, which has converged when every slot has completed. */
 export function assessJob(view: ServiceView): Progress {
@@ -45,7 +52,7 @@ function slotProgress(key: string, inSlot: readonly Task[]): SlotProgress {
   const current = newestFirst.find(isComplete) ?? newestFirst[0]!;
   const before = newestFirst.find((task) => task !== current && task.status?.err);
   const isHealthy = isComplete(current) || current.status?.state === TaskState.RUNNING;
-  const reason = before && !isHealthy ? `${ATTEMPT_BEFORE}${before.status!.err}` : "";
+  const reason = before && !isHealthy ? `${PREVIOUS_ATTEMPT_PREFIX}${before.status!.err}` : "";
   return {
     key,
     slot: current.slot,

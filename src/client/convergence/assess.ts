@@ -1,10 +1,17 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isJob } from "../../model/service-mode.js";
+import { isJob } from "../../model/service-spec.js";
 import { createdMs, serviceName } from "../objects.js";
 import { assessJob } from "./assess-job.js";
 import { permanentFailure } from "./permanent-failure.js";
-import { ATTEMPT_BEFORE, type Progress, type ServiceView, type SlotProgress, slotKey, stoppingTasks } from "./view.js";
+import {
+  PREVIOUS_ATTEMPT_PREFIX,
+  type Progress,
+  type ServiceView,
+  type SlotProgress,
+  slotKey,
+  stoppingTasks,
+} from "./view.js";
 
 /** Determines how far a service has converged to its specification. */
 export function assess(view: ServiceView): Progress {
@@ -89,5 +96,5 @@ function reasonOf(current: Task, inSlot: readonly Task[], upToDate: ReadonlySet<
   const failed = inSlot
     .filter((task) => task.id !== current.id && upToDate.has(task.id) && task.status?.err)
     .sort((a, b) => createdMs(b) - createdMs(a))[0];
-  return failed ? `${ATTEMPT_BEFORE}${failed.status!.err}` : "";
+  return failed ? `${PREVIOUS_ATTEMPT_PREFIX}${failed.status!.err}` : "";
 }

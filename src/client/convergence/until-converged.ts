@@ -9,14 +9,14 @@ import { assess } from "./assess.js";
 import { isStopping, type Progress, type ServiceView } from "./view.js";
 
 /** The service to wait for. */
-export interface Awaited {
+export interface AwaitedService {
   readonly id: string;
   readonly name: string;
   readonly rollbackWanted?: boolean;
 }
 
 /** The options of a wait for convergence. */
-export interface Wait extends PollOptions {
+export interface ConvergenceOptions extends PollOptions {
   /** The time for which the service must stay converged. */
   readonly verifyMs: number;
   /** Receives the names of nodes by their ids, before the progress in which they are needed. */
@@ -31,8 +31,8 @@ export interface Wait extends PollOptions {
  */
 export async function untilConverged(
   connection: Connection,
-  awaited: Awaited,
-  { verifyMs, nodeNames = new Map(), onProgress, ...polling }: Wait,
+  awaited: AwaitedService,
+  { verifyMs, nodeNames = new Map(), onProgress, ...polling }: ConvergenceOptions,
 ): Promise<Progress | undefined> {
   let convergedAtMs: number | undefined;
   const leftMs = () =>
@@ -49,7 +49,11 @@ export async function untilConverged(
 }
 
 /** Reads a service and everything that its progress depends on. */
-async function view(connection: Connection, awaited: Awaited, nodeNames: Map<string, string>): Promise<ServiceView> {
+async function view(
+  connection: Connection,
+  awaited: AwaitedService,
+  nodeNames: Map<string, string>,
+): Promise<ServiceView> {
   const filters = { serviceIds: [awaited.id] };
   const [{ service }, all, current] = await Promise.all([
     connection.call(ControlService.getService, { serviceId: awaited.id, insertDefaults: false }),

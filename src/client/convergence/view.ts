@@ -15,7 +15,7 @@ export interface SlotProgress {
 }
 
 /** The prefix of a reason that comes from the previous task of the slot, because the present one has none yet. */
-export const ATTEMPT_BEFORE = "attempt before: ";
+export const PREVIOUS_ATTEMPT_PREFIX = "attempt before: ";
 
 /** How far a service has converged to its specification. */
 export interface Progress {

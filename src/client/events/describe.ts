@@ -1,5 +1,5 @@
 /** Tells which changes of the cluster are events, and what Docker says of each. These functions are pure. */
-import { enumWord } from "../../api/enum-word.js";
+import { formatEnum } from "../../api/format.js";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -10,8 +10,11 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Object as WatchedObject, WatchMessage_Event } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import { WatchActionKind } from "../../api/generated/docker/swarmkit/v1/watch.js";
+import {
+  WatchActionKind,
+  type Object as WatchedObject,
+  type WatchMessage_Event,
+} from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { timestampMs } from "../../api/time.js";
 import { containerOf } from "../../model/workload.js";
 import { nodeName, taskName } from "../objects.js";
@@ -77,7 +80,7 @@ function taskEvent(task: Task, before: Task | undefined): Pick<ClusterEvent, "ac
   if (state === before?.status?.state || !REPORTED_STATES.has(state)) return undefined;
   const error = task.status?.err ?? "";
   return {
-    action: enumWord(TaskState, state),
+    action: formatEnum(TaskState, state),
     attributes: {
       name: taskName(task),
       service: task.serviceAnnotations?.name ?? "",
@@ -94,10 +97,10 @@ function factsOf(object: EventObject): Facts {
 
 function nodeFacts({ spec, status, managerStatus }: Node): Facts {
   return {
-    availability: enumWord(Availability, spec?.availability),
-    role: enumWord(NodeRole, spec?.desiredRole),
-    state: enumWord(NodeState, status?.state),
-    reachability: managerStatus ? enumWord(Reachability, managerStatus.reachability) : "",
+    availability: formatEnum(Availability, spec?.availability),
+    role: formatEnum(NodeRole, spec?.desiredRole),
+    state: formatEnum(NodeState, status?.state),
+    reachability: managerStatus ? formatEnum(Reachability, managerStatus.reachability) : "",
     leader: managerStatus ? String(managerStatus.leader) : "",
   };
 }
@@ -107,7 +110,7 @@ function serviceFacts({ spec, updateStatus }: Service): Facts {
   return {
     replicas: mode?.$case === "replicated" ? String(mode.value.replicas) : "",
     image: containerOf(task)?.image ?? "",
-    updatestate: updateStatus ? enumWord(UpdateState, updateStatus.state).replaceAll(" ", "_") : "",
+    updatestate: updateStatus ? formatEnum(UpdateState, updateStatus.state).replaceAll(" ", "_") : "",
   };
 }
 

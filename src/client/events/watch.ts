@@ -20,7 +20,7 @@ const RETRY_DELAY_MS = 300;
  * @param signal ends the watch
  * @throws ClientError when no manager has answered for too long
  */
-export async function* changes(
+export async function* watchChanges(
   connection: Connection,
   now: () => number,
   signal?: AbortSignal,

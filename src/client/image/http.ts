@@ -15,7 +15,7 @@ export interface HttpRequest {
   readonly signal: AbortSignal;
 }
 
-export interface HttpAnswer {
+export interface BufferedHttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
@@ -31,7 +31,7 @@ const SYSTEM_ROOTS = "/etc/ssl/certs/ca-certificates.crt";
 /**
  * Sends a request and follows the redirects of GET requests. Credentials are not sent to another host. @throws Error when the answer is incomplete
  */
-export async function send(request: HttpRequest): Promise<HttpAnswer> {
+export async function send(request: HttpRequest): Promise<BufferedHttpResponse> {
   let current = request;
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
     const answer = await sendOnce(current);
@@ -47,7 +47,7 @@ export async function send(request: HttpRequest): Promise<HttpAnswer> {
   throw new Error(`${request.url.host} leads to ever other addresses`);
 }
 
-async function sendOnce({ url, body, headers, verifiesHost, ...options }: HttpRequest): Promise<HttpAnswer> {
+async function sendOnce({ url, body, headers, verifiesHost, ...options }: HttpRequest): Promise<BufferedHttpResponse> {
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
     const all = { ...options, headers: { "user-agent": "tswarm", ...headers } };
     const isPlain = url.protocol === "http:";

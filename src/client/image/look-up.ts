@@ -6,7 +6,7 @@ import { type ImageReference, normalizedText, withDefaultTag } from "../../model
 import { type RegistryCredentials, registryAuth } from "./credentials.js";
 import { send } from "./http.js";
 import { type ImageFacts, type ImagePlatform, knownPlatforms } from "./image-facts.js";
-import { askRegistry } from "./registry.js";
+import { queryRegistry } from "./registry.js";
 
 export interface LookUpOptions {
   readonly credentials: RegistryCredentials | undefined;
@@ -34,7 +34,7 @@ export async function lookUpImage(image: ImageReference, options: LookUpOptions)
   try {
     const fromEngine =
       options.engineSocket && (await askEngine(tagged, options.engineSocket, options.credentials, signal));
-    return fromEngine || (await askRegistry(tagged, options.credentials, signal));
+    return fromEngine || (await queryRegistry(tagged, options.credentials, signal));
   } catch (error) {
     if (signal.aborted) throw new Error(`no answer within ${options.timeoutMs / 1000} seconds`);
     // For a host with several addresses, Node.js reports one error for each address.

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { ImageReference } from "../../model/image-reference.js";
 import type { RegistryCredentials } from "./credentials.js";
-import { type HttpAnswer, type HttpRequest, send } from "./http.js";
+import { type BufferedHttpResponse, type HttpRequest, send } from "./http.js";
 import { type ImageFacts, type ImagePlatform, knownPlatforms } from "./image-facts.js";
 import { answerChallenge, readChallenge } from "./registry-login.js";
 
@@ -27,7 +27,7 @@ const MANIFEST_TYPES = [
 ].join(", ");
 
 /** Returns the properties of an image. @throws Error when the registry does not provide them */
-export async function askRegistry(
+export async function queryRegistry(
   image: ImageReference,
   credentials: RegistryCredentials | undefined,
   signal: AbortSignal,
@@ -45,7 +45,7 @@ export async function askRegistry(
   return { digest, platforms: knownPlatforms([JSON.parse(config.body.toString("utf8")) as ImagePlatform]) };
 }
 
-type Get = (path: string, accept: string) => Promise<HttpAnswer>;
+type Get = (path: string, accept: string) => Promise<BufferedHttpResponse>;
 
 async function openRegistry(
   host: string,
@@ -82,7 +82,7 @@ async function connect(host: string, signal: AbortSignal): Promise<HttpRequest> 
 }
 
 /** Returns the registry's message, from `{"errors":[{"code":"MANIFEST_UNKNOWN","message":"manifest unknown"}]}`. */
-function reason({ status, body }: HttpAnswer): string {
+function reason({ status, body }: BufferedHttpResponse): string {
   try {
     const { errors } = JSON.parse(body.toString("utf8")) as {
       readonly errors?: readonly { readonly message?: string }[];

@@ -3,7 +3,7 @@
  * place. The class does no I/O.
  */
 import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { compareTimes } from "../../api/logs/log-time.js";
+import { compareTimes } from "../../api/time.js";
 
 /** How long a line is buffered for reordering. A longer window corrects larger delays between nodes, but makes all output lag. */
 export const WINDOW_MS = 200;

@@ -3,7 +3,7 @@
  * are sent as one message. A manager of an earlier version, which does not support such streams, gets each call separately.
  */
 import { type BatchedCall, CallBatch, CallBatchesService, ResultBatch } from "../../api/generated/tswarm/v1/calls.js";
-import type { Answer, Channel, Exchange } from "./channel.js";
+import type { Channel, Exchange, UnaryResponse } from "./channel.js";
 import { CallFailure } from "./errors.js";
 import { Status } from "./status.js";
 
@@ -18,7 +18,7 @@ const IDLE_MS = 250;
 interface Pending {
   readonly call: BatchedCall;
   readonly deadlineMs: number;
-  resolve(answer: Answer | Promise<Answer>): void;
+  resolve(answer: UnaryResponse | Promise<UnaryResponse>): void;
   reject(error: unknown): void;
 }
 
@@ -37,7 +37,7 @@ export class CallBatcher {
   constructor(private readonly channel: Channel) {}
 
   /** Makes a unary call. @throws as {@link Channel.call} */
-  call(path: string, request: Uint8Array, timeoutMs: number): Promise<Answer> {
+  call(path: string, request: Uint8Array, timeoutMs: number): Promise<UnaryResponse> {
     if (this.#isUnsupported) return this.channel.call(path, request, timeoutMs);
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId;

@@ -26,7 +26,7 @@ export interface TlsSettings {
 }
 
 /** The answer to a unary call. */
-export interface Answer {
+export interface UnaryResponse {
   readonly message: Buffer;
   /** The server's clock, to a second, in milliseconds since 1970; absent when the server does not send it. */
   readonly serverTimeMs?: number;
@@ -56,7 +56,7 @@ export class Channel {
   ) {}
 
   /** Makes a unary call. @throws ConnectError when nothing answers, CallFailure when the server rejects the call or it times out */
-  async call(path: string, message: Uint8Array, timeoutMs: number): Promise<Answer> {
+  async call(path: string, message: Uint8Array, timeoutMs: number): Promise<UnaryResponse> {
     const deadlineMs = performance.now() + timeoutMs;
     const session = await this.#connected(timeoutMs);
     const leftMs = Math.max(1, Math.ceil(deadlineMs - performance.now()));
@@ -217,7 +217,7 @@ function connectError(error: NodeJS.ErrnoException, stage: ConnectError["stage"]
   return new ConnectError(error.code ?? "EUNKNOWN", error.message.split("\n", 1)[0]!, stage);
 }
 
-function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<Answer> {
+function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryResponse> {
   return new Promise((resolve, reject) => {
     const parts: Buffer[] = [];
     let size = 0;

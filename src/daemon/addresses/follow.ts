@@ -3,8 +3,7 @@ import { isIPv4 } from "node:net";
 import { scopeOf } from "../../model/address.js";
 import type { NodeSettings } from "../membership.js";
 import { withoutAbsent } from "../options.js";
-import type { AddressInterfaces, RequestedAddresses } from "./choose.js";
-import { formatHostPort, parseHostPort } from "./host-port.js";
+import { type AddressInterfaces, formatHostPort, parseHostPort, type RequestedAddresses } from "./choose.js";
 import type { HostInterface } from "./interfaces.js";
 
 export type AddressSettings = Pick<

@@ -7,10 +7,16 @@ import { parentPort, workerData } from "node:worker_threads";
 import { peerUser } from "../../../native-bindings/socket-descriptors.js";
 import { ApiError } from "../../engine-api/route.js";
 import { openEngineApi } from "../../engine-api/server/engine-api.js";
-import { CLIENT_UNIT } from "../../security/pki/organizational-unit.js";
-import { descriptorOf } from "./descriptor.js";
+import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
 import { LoadWatch } from "./load-watch.js";
-import { type ApiThreadData, BACKLOG, type FromApiThread, type Listener, type ToApiThread } from "./protocol.js";
+import {
+  type ApiThreadData,
+  BACKLOG,
+  descriptorOf,
+  type FromApiThread,
+  type Listener,
+  type ToApiThread,
+} from "./protocol.js";
 
 /** How often connections are counted per idle timeout, so that the timeout is accurate to 5 % with few wake-ups. */
 const IDLE_CHECKS = 20;

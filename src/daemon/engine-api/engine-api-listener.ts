@@ -8,9 +8,15 @@ import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors
 import type { Log } from "../../api/log/log.js";
 import type { LocalServer } from "../local-server.js";
 import { acceptCodeCaches, optimizeFor } from "../v8-settings.js";
-import { descriptorOf } from "./descriptor.js";
 import type { ListeningSocket } from "./listening-socket.js";
-import { type ApiThreadData, BACKLOG, type FromApiThread, type Listener, type ToApiThread } from "./protocol.js";
+import {
+  type ApiThreadData,
+  BACKLOG,
+  descriptorOf,
+  type FromApiThread,
+  type Listener,
+  type ToApiThread,
+} from "./protocol.js";
 
 export interface EngineApiListenerOptions extends Omit<ApiThreadData, "listeners"> {
   readonly sockets: readonly ListeningSocket[];

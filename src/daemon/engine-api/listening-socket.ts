@@ -4,7 +4,7 @@ import { createServer, type ListenOptions } from "node:net";
 import { dirname } from "node:path";
 import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors.js";
 import { removeStale } from "../local-server.js";
-import { descriptorOf } from "./descriptor.js";
+import { descriptorOf } from "./protocol.js";
 
 /** Creates the socket with mode 0600, so that nobody else connects before its group is set. */
 const PRIVATE_UMASK = 0o177;

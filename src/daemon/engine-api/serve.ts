@@ -1,7 +1,7 @@
 /** Serves the Docker Engine API on a unix socket and, where that is wanted, by TCP. */
-import { formatHostPort } from "../addresses/host-port.js";
+import { formatHostPort } from "../addresses/choose.js";
 import type { LocalServer } from "../local-server.js";
-import type { NodeContext } from "../node-context.js";
+import type { NodeContext } from "../node-manager.js";
 import { EngineApiListener } from "./engine-api-listener.js";
 import { type ListeningSocket, listenTcp, listenUnix } from "./listening-socket.js";
 import { serverKey } from "./server-key.js";

@@ -7,13 +7,12 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../api/log/log.js";
 import type { TimerClock } from "../../api/timers/deadline-timer.js";
-import { CertificateFilesError } from "../../security/node-certificate/certificate-files-error.js";
 import { CertificateRenewer } from "../../security/node-certificate/certificate-renewer.js";
 import type { CertificateStore } from "../../security/node-certificate/certificate-store.js";
-import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
-import { type CertificateFacts, certificateFacts } from "../../security/pki/certificate-facts.js";
+import { CertificateFilesError, type NodeCertificate } from "../../security/node-certificate/node-certificate.js";
+import { type ParsedCertificate, parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { TlsIdentity } from "../../security/tls/tls-identity.js";
-import { trustingCredentials } from "../../security/transport.js";
+import { skipVerifyCredentials } from "../../security/transport.js";
 import { type IssuedCertificate, type RenewalEndpoint, renewCertificate } from "./renew-certificate.js";
 
 export interface AgentIdentityOptions {
@@ -40,7 +39,7 @@ export class AgentIdentity {
   readonly #options: AgentIdentityOptions;
   readonly #renewer: CertificateRenewer;
   #lastRotation = "";
-  #parsed: { readonly pem: string; readonly facts: CertificateFacts } | undefined;
+  #parsed: { readonly pem: string; readonly facts: ParsedCertificate } | undefined;
 
   /** Creates the identity; renewal begins with {@link start}. @param certificate the certificate that the store holds */
   constructor(certificate: NodeCertificate, options: AgentIdentityOptions) {
@@ -91,9 +90,9 @@ export class AgentIdentity {
   }
 
   /** The parsed certificate, which is cached because every status request needs it. */
-  get #facts(): CertificateFacts {
+  get #facts(): ParsedCertificate {
     const pem = this.certificate.certificatePem;
-    if (this.#parsed?.pem !== pem) this.#parsed = { pem, facts: certificateFacts(pem) };
+    if (this.#parsed?.pem !== pem) this.#parsed = { pem, facts: parseCertificatePem(pem) };
     return this.#parsed.facts;
   }
 
@@ -133,7 +132,7 @@ export class AgentIdentity {
 
   #request(role: NodeRole, csr: Buffer): Promise<IssuedCertificate> {
     const { certificatePem, rootPem } = this.certificate;
-    const nodeId = certificateFacts(certificatePem).subject.commonName ?? "";
+    const nodeId = parseCertificatePem(certificatePem).subject.commonName ?? "";
     return renewCertificate(this.#endpoints(), { role, csr }, { nodeId, rootPem });
   }
 
@@ -143,7 +142,7 @@ export class AgentIdentity {
    */
   #endpoints(): readonly RenewalEndpoint[] {
     const socket = this.#options.localManager();
-    const local = socket === undefined ? [] : [{ address: socket, credentials: trustingCredentials() }];
+    const local = socket === undefined ? [] : [{ address: socket, credentials: skipVerifyCredentials() }];
     const credentials = this.tls.channelCredentials();
     return [...local, ...this.#options.managers().map((address) => ({ address, credentials }))];
   }

@@ -1,9 +1,9 @@
 /** Fetches the root certificate of a cluster for a node that has only a join token. */
 import { callUnary, openChannel } from "../../api/client-call.js";
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
-import { certificateFacts } from "../../security/pki/certificate-facts.js";
 import { rootDigest } from "../../security/pki/join-token.js";
-import { grpcTarget, trustingCredentials } from "../../security/transport.js";
+import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
+import { grpcTarget, skipVerifyCredentials } from "../../security/transport.js";
 
 /** Thrown when the manager belongs to another cluster than the token. No other manager is asked then. */
 export class ForeignClusterError extends Error {
@@ -18,7 +18,7 @@ export class ForeignClusterError extends Error {
  * @throws ForeignClusterError, or ServiceError when the manager does not answer
  */
 export async function fetchRoot(address: string, digest: string, timeoutMs: number): Promise<string> {
-  const client = openChannel(grpcTarget(address), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(address), skipVerifyCredentials(), true);
   let certificate: Buffer;
   try {
     ({ certificate } = await callUnary(client, CAService.getRootCaCertificate, {}, { timeoutMs }));
@@ -33,6 +33,6 @@ export async function fetchRoot(address: string, digest: string, timeoutMs: numb
   }
   const pem = certificate.toString("latin1");
   // The digest matches, but the text has to be a valid certificate too.
-  certificateFacts(pem);
+  parseCertificatePem(pem);
   return pem;
 }

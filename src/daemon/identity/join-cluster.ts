@@ -11,10 +11,10 @@ import type { Log } from "../../api/log/log.js";
 import { resourceExhausted, StatusError, unavailable } from "../../api/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../security/pki/certificate-facts.js";
 import { makeCsr } from "../../security/pki/csr.js";
+import { ORGANIZATIONAL_UNIT } from "../../security/pki/distinguished-name.js";
 import { parseJoinToken } from "../../security/pki/join-token.js";
-import { ORGANIZATIONAL_UNIT } from "../../security/pki/organizational-unit.js";
+import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { verifyingCredentials } from "../../security/tls/tls-identity.js";
 import { grpcTarget } from "../../security/transport.js";
 import type { KnownManager } from "../membership.js";
@@ -29,7 +29,7 @@ export interface JoinOptions {
   readonly log: Log;
 }
 
-export interface Joined {
+export interface JoinOutcome {
   readonly nodeId: string;
   /** The role that the token grants. */
   readonly role: NodeRole;
@@ -62,7 +62,7 @@ const TRANSIENT_CODES: ReadonlySet<status> = new Set([
  * Joins the cluster of the token. Nothing of the token is sent before the manager has proven that it holds a key of the token's root.
  * @throws JoinTokenError, ForeignClusterError, or StatusError with the cluster's own reason
  */
-export async function joinCluster(options: JoinOptions): Promise<Joined> {
+export async function joinCluster(options: JoinOptions): Promise<JoinOutcome> {
   const { token, addresses, random, log } = options;
   const { digest } = parseJoinToken(token);
   // Each attempt sends the same request. A cluster that has accepted it, but whose answer was lost, recognizes the node by its key.
@@ -97,7 +97,7 @@ interface Request {
   readonly keyPem: string;
 }
 
-async function joinAt(address: string, rootPem: string, request: Request, options: JoinOptions): Promise<Joined> {
+async function joinAt(address: string, rootPem: string, request: Request, options: JoinOptions): Promise<JoinOutcome> {
   const client = openChannel(grpcTarget(address), verifyingCredentials(rootPem), true);
   try {
     return await join(client, request, options);
@@ -113,7 +113,7 @@ async function join(
   client: Client,
   { csrPem, keyPem }: Request,
   { token, availability }: JoinOptions,
-): Promise<Joined> {
+): Promise<JoinOutcome> {
   const { nodeId, role, certificate, rootCa, managers } = await callUnary(
     client,
     NodeIdentityService.join,
@@ -139,7 +139,7 @@ async function joinSwarmKit(
   rootPem: string,
   { csrPem, keyPem }: Request,
   { token, availability }: JoinOptions,
-): Promise<Joined> {
+): Promise<JoinOutcome> {
   const { nodeId } = await callUnary(
     client,
     NodeCAService.issueNodeCertificate,
@@ -156,7 +156,7 @@ async function joinSwarmKit(
     throw unavailable(`the manager at ${address} signed no certificate: ${answer.status?.err || "it gives no reason"}`);
   }
   const certificatePem = answer.certificate.certificate.toString();
-  const unit = certificateFacts(certificatePem).subject.organizationalUnit;
+  const unit = parseCertificatePem(certificatePem).subject.organizationalUnit;
   const role = unit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER] ? NodeRole.MANAGER : NodeRole.WORKER;
   return { nodeId, role, certificate: { certificatePem, keyPem, rootPem }, managers: [] };
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { CERTIFICATE_FILE, ROOT_FILE } from "../../security/node-certificate/certificate-store.js";
 import { tlsInfoOf } from "../../security/node-certificate/node-certificate.js";
-import { certificateFacts, readCertificates } from "../../security/pki/certificate-facts.js";
+import { parseCertificatePem, readCertificates } from "../../security/pki/parse-certificate.js";
 
 export interface PublicCertificate {
   readonly certificatePem: string;
@@ -33,7 +33,9 @@ export function readManagerCertificate(folder: string): PublicCertificate | unde
 export function tlsInfoOfNode(agent: PublicCertificate, manager: PublicCertificate | undefined): NodeTLSInfo {
   if (manager) {
     try {
-      const [own, other] = [agent, manager].map(({ certificatePem }) => certificateFacts(certificatePem).notBeforeMs);
+      const [own, other] = [agent, manager].map(
+        ({ certificatePem }) => parseCertificatePem(certificatePem).notBeforeMs,
+      );
       if (other! < own! || (other === own && isBehind(manager, agent))) return tlsInfoOf(manager);
     } catch {
       // An incomplete file is just being written, and is read again later.
@@ -58,7 +60,7 @@ function isBehind(one: PublicCertificate, other: PublicCertificate): boolean {
 export function expiryOf(certificate: PublicCertificate | undefined): number | undefined {
   if (!certificate) return undefined;
   try {
-    return certificateFacts(certificate.certificatePem).notAfterMs;
+    return parseCertificatePem(certificate.certificatePem).notAfterMs;
   } catch {
     return undefined;
   }

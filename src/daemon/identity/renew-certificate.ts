@@ -5,7 +5,10 @@ import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { permissionDenied, StatusError, unavailable } from "../../api/status-error.js";
-import { grpcTarget } from "../../security/transport.js";
+import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
+import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
+import { makeCsr } from "../../security/pki/csr.js";
+import { grpcTarget, skipVerifyCredentials } from "../../security/transport.js";
 
 export interface RenewalRequest {
   readonly role: NodeRole;
@@ -103,4 +106,24 @@ async function renewSwarmKit(
     throw unavailable(`no certificate was signed: ${issuance?.err || "no reason is given"}`);
   }
   return { certificate: certificate.certificate, rootCa: Buffer.from(rootPem) };
+}
+
+/**
+ * Requests the agent's first certificate from the local manager, on the node that initializes a cluster.
+ * @param socket the manager's control socket
+ * @throws StatusError, CertificateError
+ */
+export async function firstCertificate(socket: string, nodeId: string): Promise<NodeCertificate> {
+  const { csrPem, keyPem } = makeCsr();
+  const issued = await renewCertificate(
+    [{ address: socket, credentials: skipVerifyCredentials() }],
+    { role: NodeRole.WORKER, csr: Buffer.from(csrPem) },
+    { nodeId, rootPem: "" },
+  );
+  return acceptCertificate({
+    keyPem,
+    answer: { certificate: issued.certificate.toString(), rootCa: issued.rootCa.toString() },
+    expected: { nodeId, role: NodeRole.WORKER },
+    nowMs: Date.now(),
+  });
 }

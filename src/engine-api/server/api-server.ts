@@ -7,19 +7,17 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { ApiError } from "../route.js";
-import type { AccessCheck } from "./access.js";
 import { ByteBudget } from "./byte-budget.js";
 import type { ClientAuthenticator } from "./client-authenticator.js";
 import { ConcurrencyLimiter } from "./concurrency-limiter.js";
 import { ConnectionLimiter, rawError } from "./connection-limiter.js";
-import { DisconnectSignal } from "./disconnect-signal.js";
 import { type EngineProxy, refuseLoop } from "./engine-proxy.js";
 import type { Ping } from "./ping.js";
-import { mayRead } from "./read-only.js";
+import { type AccessCheck, mayRead } from "./read-only.js";
 import { writeError, writeReply } from "./reply-writer.js";
 import { RequestBody } from "./request-body.js";
 import { parseTarget, Router, type Target } from "./router.js";
-import { type ServerRoute, serverCall, TO_ENGINE } from "./server-call.js";
+import { DisconnectSignal, type ServerRoute, serverCall, TO_ENGINE } from "./server-call.js";
 
 export interface ApiServerOptions {
   readonly routes: readonly ServerRoute[];

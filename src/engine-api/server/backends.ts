@@ -1,14 +1,14 @@
 /** The two backends of the API, the cluster and the node's engine, for routes that merge the responses of both. */
 import { ApiError, type ApiReply, type Route } from "../route.js";
 import type { EngineProxy, EngineResponse } from "./engine-proxy.js";
-import type { NodeFacts } from "./node-facts.js";
+import type { NodeInfoCache } from "./node-info-cache.js";
 import type { ServerCall } from "./server-call.js";
 
 export interface Backends {
   /** The cluster's routes. */
   readonly cluster: readonly Route[];
   readonly engine: EngineProxy;
-  readonly facts: NodeFacts;
+  readonly facts: NodeInfoCache;
 }
 
 export function routeOf({ cluster }: Backends, method: Route["method"], path: string): Route | undefined {
@@ -32,7 +32,7 @@ export function bodyOf<T>({ status, body }: EngineResponse): T {
  * Whether an error of a cluster route means that the engine should handle the request: the object is unknown to the cluster, or this node is not a
  * manager.
  */
-export async function isOfEngine({ facts }: Backends, error: unknown): Promise<boolean> {
+export async function fallsBackToEngine({ facts }: Backends, error: unknown): Promise<boolean> {
   if (!(error instanceof ApiError)) return false;
   if (error.status === 404) return true;
   const isRefused = error.status === 503 || error.status === 403 || error.status === 406;

@@ -7,13 +7,13 @@ import type { TLSSocket } from "node:tls";
 import { clientCertificates } from "../../api/client-labels.js";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
-import { theCluster } from "../../client/objects.js";
+import { currentCluster } from "../../client/objects.js";
 import { ApiError } from "../route.js";
-import type { Access } from "./access.js";
-import type { NodeFacts } from "./node-facts.js";
+import type { NodeInfoCache } from "./node-info-cache.js";
+import type { Access } from "./read-only.js";
 
 export interface ClientAuthenticatorOptions {
-  readonly facts: NodeFacts;
+  readonly facts: NodeInfoCache;
   readonly manager: Connection;
   readonly server: ServerKey;
   /** The organizational units of certificates with full access, and of those that may only read. */
@@ -83,7 +83,7 @@ export class ClientAuthenticator {
 
   #cachedCluster(): Promise<Cluster> {
     if (this.#cluster) return this.#cluster;
-    const cluster = theCluster(this.#options.manager);
+    const cluster = currentCluster(this.#options.manager);
     this.#cluster = cluster;
     const forget = () => {
       if (this.#cluster === cluster) this.#cluster = undefined;

@@ -8,12 +8,12 @@ import { AttachedNetworks } from "./attached/attached-networks.js";
 import { attachedRoutes } from "./attached/routes.js";
 import type { Backends } from "./backends.js";
 import { ClientAuthenticator, type ClientAuthenticatorOptions } from "./client-authenticator.js";
-import { containerRoutes } from "./container-routes.js";
 import { EngineProxy } from "./engine-proxy.js";
 import { eventRoutes } from "./event-routes.js";
 import { networkRoutes } from "./network-routes.js";
-import { NodeFacts } from "./node-facts.js";
+import { NodeInfoCache } from "./node-info-cache.js";
 import { Ping } from "./ping.js";
+import { type ServerRoute, TO_ENGINE } from "./server-call.js";
 import { systemRoutes } from "./system-routes.js";
 import { taskContainerRoutes } from "./task-container-routes.js";
 
@@ -51,7 +51,7 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
   const node = openConnection({ kind: "unix", path: nodeSocket }, { timeoutMs: TIMEOUT_MS });
   const cluster = swarmRoutes({ manager: () => manager, node: () => node });
   const engine = new EngineProxy(engineSocket);
-  const facts = new NodeFacts(() => node);
+  const facts = new NodeInfoCache(() => node);
   const backends: Backends = { cluster, engine, facts };
   const networks = new AttachedNetworks(backends, () => node);
   const merged = [
@@ -83,4 +83,27 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
       node.close();
     },
   };
+}
+
+/**
+ * Returns the routes below `/containers`: with an engine they concern its containers, without one the node's tasks.
+ * @param withEngine routes for a node with an engine, which answers what has no route among them
+ * @param withoutEngine routes for a node without one
+ */
+export function containerRoutes(
+  engine: EngineProxy,
+  withEngine: readonly ServerRoute[],
+  withoutEngine: readonly Route[],
+): readonly ServerRoute[] {
+  const keyOf = ({ method, path }: Pick<Route, "method" | "path">) => `${method} ${path}`;
+  const present = new Map(withEngine.map((route) => [keyOf(route), route]));
+  const absent = new Map(withoutEngine.map((route) => [keyOf(route), route]));
+  return [...new Map([...absent, ...present])].map(([key, { method, path }]) => ({
+    method,
+    path,
+    async handle(call) {
+      const route = engine.isAbsent ? absent.get(key) : present.get(key);
+      return route ? route.handle(call) : TO_ENGINE;
+    },
+  }));
 }

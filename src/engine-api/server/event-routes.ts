@@ -1,6 +1,6 @@
 /** `/events`: merges the events of the cluster and of the node's engine into one stream, line by line. */
 import type { ApiReply } from "../route.js";
-import { type Backends, isOfEngine, routeOf } from "./backends.js";
+import { type Backends, fallsBackToEngine, routeOf } from "./backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "./server-call.js";
 
 /** The limit on one event line: far above a normal event, it only bounds the buffer when no newline arrives. */
@@ -22,7 +22,7 @@ export function eventRoutes(backends: Backends): readonly ServerRoute[] {
         try {
           own = await events.handle(call);
         } catch (error) {
-          if (engine.isAbsent || !(await isOfEngine(backends, error))) throw error;
+          if (engine.isAbsent || !(await fallsBackToEngine(backends, error))) throw error;
           return TO_ENGINE;
         }
         if (engine.isAbsent || !("stream" in own)) return own;

@@ -3,7 +3,7 @@ import type { AttachedContainer } from "../../api/generated/tswarm/v1/attachment
 import { networkToJson } from "../swarm/convert/network.js";
 import { containersOn } from "./attached/container-json.js";
 import { ENGINE_NETWORK, lowerCased } from "./attached/create-request.js";
-import { type Backends, engineBody, isOfEngine, jsonOf, routeOf } from "./backends.js";
+import { type Backends, engineBody, fallsBackToEngine, jsonOf, routeOf } from "./backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "./server-call.js";
 
 interface NetworkSummary {
@@ -31,7 +31,7 @@ export function networkRoutes(
       return await handle(call);
     } catch (error) {
       // Without an engine there is no fallback, so the client gets the cluster's error.
-      if (backends.engine.isAbsent || !(await isOfEngine(backends, error))) throw error;
+      if (backends.engine.isAbsent || !(await fallsBackToEngine(backends, error))) throw error;
       return TO_ENGINE;
     }
   };
@@ -49,7 +49,7 @@ export function networkRoutes(
       path: "/networks",
       async handle(call) {
         const own = list.handle(call).then(jsonOf<readonly NetworkSummary[]>, async (error: unknown) => {
-          if (backends.engine.isAbsent || !(await isOfEngine(backends, error))) throw error;
+          if (backends.engine.isAbsent || !(await fallsBackToEngine(backends, error))) throw error;
           return call.query.get("filters") ? [] : attached(call);
         });
         const [networks, local] = await Promise.all([

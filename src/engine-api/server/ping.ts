@@ -1,9 +1,9 @@
 /** Answers `/_ping`, from whose headers clients negotiate the API version. */
 import type { ServerResponse } from "node:http";
 import { ApiError } from "../route.js";
-import { localStateName } from "../swarm/local-state.js";
+import { localStateName } from "../swarm/routes/info.js";
 import type { EngineProxy } from "./engine-proxy.js";
-import type { NodeFacts } from "./node-facts.js";
+import type { NodeInfoCache } from "./node-info-cache.js";
 import { NEWEST_VERSION } from "./router.js";
 
 /** The timeout of the engine's ping. It is short, because clients ping before their commands, and those for the cluster work without the engine. */
@@ -13,10 +13,10 @@ type Headers = Readonly<Record<string, string>>;
 
 export class Ping {
   readonly #engine: EngineProxy;
-  readonly #facts: NodeFacts;
+  readonly #facts: NodeInfoCache;
   #version = NEWEST_VERSION;
 
-  constructor(engine: EngineProxy, facts: NodeFacts) {
+  constructor(engine: EngineProxy, facts: NodeInfoCache) {
     this.#engine = engine;
     this.#facts = facts;
   }

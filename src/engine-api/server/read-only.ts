@@ -1,4 +1,11 @@
 /** The access levels of callers, and the requests that are permitted with read-only access. */
+import type { Socket } from "node:net";
+
+/** The access level of a caller: full or read-only. */
+export type Access = "all" | "read";
+
+/** Determines what the peer of a connection may do. @throws ApiError when it may not call at all */
+export type AccessCheck = (socket: Socket) => Promise<Access> | Access;
 
 /**
  * Paths of the engine that describe containers, images and volumes. Those that return files of containers are left out, because files may hold

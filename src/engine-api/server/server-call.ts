@@ -1,7 +1,6 @@
 /** A request as the server's own routes see it, which may also delegate it to the node's Docker Engine. */
 import type { IncomingMessage } from "node:http";
 import type { ApiCall, ApiReply, Route } from "../route.js";
-import type { DisconnectSignal } from "./disconnect-signal.js";
 import type { RequestBody } from "./request-body.js";
 import type { Target } from "./router.js";
 
@@ -35,4 +34,29 @@ export function serverCall(
       return client.signal;
     },
   };
+}
+
+/**
+ * Tells whether the client of a request has disconnected. An AbortController costs more than many requests do, so it is created only when a handler
+ * asks for the signal.
+ */
+export class DisconnectSignal {
+  #isDisconnected = false;
+  #controller: AbortController | undefined;
+
+  get isDisconnected(): boolean {
+    return this.#isDisconnected;
+  }
+
+  /** Aborted when the client has disconnected. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#isDisconnected) this.#controller.abort();
+    return this.#controller.signal;
+  }
+
+  disconnected(): void {
+    this.#isDisconnected = true;
+    this.#controller?.abort();
+  }
 }

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Connection } from "../../client/connection.js";
 import { type ClusterEvent, describeEvent } from "../../client/events/describe.js";
-import { changes } from "../../client/events/watch.js";
+import { watchChanges } from "../../client/events/watch.js";
 import { Backlog } from "./backlog.js";
 import { eventToJson } from "./events.js";
 
@@ -74,7 +74,7 @@ class EventFeed {
   async #broadcast(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        for await (const change of changes(this.#manager, Date.now, signal)) {
+        for await (const change of watchChanges(this.#manager, Date.now, signal)) {
           const event = describeEvent(change, Date.now());
           if (!event || signal.aborted) continue;
           const line = Buffer.from(`${JSON.stringify(eventToJson(event))}\n`);

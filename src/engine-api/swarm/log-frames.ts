@@ -9,7 +9,7 @@ import { LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 
 /** The format in which a client requests the lines. */
-export interface LineForm {
+export interface LogFrameFormat {
   readonly hasTimes: boolean;
   readonly hasDetails: boolean;
   /** Whether lines are sent without frames, as for a task with a terminal. */
@@ -24,7 +24,7 @@ const STDERR = 2;
 const SYSTEM_ERROR = 3;
 const LINE_BREAK = 10;
 
-export function linesOf(messages: readonly LogMessage[], form: LineForm): Buffer {
+export function linesOf(messages: readonly LogMessage[], form: LogFrameFormat): Buffer {
   return Buffer.concat(messages.flatMap((message) => frameOf(message, form)));
 }
 
@@ -34,7 +34,7 @@ export function failureFrame(reason: string): Buffer {
   return Buffer.concat([header(SYSTEM_ERROR, line.length), line]);
 }
 
-function frameOf(message: LogMessage, { hasTimes, hasDetails, isRaw }: LineForm): Buffer[] {
+function frameOf(message: LogMessage, { hasTimes, hasDetails, isRaw }: LogFrameFormat): Buffer[] {
   const { data, timestamp, stream } = message;
   const prefix = (hasTimes ? `${fixedTime(timestamp)} ` : "") + (hasDetails ? `${detailsOf(message)} ` : "");
   const line = [Buffer.from(prefix), data];

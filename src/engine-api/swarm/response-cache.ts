@@ -3,7 +3,7 @@
  * one short call to the manager reveals.
  */
 import type { Connection } from "../../client/connection.js";
-import { theCluster } from "../../client/objects.js";
+import { currentCluster } from "../../client/objects.js";
 
 interface CachedResponse<Answer> {
   readonly connection: Connection;
@@ -33,7 +33,7 @@ export class ResponseCache<Answer> {
   async get(connection: Connection, key: string, make: () => Promise<Answer>): Promise<Answer> {
     const known = this.#responses.get(key);
     if (known?.connection === connection) {
-      await theCluster(connection);
+      await currentCluster(connection);
       if (known.state !== undefined && known.state === connection.stateVersion) return known.answer;
     }
     // The state may change while the response is made, so it is stored with the version from before. At worst it is then made once more.

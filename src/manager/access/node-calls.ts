@@ -25,8 +25,8 @@ import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "../link/link-service.js";
-import { type Answer, type Call, Caller } from "./caller.js";
-import { JoinedCall, type NodeStream } from "./joined-call.js";
+import { type Answer, type Call, IncomingCall } from "./incoming-call.js";
+import { type NodeStream, PipedCall } from "./piped-call.js";
 
 /** The services whose calls go to nodes. Each first message names the node in its field `nodeId`. */
 export const NODE_SERVICES: readonly ServiceDefinition[] = [TASK_ACCESS, VolumeAccessService, NetworkProbeService];
@@ -51,9 +51,9 @@ const ANSWER_TIMEOUT_MS = 10_000;
 interface OpenCall {
   readonly nodeId: string;
   readonly nodeName: string;
-  readonly caller: Caller;
+  readonly caller: IncomingCall;
   readonly first: Buffer;
-  joined?: JoinedCall;
+  joined?: PipedCall;
 }
 
 export class NodeCalls {
@@ -81,13 +81,14 @@ export class NodeCalls {
   #service(definition: ServiceDefinition): UntypedServiceImplementation {
     return Object.fromEntries(
       Object.entries(definition as Record<string, Method>).map(([name, method]) => {
-        const handler = (call: Call, answer: Answer) => void this.#handleCall(method, new Caller(method, call, answer));
+        const handler = (call: Call, answer: Answer) =>
+          void this.#handleCall(method, new IncomingCall(method, call, answer));
         return [name, handler as unknown as UntypedHandleCall];
       }),
     );
   }
 
-  async #handleCall(method: Method, caller: Caller): Promise<void> {
+  async #handleCall(method: Method, caller: IncomingCall): Promise<void> {
     const { random, links, clock, log } = this.#options;
     const id = newObjectId(random);
     try {
@@ -152,7 +153,7 @@ export class NodeCalls {
         const { nodeId } = identity.identify(contextOf(stream));
         const open = part?.$case === "callId" ? this.#open.get(part.value) : undefined;
         if (!open || open.nodeId !== nodeId || open.joined) throw notFound("nobody waits for an answer to this call");
-        open.joined = new JoinedCall(open.caller, stream, open.nodeName);
+        open.joined = new PipedCall(open.caller, stream, open.nodeName);
         open.joined.start(open.first);
       } catch (error) {
         refuse(error);

@@ -4,15 +4,14 @@
  */
 import type { Clock } from "../../store/clock.js";
 import { LargeMap } from "../../store/large-map.js";
-import type { StoreReader } from "../../store/reader.js";
 import { MAX_CHANGES_PER_COMMIT, type Store } from "../../store/store.js";
-import type { ObjectTypes } from "../../store/tables.js";
+import type { ObjectTypes, StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
-import { type Allocation, eachAddress, lost, sameAddresses, without } from "./allocation.js";
+import { type Allocation, eachAddress, releasedAddresses, sameAddresses, without } from "./allocation.js";
 import { AllocationError, type Blocker } from "./allocation-error.js";
+import { BlockedAllocations } from "./blocked-allocations.js";
 import type { HeldAddress, NetworkPools, TakeOptions } from "./network-pools.js";
 import { spareOf, withSpare } from "./network-record.js";
-import { Waiting } from "./waiting.js";
 
 export type AddressedKind = "node" | "service" | "task";
 
@@ -56,7 +55,7 @@ export class AddressAllocations<K extends AddressedKind> {
   /** The ids of the objects that are to be reconciled. */
   readonly dirty = new Set<string>();
   /** The objects whose allocation is blocked. They are reconciled again after {@link retry}. */
-  readonly waiting = new Waiting();
+  readonly waiting = new BlockedAllocations();
   /** The ids of objects whose reason to wait is new. The caller removes them when it has reported the reason. */
   readonly explained = new Set<string>();
   readonly #held = new LargeMap<string, Allocation>();
@@ -220,7 +219,7 @@ export class AddressAllocations<K extends AddressedKind> {
       return;
     }
     const before = this.#held.get(id);
-    if (before) this.#releaseAll(lost(before, grant.allocation));
+    if (before) this.#releaseAll(releasedAddresses(before, grant.allocation));
     this.#hold(id, grant.allocation);
   }
 

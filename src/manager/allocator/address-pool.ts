@@ -5,7 +5,7 @@
 import { bytesToIp, formatIpv4, ipToBytes, parseIpv4 } from "../../../native-bindings/address-text.js";
 import { contains, formatIp, formatRange, type IpAddress, type IpRange, parseAddress } from "../../model/address.js";
 import { AllocationError } from "./allocation-error.js";
-import { ADDRESS_QUARANTINE_MS, OffsetPool, RESTING } from "./offset-pool.js";
+import { ADDRESS_QUARANTINE_MS, OffsetPool, QUARANTINED_MESSAGE } from "./offset-pool.js";
 
 /** The maximum number of addresses that are allocated from a range, because offsets are 32-bit numbers. */
 const MAX_SIZE = 2n ** 32n;
@@ -171,7 +171,7 @@ export class AddressPool {
 
   #takeOutOfRange(value: bigint, nowMs: number): void {
     const until = Math.max(this.#outOfRange.get(value) ?? 0, this.#outOfRangeQuarantineEndMs);
-    if (until !== Number.POSITIVE_INFINITY && until > nowMs) throw new AllocationError(RESTING);
+    if (until !== Number.POSITIVE_INFINITY && until > nowMs) throw new AllocationError(QUARANTINED_MESSAGE);
     if (until <= nowMs) this.#outOfRange.delete(value);
     this.#claimOutOfRange(value);
   }

@@ -28,7 +28,7 @@ export function without(allocation: Allocation, others: readonly HeldAddress[]):
 }
 
 /** The addresses that were held before and are not held now. */
-export function lost(before: Allocation, now: Allocation): readonly HeldAddress[] {
+export function releasedAddresses(before: Allocation, now: Allocation): readonly HeldAddress[] {
   const kept = new Set(addressesOf(now).map(keyOf));
   return addressesOf(before).filter((address) => !kept.has(keyOf(address)));
 }

@@ -13,14 +13,14 @@ import { type Encryption, encryptionOf } from "../../model/network-encryption.js
 import { parseRoutes } from "../../model/subnet-clash.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
+import type { Reconciler } from "../loop/control-loop.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
 import { AddressAllocations } from "./address-allocations.js";
 import { AllocationError, type Blocker } from "./allocation-error.js";
-import { type GrantContext, nodeRules, serviceRules, taskRules, wantedNetworkIds } from "./grant-rules.js";
+import { type AllocationContext, nodeRules, serviceRules, taskRules, wantedNetworkIds } from "./allocation-rules.js";
 import { choosesSubnet, NetworkPools } from "./network-pools.js";
 import { AttachedNetworks, isNetworkAllocated, nodeLocalRecord } from "./network-record.js";
 import { NodeNetworks } from "./node-networks.js";
@@ -44,7 +44,7 @@ export class Allocator implements Reconciler {
     { kind: "task" },
   ];
   readonly #options: AllocatorOptions;
-  readonly #context: GrantContext;
+  readonly #context: AllocationContext;
   readonly #pools: NetworkPools;
   readonly #ports = new PublishedPorts();
   readonly #attached = new AttachedNetworks();

@@ -8,7 +8,7 @@ import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/typ
 import { isTswarmAgent } from "../../api/node-labels.js";
 import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import { LargeMap } from "../../store/large-map.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 import { isOver } from "../task-life.js";
 
 /** Whether the agent waits for an address on each network that its tasks are on. */

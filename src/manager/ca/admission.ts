@@ -1,10 +1,19 @@
 /** Decides which nodes get a certificate: a new node needs a valid join token, and a renewal needs an accepted node that may have the role. */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument, resourceExhausted, type StatusError } from "../../api/status-error.js";
+import {
+  invalidArgument,
+  notFound,
+  permissionDenied,
+  resourceExhausted,
+  type StatusError,
+} from "../../api/status-error.js";
 import type { AttemptLimiter } from "../../security/attempt-limiter.js";
 import { tokenMatches } from "../../security/pki/join-token.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import { isRemoved } from "./removed-nodes.js";
 
 export interface Admission {
   readonly store: Store;
@@ -42,4 +51,18 @@ export function roleOfToken(cluster: Cluster | undefined, token: string): NodeRo
   const isManagers = manager !== "" && tokenMatches(manager, token);
   if (isManagers) return NodeRole.MANAGER;
   return isWorkers ? NodeRole.WORKER : undefined;
+}
+
+/** Returns why a node may not renew its certificate with a role; undefined when it may. */
+export function renewalRefusal(read: StoreReader, nodeId: string, role: NodeRole): StatusError | undefined {
+  if (isRemoved(read, nodeId)) return permissionDenied(`Permission denied: node ${nodeId} was removed from swarm`);
+  const node = read.get("node", nodeId);
+  if (!node) return notFound(`node ${nodeId} not found when attempting to renew certificate`);
+  if (node.spec?.membership !== Membership.ACCEPTED) {
+    return permissionDenied(`Permission denied: node ${nodeId} is not accepted into the swarm`);
+  }
+  if (role === NodeRole.MANAGER && node.spec.desiredRole !== NodeRole.MANAGER) {
+    return permissionDenied(`Permission denied: the cluster does not want node ${nodeId} to be a manager`);
+  }
+  return undefined;
 }

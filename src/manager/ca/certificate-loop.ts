@@ -6,13 +6,13 @@ import type { Log } from "../../api/log/log.js";
 import { CsrError, readCsr } from "../../security/pki/csr.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
+import type { Reconciler } from "../loop/control-loop.js";
 import { isRequested, issuedRecord, withStatus } from "./certificate-record.js";
+import type { SigningRequest, SigningResult } from "./cluster-root.js";
 import type { CertificateSigner } from "./issue-queue.js";
-import type { Signed, SigningRequest } from "./signing.js";
 
 export interface CertificateLoopOptions {
   readonly store: Store;
@@ -27,7 +27,7 @@ const RETRY_MS = 10_000;
 const BATCH = 64;
 
 /** An outcome is the result of one request. */
-type Outcome = Signed | { readonly kind: "refused"; readonly reason: string };
+type Outcome = SigningResult | { readonly kind: "refused"; readonly reason: string };
 
 export class CertificateLoop implements Reconciler {
   readonly name = "certificates";
@@ -119,13 +119,13 @@ export class CertificateLoop implements Reconciler {
 
 async function outcomesOf(
   nodes: readonly Node[],
-  sign: (requests: readonly SigningRequest[]) => Promise<readonly Signed[]>,
+  sign: (requests: readonly SigningRequest[]) => Promise<readonly SigningResult[]>,
 ): Promise<readonly Outcome[]> {
   const requests = nodes.map(requestOf);
   const good = requests.filter((one): one is SigningRequest => !("refusal" in one));
   const signed = (good.length === 0 ? [] : await sign(good)).values();
   return requests.map((one) =>
-    "refusal" in one ? { kind: "refused", reason: one.refusal } : (signed.next().value as Signed),
+    "refusal" in one ? { kind: "refused", reason: one.refusal } : (signed.next().value as SigningResult),
   );
 }
 

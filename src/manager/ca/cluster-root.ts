@@ -1,11 +1,33 @@
 /** Reads the root CA from the cluster object, and defines the requests that it signs and their results. The module is pure. */
 
-import type { CAConfig, ExternalCA, JoinTokens, RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ExternalCA_CAProtocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  type CAConfig,
+  type ExternalCA,
+  type JoinTokens,
+  type NodeRole,
+  ExternalCA_CAProtocol as Protocol,
+  type RootCA,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
-import { readCertificates } from "../../security/pki/certificate-facts.js";
+import type { CertificateRequest } from "../../security/pki/csr.js";
 import { joinToken, rootDigest } from "../../security/pki/join-token.js";
+import { readCertificates } from "../../security/pki/parse-certificate.js";
 import { encodePem } from "../../security/pki/pem.js";
+
+/** A request to sign the certificate of a node. */
+export interface SigningRequest {
+  readonly nodeId: string;
+  readonly role: NodeRole;
+  readonly csrPem: string;
+  readonly csr: CertificateRequest;
+}
+
+/** The result of a signing request. */
+export type SigningResult =
+  /** The certificate as PEM, followed by the cross-signed intermediate during a root rotation. */
+  | { readonly kind: "signed"; readonly chainPem: string }
+  /** The certificate cannot be signed now: the authority is unreachable, or refuses. */
+  | { readonly kind: "failed"; readonly reason: string };
 
 /** A signing root is the authority in whose name certificates are signed. */
 export interface SigningRoot {

@@ -1,16 +1,15 @@
 /** The cluster signer signs with the cluster's own key, or lets the external authority sign that holds the key. */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { CertificateAuthority } from "../../security/pki/certified-key.js";
 import { issueCertificate, issueClientCertificate } from "../../security/pki/issue.js";
+import type { CertificateAuthority } from "../../security/pki/private-key.js";
 import type { Clock } from "../../store/clock.js";
-import { nodeCertificateExpiryMs, signingRoot } from "./cluster-root.js";
+import { nodeCertificateExpiryMs, type SigningRequest, type SigningResult, signingRoot } from "./cluster-root.js";
 import type { CertificateSigner } from "./issue-queue.js";
-import type { Signed, SigningRequest } from "./signing.js";
 
 /** An external signer is an authority outside of the cluster. */
 export interface ExternalSigner {
-  sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly Signed[]>;
+  sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly SigningResult[]>;
 }
 
 /** Signing yields to the event loop after this time, so that a large batch does not delay heartbeats. */
@@ -28,7 +27,7 @@ export class ClusterSigner implements CertificateSigner {
     this.#external = external;
   }
 
-  async sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly Signed[]> {
+  async sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly SigningResult[]> {
     const authority = this.#authority(cluster.rootCa!);
     if (!authority) return this.#external.sign(cluster, requests);
     const nowMs = this.#clock.now();
@@ -36,7 +35,7 @@ export class ClusterSigner implements CertificateSigner {
       notBeforeMs: nowMs - BACKDATE_MS,
       notAfterMs: nowMs + nodeCertificateExpiryMs(cluster.spec?.caConfig),
     };
-    const signed: Signed[] = [];
+    const signed: SigningResult[] = [];
     let sliceEnd = performance.now() + SLICE_MS;
     for (const { csr, nodeId, role } of requests) {
       if (performance.now() >= sliceEnd) {

@@ -8,8 +8,7 @@ import { failedPrecondition, resourceExhausted, type StatusError, unavailable } 
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
 import { asStatus } from "../write-error.js";
-import { trustedRoots } from "./cluster-root.js";
-import type { Signed, SigningRequest } from "./signing.js";
+import { type SigningRequest, type SigningResult, trustedRoots } from "./cluster-root.js";
 
 export interface IssueRequest extends SigningRequest {
   /** Runs in the transaction, and may run several times. @returns the reason why the certificate is not issued after all */
@@ -24,7 +23,7 @@ export interface Issued {
 
 export interface CertificateSigner {
   /** Signs certificates. @returns one result for each request */
-  sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly Signed[]>;
+  sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly SigningResult[]>;
 }
 
 interface QueuedRequest {
@@ -36,7 +35,7 @@ interface QueuedRequest {
 interface SignedBatch {
   /** The root in whose name the batch was signed. */
   readonly rootCa: RootCA;
-  readonly signed: readonly Signed[];
+  readonly signed: readonly SigningResult[];
 }
 
 /** The limit on requests that are queued or in flight, which is twice the thousand nodes that may join at once. */
@@ -152,7 +151,7 @@ export class IssueQueue {
 
 function answer(
   { resolve, reject }: QueuedRequest,
-  signed: Signed,
+  signed: SigningResult,
   refusal: StatusError | undefined,
   rootCa: RootCA,
 ): void {

@@ -24,10 +24,9 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { newNode } from "../new-node.js";
 import { writing } from "../write-error.js";
-import { type Admission, admit } from "./admission.js";
+import { type Admission, admit, renewalRefusal } from "./admission.js";
 import { isRequested, issuanceOf, requestedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
-import { renewalRefusal } from "./renewal-rules.js";
 
 export interface NodeCaOptions {
   readonly store: Store;

@@ -14,15 +14,14 @@ import { type CallContext, unary } from "../../api/server-call.js";
 import { invalidArgument } from "../../api/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { newNode } from "../new-node.js";
-import { type Admission, admit, roleOfToken, tokenNeeded } from "./admission.js";
+import { type Admission, admit, renewalRefusal, roleOfToken, tokenNeeded } from "./admission.js";
 import { issuedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
 import type { IssueQueue } from "./issue-queue.js";
-import { renewalRefusal } from "./renewal-rules.js";
 
 export interface NodeIdentityOptions {
   readonly store: Store;

@@ -6,8 +6,8 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
-import { nextForgottenMs, withoutExpired } from "./removed-nodes.js";
+import type { Reconciler } from "../loop/control-loop.js";
+import { nextBlacklistExpiryMs, withoutExpired } from "./removed-nodes.js";
 
 export class RemovedNodesReconciler implements Reconciler {
   readonly name = "removed nodes";
@@ -39,6 +39,6 @@ export class RemovedNodesReconciler implements Reconciler {
         if (kept && kept !== known) tx.update("cluster", kept);
       });
     }
-    return nextForgottenMs(this.#store.view((read) => read.all("cluster"))[0]);
+    return nextBlacklistExpiryMs(this.#store.view((read) => read.all("cluster"))[0]);
   }
 }

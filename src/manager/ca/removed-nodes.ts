@@ -1,8 +1,8 @@
 /** Removed nodes are rejected everywhere until their certificates have expired, and for some days beyond. The module is pure. */
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
-import { certificateFacts } from "../../security/pki/certificate-facts.js";
-import type { StoreReader } from "../../store/reader.js";
+import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
+import type { StoreReader } from "../../store/tables.js";
 import { nodeCertificateExpiryMs } from "./cluster-root.js";
 
 /** How long a node stays blacklisted after its certificates have expired. A week keeps it out even where a clock is days behind. */
@@ -30,7 +30,7 @@ export function withoutExpired(cluster: Cluster, nowMs: number): Cluster {
 }
 
 /** Returns when the next record expires, in milliseconds since 1970. */
-export function nextForgottenMs(cluster: Cluster | undefined): number | undefined {
+export function nextBlacklistExpiryMs(cluster: Cluster | undefined): number | undefined {
   let next: number | undefined;
   for (const { expiry } of Object.values(cluster?.blacklistedCertificates ?? {})) {
     if (expiry) next = Math.min(next ?? Number.POSITIVE_INFINITY, timestampMs(expiry) + GRACE_MS);
@@ -41,5 +41,5 @@ export function nextForgottenMs(cluster: Cluster | undefined): number | undefine
 /** Returns when a node's certificate expires; 0 when the store has no certificate that can be read. */
 function expiryOf({ certificate }: Node): number {
   if (!certificate || certificate.certificate.length === 0) return 0;
-  return certificateFacts(certificate.certificate.toString())?.notAfterMs ?? 0;
+  return parseCertificatePem(certificate.certificate.toString())?.notAfterMs ?? 0;
 }

@@ -11,8 +11,8 @@ import { partialService } from "../../api/partial-service.js";
 import { unary } from "../../api/server-call.js";
 import { alreadyExists, failedPrecondition, invalidArgument } from "../../api/status-error.js";
 import { durationMs, timestampOf } from "../../api/time.js";
-import { certificateFacts } from "../../security/pki/certificate-facts.js";
 import { CsrError } from "../../security/pki/csr.js";
+import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
@@ -64,7 +64,7 @@ async function issued(
       throw failedPrecondition(`the cluster has ${MAX_CLIENTS} client certificates: take some back, with --revoke`);
     }
     const chain = signed(signer, cluster, { csr, clientId, isReadOnly: readOnly }, expiryMs);
-    const { notAfterMs: expiresMs } = certificateFacts(chain);
+    const { notAfterMs: expiresMs } = parseCertificatePem(chain);
     const [label, value] = clientLabel({ name, id: clientId, isReadOnly: readOnly, expiresMs });
     const annotations = { name: "", indices: [], ...spec?.annotations, labels: { ...current, [label]: value } };
     tx.update("cluster", { ...cluster, spec: { ...spec!, annotations } });

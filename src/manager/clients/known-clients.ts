@@ -2,7 +2,7 @@
 import { clientCertificates } from "../../api/client-labels.js";
 import type { CertificateSubject } from "../../api/peer-certificate.js";
 import { permissionDenied, unavailable } from "../../api/status-error.js";
-import { CLIENT_UNIT } from "../../security/pki/organizational-unit.js";
+import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 

@@ -4,7 +4,7 @@ import { type CAConfig, ExternalCA_CAProtocol as Protocol } from "../../api/gene
 import { invalidArgument } from "../../api/status-error.js";
 import { durationMs } from "../../api/time.js";
 import { MIN_NODE_CERTIFICATE_EXPIRY_MS, nodeCertificateExpiryMs, normalizedPem } from "../ca/cluster-root.js";
-import { httpsAddress } from "../ca/external/reach.js";
+import { httpsAddress } from "../ca/external/tls-probe.js";
 
 /** This is more than a cluster has use for; the number is limited because each external CA is asked in turn. */
 const MAX_EXTERNAL_CAS = 16;

@@ -15,7 +15,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
 import { hasEnded, statusAt } from "../task-life.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";

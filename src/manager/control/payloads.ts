@@ -1,11 +1,13 @@
 /** Payloads are secrets and configs as the calls of the API change them: data with a name, of which only the labels can change after the creation. */
+
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { invalidArgument, notFound } from "../../api/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/reader.js";
-import type { ObjectTypes } from "../../store/tables.js";
+import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { specDependencies } from "../task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
 import { type CommonFilters, fitsFilters } from "./filter.js";
-import { refuseWhileUsed } from "./payload-users.js";
 import { checkId } from "./validation/name.js";
 
 type Spec<K extends "secret" | "config"> = NonNullable<ObjectTypes[K]["spec"]>;
@@ -107,4 +109,28 @@ export class Payloads<K extends "secret" | "config"> {
     if (!found) throw notFound(`${kind} ${id} not found`);
     return found;
   }
+}
+
+/** In these states an update is in progress, or may roll back by itself, so both specifications count. */
+const UPDATE_IN_PROGRESS: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.ROLLBACK_STARTED];
+
+/**
+ * Refuses the removal of a secret or config that a service uses.
+ * @throws StatusError (INVALID_ARGUMENT) in SwarmKit's words
+ */
+export function refuseWhileUsed(kind: "secret" | "config", id: string, name: string, read: StoreReader): void {
+  const users = read
+    .all("service")
+    .filter((service) => uses(service, kind, id))
+    .map(({ spec }) => spec?.annotations?.name ?? "");
+  if (users.length === 0) return;
+  const services = users.length > 1 ? "services" : "service";
+  throw invalidArgument(`${kind} '${name}' is in use by the following ${services}: ${users.sort().join(", ")}`);
+}
+
+function uses({ spec, previousSpec, updateStatus }: Service, kind: "secret" | "config", id: string): boolean {
+  const specs = updateStatus && UPDATE_IN_PROGRESS.includes(updateStatus.state) ? [spec, previousSpec] : [spec];
+  return specs.some(
+    (one) => one?.task && specDependencies(one.task).some((need) => need.kind === kind && need.id === id),
+  );
 }

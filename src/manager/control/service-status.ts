@@ -2,7 +2,7 @@
 import type { ListServiceStatusesResponse_ServiceStatus as ServiceStatus } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { isWanted, stateOf } from "../task-life.js";
 

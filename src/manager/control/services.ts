@@ -24,14 +24,12 @@ import { timestampOf } from "../../api/time.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { runtimeName } from "../../model/workload.js";
 import { newObjectId } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
-import { nameKey } from "../../store/tables.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
-import { nextJobStatus } from "../orchestrator/job-status.js";
-import { isJob } from "../orchestrator/new-task.js";
-import { showService, withKnownCredentials } from "../registry-credentials.js";
+import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
+import { redactService, withKnownCredentials } from "../registry-credentials.js";
 import { withReferences } from "../task-references.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
@@ -59,7 +57,7 @@ function getService({ store }: ControlContext, { serviceId, insertDefaults }: Ge
   checkId("service", serviceId);
   const service = store.view((read) => read.get("service", serviceId));
   if (!service) throw notFound(`service ${serviceId} not found`);
-  const shown = showService(service);
+  const shown = redactService(service);
   return { service: insertDefaults && shown.spec ? { ...shown, spec: withDefaults(shown.spec) } : shown };
 }
 
@@ -70,7 +68,7 @@ function listServices({ store }: ControlContext, { filters }: ListServicesReques
       fitsFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }) &&
       anyOf(filters?.runtimes, (runtime) => runtimeName(spec?.task) === runtime),
   );
-  return { services: found.map(showService) };
+  return { services: found.map(redactService) };
 }
 
 async function createService(
@@ -145,7 +143,7 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
 
 function shownService(store: Store, id: string): Service | undefined {
   const service = store.view((read) => read.get("service", id));
-  return service && showService(service);
+  return service && redactService(service);
 }
 
 /** Removes a service at once; its tasks are removed afterwards. */

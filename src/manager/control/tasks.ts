@@ -10,10 +10,10 @@ import type {
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { notFound } from "../../api/status-error.js";
 import { runtimeName } from "../../model/workload.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";
-import { showTask } from "../registry-credentials.js";
+import { redactTask } from "../registry-credentials.js";
 import { type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
 import { checkId } from "./validation/name.js";
@@ -30,7 +30,7 @@ function getTask({ store }: ControlContext, { taskId }: GetTaskRequest): GetTask
   checkId("task", taskId);
   const task = store.view((read) => read.get("task", taskId));
   if (!task) throw notFound(`task ${taskId} not found`);
-  return { task: showTask(task) };
+  return { task: redactTask(task) };
 }
 
 function listTasks({ store }: ControlContext, { filters }: ListTasksRequest): ListTasksResponse {
@@ -49,7 +49,7 @@ function listTasks({ store }: ControlContext, { filters }: ListTasksRequest): Li
         anyOf(filters?.runtimes, (runtime) => runtimeName(task.spec) === runtime) &&
         (!filters?.upToDate || isUpToDate(task)),
     );
-    return { tasks: tasks.map(showTask) };
+    return { tasks: tasks.map(redactTask) };
   });
 }
 

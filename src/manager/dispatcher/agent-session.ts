@@ -7,7 +7,7 @@ import type { NodeSession } from "./node-sessions.js";
 import { concernsAgent, type SessionUpdates } from "./session-updates.js";
 
 /** A stream on which encoded messages are sent to an agent. */
-export interface Outlet {
+export interface AgentSink {
   readonly wrapping: Wrapping;
   /** True while the stream takes no more data; changes collect meanwhile, and are sent as one message afterwards. */
   readonly blocked: boolean;
@@ -23,9 +23,9 @@ export interface AgentSessionOptions {
 
 export class AgentSession {
   readonly #options: AgentSessionOptions;
-  #session: Outlet | undefined;
+  #session: AgentSink | undefined;
   #assignments:
-    | { readonly outlet: Outlet; readonly feed: AssignmentFeed; readonly encode: (message: FeedMessage) => Buffer }
+    | { readonly outlet: AgentSink; readonly feed: AssignmentFeed; readonly encode: (message: FeedMessage) => Buffer }
     | undefined;
   #sentNode: Node | undefined;
   #sentUpdates: SharedUpdates | undefined;
@@ -43,32 +43,32 @@ export class AgentSession {
   }
 
   /** Sends the node's own object and the cluster's settings over this outlet from now on, starting with a complete message. */
-  tellSession(outlet: Outlet): void {
+  tellSession(outlet: AgentSink): void {
     this.#session = outlet;
     this.#sendSession();
   }
 
   /** Sends the node's assignments over this outlet from now on, starting with a complete message. */
-  tellAssignments(outlet: Outlet): void {
+  tellAssignments(outlet: AgentSink): void {
     const { writer } = this.#options;
     const feed = new AssignmentFeed(this.nodeId);
     this.#feed(outlet, feed, (message) => writer.assignments(message, outlet.wrapping));
   }
 
   /** Sends task lists to an agent that does not support assignments: each change sends all tasks of the node again, without their secrets and configs. */
-  tellTasks(outlet: Outlet): void {
+  tellTasks(outlet: AgentSink): void {
     const { writer } = this.#options;
     const feed = new AssignmentFeed(this.nodeId);
     this.#feed(outlet, feed, () => writer.tasks(feed.told));
   }
 
-  #feed(outlet: Outlet, feed: AssignmentFeed, encode: (message: FeedMessage) => Buffer): void {
+  #feed(outlet: AgentSink, feed: AssignmentFeed, encode: (message: FeedMessage) => Buffer): void {
     this.#assignments = { outlet, feed, encode };
     const message = this.#options.store.view((read) => feed.complete(read.find("task", "node", this.nodeId), read));
     outlet.send(encode(message));
   }
 
-  endAssignments(outlet: Outlet): void {
+  endAssignments(outlet: AgentSink): void {
     if (this.#assignments?.outlet === outlet) this.#assignments = undefined;
   }
 

@@ -3,21 +3,25 @@
  * comes first; each INCREMENTAL one after it names the state that it applies to. The module is pure, and keeps at most one entry per task of what has
  * not been sent yet.
  */
+
+import { isDeepStrictEqual } from "node:util";
 import {
   AssignmentChange_AssignmentAction as Action,
   AssignmentsMessage_Type as Type,
 } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { StoreReader } from "../../store/tables.js";
 import { stateOf } from "../task-life.js";
-import type { Need } from "../task-references.js";
-import { sameOrder } from "./same-order.js";
-import { type NeededObject, neededObject, needsOf } from "./task-needs.js";
+import type { TaskDependency } from "../task-references.js";
+import { type DependencyObject, dependencyObject, taskDependencies } from "./task-dependencies.js";
 
 /** One assignment change, which adds or updates an object on the node or removes it by id. */
 export type FeedChange =
-  | { readonly action: Action.UPDATE; readonly item: NeededObject | { readonly kind: "task"; readonly object: Task } }
+  | {
+      readonly action: Action.UPDATE;
+      readonly item: DependencyObject | { readonly kind: "task"; readonly object: Task };
+    }
   | { readonly action: Action.REMOVE; readonly kind: "task" | "secret" | "config"; readonly id: string };
 
 export interface FeedMessage {
@@ -29,7 +33,7 @@ export interface FeedMessage {
 }
 
 interface DependencyState {
-  readonly need: Need;
+  readonly need: TaskDependency;
   /** The ids of the tasks that depend on the object. */
   readonly users: Set<string>;
   isSent: boolean;
@@ -41,7 +45,7 @@ export class AssignmentFeed {
   readonly #sent = new Map<string, Task>();
   /** Tasks that the node must still be told of: the current object, or "gone" when it was removed from the node. */
   readonly #pending = new Map<string, Task | "gone">();
-  readonly #dependenciesByTask = new Map<string, readonly Need[]>();
+  readonly #dependenciesByTask = new Map<string, readonly TaskDependency[]>();
   readonly #dependencies = new Map<string, DependencyState>();
   /** The dependencies that were added or dropped since the last message. */
   readonly #touched = new Set<DependencyState>();
@@ -65,7 +69,7 @@ export class AssignmentFeed {
     const assigned = tasks.filter((task) => this.#isAssigned(task));
     for (const task of assigned) {
       this.#sent.set(task.id, task);
-      this.#setDependencies(task.id, needsOf(task));
+      this.#setDependencies(task.id, taskDependencies(task));
     }
     const changes = [...this.#addedDependencies(read), ...assigned.map(taskUpdate)];
     this.#touched.clear();
@@ -76,8 +80,8 @@ export class AssignmentFeed {
   note(id: string, task: Task | undefined): boolean {
     const sent = this.#sent.get(id);
     if (task && this.#isAssigned(task)) {
-      this.#setDependencies(id, needsOf(task));
-      if (sent && sameOrder(sent, task)) {
+      this.#setDependencies(id, taskDependencies(task));
+      if (sent && sameAssignment(sent, task)) {
         this.#pending.delete(id);
         this.#sent.set(id, task);
       } else {
@@ -118,7 +122,7 @@ export class AssignmentFeed {
     return task.nodeId === this.#nodeId && stateOf(task) >= TaskState.ASSIGNED;
   }
 
-  #setDependencies(taskId: string, needs: readonly Need[]): void {
+  #setDependencies(taskId: string, needs: readonly TaskDependency[]): void {
     const before = this.#dependenciesByTask.get(taskId);
     if (before === needs || (!before && needs.length === 0)) return;
     if (needs.length === 0) this.#dependenciesByTask.delete(taskId);
@@ -151,7 +155,7 @@ export class AssignmentFeed {
     const changes: FeedChange[] = [];
     for (const state of this.#touched) {
       if (state.users.size === 0 || state.isSent) continue;
-      const item = neededObject(state.need, read);
+      const item = dependencyObject(state.need, read);
       if (!item) continue;
       state.isSent = true;
       changes.push({ action: Action.UPDATE, item });
@@ -183,4 +187,49 @@ export class AssignmentFeed {
 
 function taskUpdate(object: Task): FeedChange {
   return { action: Action.UPDATE, item: { kind: "task", object } };
+}
+
+/**
+ * Returns whether two versions of a task differ only in what the node itself has reported. On the manager that made a change, unchanged parts are the
+ * same objects; on the others, which read it from the log, most are.
+ */
+export function sameAssignment(a: Task, b: Task): boolean {
+  return (
+    a.desiredState === b.desiredState &&
+    same(a.spec, b.spec) &&
+    sameNetworks(a.networks, b.networks) &&
+    same(a.endpoint, b.endpoint) &&
+    sameAnnotations(a.annotations, b.annotations) &&
+    same(a.serviceAnnotations, b.serviceAnnotations) &&
+    same(a.logDriver, b.logDriver) &&
+    sameLists(a.volumes, b.volumes) &&
+    sameLists(a.assignedGenericResources, b.assignedGenericResources)
+  );
+}
+
+function same(a: unknown, b: unknown): boolean {
+  return a === b || isDeepStrictEqual(a, b);
+}
+
+function sameLists(a: readonly unknown[], b: readonly unknown[]): boolean {
+  return a === b || (a.length === b.length && (a.length === 0 || isDeepStrictEqual(a, b)));
+}
+
+function sameNetworks(a: readonly NetworkAttachment[], b: readonly NetworkAttachment[]): boolean {
+  return a === b || (a.length === b.length && a.every((attachment, i) => sameAttachment(attachment, b[i]!)));
+}
+
+function sameAttachment(a: NetworkAttachment, b: NetworkAttachment): boolean {
+  return (
+    a === b ||
+    (a.addresses.length === b.addresses.length &&
+      a.addresses.every((address, i) => address === b.addresses[i]) &&
+      same(a.network, b.network) &&
+      same(a.aliases, b.aliases) &&
+      same(a.driverAttachmentOpts, b.driverAttachmentOpts))
+  );
+}
+
+function sameAnnotations(a: Annotations | undefined, b: Annotations | undefined): boolean {
+  return a === b || (a?.name === b?.name && same(a?.labels, b?.labels) && same(a?.indices, b?.indices));
 }

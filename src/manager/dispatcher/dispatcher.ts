@@ -3,25 +3,23 @@
  * nodes their tasks from its own store. Whatever must be written is sent to the leader.
  */
 
-import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isIP } from "node:net";
+import { type NodeDescription, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import type { CallContext } from "../../api/server-call.js";
 import { aborted, notFound, permissionDenied, unavailable } from "../../api/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
+import type { Caller, CallerIdentity } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import { AgentSession } from "./agent-session.js";
 import { AssignmentWriter } from "./assignment-writer.js";
-import { FlushRounds } from "./flush-rounds.js";
-import { HeartbeatPeriod } from "./heartbeat-period.js";
+import { DebouncedFlusher } from "./debounced-flusher.js";
 import type { LeaderLink } from "./leader-link.js";
 import { LeaderSwitch } from "./leader-switch.js";
-import { addressOf } from "./node-address.js";
-import { NodeSessions } from "./node-sessions.js";
-import type { SessionOrigin } from "./session-origin.js";
+import { HeartbeatPeriod, NodeSessions, type SessionOrigin } from "./node-sessions.js";
 import { SessionUpdates } from "./session-updates.js";
 import type { StatusReport } from "./status-collector.js";
 
@@ -65,7 +63,7 @@ export class Dispatcher {
   readonly #period = new HeartbeatPeriod();
   readonly #updates: SessionUpdates;
   readonly #writer = new AssignmentWriter();
-  readonly #flusher: FlushRounds<AgentSession>;
+  readonly #flusher: DebouncedFlusher<AgentSession>;
   #isServing = false;
   #stopReason: Error | undefined;
   #endWatch: () => void = () => {};
@@ -75,7 +73,7 @@ export class Dispatcher {
   constructor(options: DispatcherOptions) {
     const { store, clock, random, managerNodeId } = options;
     this.#options = options;
-    this.#flusher = new FlushRounds(store.turns, (agentSession) => agentSession.flush());
+    this.#flusher = new DebouncedFlusher(store.turns, (agentSession) => agentSession.flush());
     this.#updates = new SessionUpdates(() => ({ peer: { nodeId: managerNodeId, addr: this.#address() }, weight: 1 }));
     this.#sessions = new NodeSessions(
       clock,
@@ -90,7 +88,7 @@ export class Dispatcher {
     const { store } = this.#options;
     const { end } = store.viewAndWatch(
       (read) => {
-        this.#period.look(read);
+        this.#period.resync(read);
         this.#updates.refresh(read);
       },
       [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }],
@@ -287,7 +285,7 @@ export class Dispatcher {
         }
         if (role === NodeRole.MANAGER || event.previous?.role === NodeRole.MANAGER) hasChanged = true;
       } else if (event.kind === "cluster") {
-        this.#options.store.view((read) => this.#period.look(read));
+        this.#options.store.view((read) => this.#period.resync(read));
         hasChanged = true;
       }
     }
@@ -309,4 +307,18 @@ export class Dispatcher {
   seatOf(context: CallContext, sessionId: string): AgentSession {
     return this.agentSessionOf(context, sessionId);
   }
+}
+
+/** Returns the address of a node that calls, without the port. A node that calls over a manager's unix socket is on the same host. */
+export function addressOf({ peer, forwardedBy }: Caller, read: StoreReader, managerAddress: string): string {
+  const host = hostOf(peer);
+  if (isIP(host)) return host;
+  return hostOf(read.get("node", forwardedBy ?? "")?.managerStatus?.addr || managerAddress);
+}
+
+function hostOf(address: string): string {
+  return address
+    .replace(/^(?:ipv[46]:)?\[?/, "")
+    .replace(/\]?:\d+$/, "")
+    .replace(/^::ffff:/, "");
 }

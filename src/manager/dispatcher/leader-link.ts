@@ -1,7 +1,7 @@
 /** A leader link carries the requests that a manager with sessions makes to the leader, whether that is itself or another manager. */
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
-import type { Arrival } from "./node-registry.js";
-import type { HeldNode } from "./session-origin.js";
+import type { NodeRegistration } from "./node-registry.js";
+import type { HeldNode } from "./node-sessions.js";
 import type { StatusReport } from "./status-collector.js";
 
 export interface LeaderLink {
@@ -15,7 +15,7 @@ export interface LeaderLink {
    * of the node before that concerns an earlier session, and what it says afterwards concerns this one, even before this promise resolves
    * @throws StatusError; LinkLostError
    */
-  arrive(arrival: Arrival, held?: () => void): Promise<void>;
+  arrive(arrival: NodeRegistration, held?: () => void): Promise<void>;
   /** Resolves when the reports have been written. @returns the reports that the node had no right to make @throws StatusError; LinkLostError */
   report(nodeId: string, reports: readonly StatusReport[]): Promise<readonly RefusedReport[]>;
   /** Announces that a session has ended. @param graceMs how long the node still counts as alive */

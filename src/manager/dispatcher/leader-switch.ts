@@ -7,8 +7,8 @@ import { unavailable } from "../../api/status-error.js";
 import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
 import type { Clock } from "../../store/clock.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
-import type { Arrival } from "./node-registry.js";
-import type { HeldNode } from "./session-origin.js";
+import type { NodeRegistration } from "./node-registry.js";
+import type { HeldNode } from "./node-sessions.js";
 import type { StatusReport } from "./status-collector.js";
 
 interface PendingRequest {
@@ -66,7 +66,7 @@ export class LeaderSwitch {
    * @param held as in {@link LeaderLink.arrive}; it is called again by the next leader
    * @throws StatusError
    */
-  arrive(arrival: Arrival, held?: () => void): Promise<void> {
+  arrive(arrival: NodeRegistration, held?: () => void): Promise<void> {
     return this.#submit(async (link) => {
       await link.arrive(arrival, held);
       // Another manager leads by now, and was only told of the sessions that existed when it took over.

@@ -12,16 +12,16 @@ import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
 import { newNode } from "../new-node.js";
 import { hasEnded, stateOf, statusAt } from "../task-life.js";
-import type { Verdict } from "./node-census.js";
-import type { SessionOrigin } from "./session-origin.js";
+import type { NodeStatusChange } from "./node-liveness.js";
+import type { SessionOrigin } from "./node-sessions.js";
 import { WriteBatches } from "./write-batches.js";
 
-export interface Arrival extends SessionOrigin {
+export interface NodeRegistration extends SessionOrigin {
   readonly nodeId: string;
   readonly description: NodeDescription | undefined;
 }
 
-interface Registration extends Arrival {
+interface Registration extends NodeRegistration {
   isRefused: boolean;
 }
 
@@ -44,14 +44,14 @@ export class NodeRegistry {
    * that other managers told the node.
    * @throws StatusError PERMISSION_DENIED for a node that was removed, RESOURCE_EXHAUSTED when too many connect at once
    */
-  async register(arrival: Arrival): Promise<void> {
+  async register(arrival: NodeRegistration): Promise<void> {
     const registration = { ...arrival, isRefused: false };
     await this.#registrations.add([registration]);
     if (registration.isRefused) throw permissionDenied(`node ${arrival.nodeId} was removed from the cluster`);
   }
 
   /** Writes the states of nodes. @param isStillValid called at the time of the write, because the node may have connected meanwhile */
-  async mark(changes: readonly Verdict[], isStillValid: (change: Verdict) => boolean): Promise<void> {
+  async mark(changes: readonly NodeStatusChange[], isStillValid: (change: NodeStatusChange) => boolean): Promise<void> {
     await this.#store.batch(changes, (tx, change) => {
       const node = tx.get("node", change.nodeId);
       if (!node || !isStillValid(change)) return;

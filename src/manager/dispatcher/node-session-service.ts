@@ -13,16 +13,16 @@ import { bidirectional, type RequestListener, type ResponseStream } from "../../
 import { failedPrecondition, invalidArgument, resourceExhausted } from "../../api/status-error.js";
 import { durationOf } from "../../api/time.js";
 import { writing } from "../write-error.js";
-import type { AgentSession, Outlet } from "./agent-session.js";
+import type { AgentSession, AgentSink } from "./agent-session.js";
 import type { Dispatcher } from "./dispatcher.js";
-import { reportsOf } from "./reports-of.js";
+import { reportsOf } from "./status-collector.js";
 
 export function nodeSessionService(dispatcher: Dispatcher, log: Log) {
   const hold = bidirectional((stream: ResponseStream<Buffer>) => new AgentStream(dispatcher, stream), log);
   return partialService(NodeSessionService, { hold }, log);
 }
 
-class AgentStream implements RequestListener<NodeReport>, Outlet {
+class AgentStream implements RequestListener<NodeReport>, AgentSink {
   readonly wrapping = "order";
   readonly #dispatcher: Dispatcher;
   readonly #stream: ResponseStream<Buffer>;

@@ -1,10 +1,31 @@
 /** Tracks which nodes have a session with this manager and from which machine, and until when each counts as alive under the cluster's heartbeat settings. */
+
+import type { SessionOrigin } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { invalidArgument, notFound } from "../../api/status-error.js";
+import { durationMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
+import { DeadlineWheel } from "../../api/timers/deadline-wheel.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import { DeadlineWheel } from "./deadline-wheel.js";
-import type { HeldNode, SessionOrigin } from "./session-origin.js";
+import type { StoreReader } from "../../store/tables.js";
+
+export type { SessionOrigin };
+
+/** A node that has a session with a manager. Its origin tells the node from a cloned machine with the same identity. */
+export interface HeldNode {
+  readonly nodeId: string;
+  /** Undefined when the manager that holds the session does not report it. */
+  readonly origin: SessionOrigin | undefined;
+}
+
+/**
+ * Returns whether two sessions of one node come from two machines. An agent that was restarted keeps its address, and one whose address has changed
+ * is still the same process. For agents that do not say which process they are, the address decides.
+ */
+export function isOtherMachine(first: SessionOrigin, second: SessionOrigin): boolean {
+  if (first.address === "" || second.address === "" || first.address === second.address) return false;
+  return first.instance !== second.instance || first.instance === "";
+}
 
 export interface HeartbeatSettings {
   readonly periodMs: number;
@@ -184,4 +205,32 @@ export class NodeSessions {
 
 function notifyEnd(session: Entry, error: Error): void {
   for (const listener of session.endListeners.splice(0)) listener(error);
+}
+
+/** SwarmKit's default heartbeat period. */
+const DEFAULT_PERIOD_MS = 5000;
+/** A node is down after this many heartbeat periods of silence, as in SwarmKit. */
+const GRACE_FACTOR = 3;
+/** After a leader change, nodes have this many heartbeat periods to reconnect: twice the usual grace, as in SwarmKit. */
+export const TAKEOVER_FACTOR = 6;
+
+/** Caches the heartbeat settings of the cluster object. */
+export class HeartbeatPeriod {
+  #settings: HeartbeatSettings = { periodMs: DEFAULT_PERIOD_MS, graceFactor: GRACE_FACTOR };
+
+  get settings(): HeartbeatSettings {
+    return this.#settings;
+  }
+
+  /** Reads the settings again; it must be called whenever the cluster object has changed. */
+  resync(read: StoreReader): void {
+    const [cluster] = read.all("cluster");
+    const periodMs = durationMs(cluster?.spec?.dispatcher?.heartbeatPeriod, DEFAULT_PERIOD_MS);
+    if (periodMs !== this.#settings.periodMs) this.#settings = { periodMs, graceFactor: GRACE_FACTOR };
+  }
+
+  /** @deprecated Use {@link resync}. */
+  look(read: StoreReader): void {
+    this.resync(read);
+  }
 }

@@ -50,7 +50,7 @@ export function countLosses(nodes: Iterable<KnownNode>, nowMs: number): LossCoun
 }
 
 /** When to check again after a node could not be declared lost: when the oldest loss has left the window, in ms since 1970. */
-export function askAgainMs(nodes: Iterable<KnownNode>, nowMs: number): number {
+export function nextLossCheckMs(nodes: Iterable<KnownNode>, nowMs: number): number {
   let oldest = nowMs;
   for (const { isDown, downSinceMs } of nodes) {
     if (isDown && downSinceMs > nowMs - LOSS_WINDOW_MS) oldest = Math.min(oldest, downSinceMs);

@@ -9,16 +9,21 @@ import type { Log } from "../../api/log/log.js";
 import { failedPrecondition, unavailable } from "../../api/status-error.js";
 import { timestampMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
+import { DeadlineWheel } from "../../api/timers/deadline-wheel.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
-import { isTermOver } from "../leadership/term-over.js";
-import { DeadlineWheel } from "./deadline-wheel.js";
-import { HeartbeatPeriod, TAKEOVER_FACTOR } from "./heartbeat-period.js";
+import { isTermOver } from "../write-error.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
-import { type Holder, NodeCensus, type Verdict } from "./node-census.js";
-import { type Arrival, NodeRegistry } from "./node-registry.js";
+import { NodeLiveness, type NodeStatusChange, type SessionHolder } from "./node-liveness.js";
+import { type NodeRegistration, NodeRegistry } from "./node-registry.js";
+import {
+  HeartbeatPeriod,
+  type HeldNode,
+  isOtherMachine,
+  type SessionOrigin,
+  TAKEOVER_FACTOR,
+} from "./node-sessions.js";
 import { RegistrationLimit } from "./registration-limit.js";
-import { type HeldNode, isOtherMachine, type SessionOrigin } from "./session-origin.js";
 import { StatusCollector, type StatusReport } from "./status-collector.js";
 
 export interface RegistrarOptions {
@@ -44,7 +49,7 @@ export class Registrar {
   readonly #statuses: StatusCollector;
   readonly #limit = new RegistrationLimit();
   readonly #period = new HeartbeatPeriod();
-  readonly #liveness: NodeCensus;
+  readonly #liveness: NodeLiveness;
   readonly #deadlineTimer: DeadlineTimer;
   /** The agents that speak for the nodes that are held, by node id. */
   readonly #origins = new Map<string, SessionOrigin>();
@@ -61,7 +66,7 @@ export class Registrar {
     this.#options = options;
     this.#registry = new NodeRegistry(store, clock);
     this.#statuses = new StatusCollector(store, clock, managerNodeId);
-    this.#liveness = new NodeCensus(() => ({ ...this.#period.settings, takeoverFactor: TAKEOVER_FACTOR }));
+    this.#liveness = new NodeLiveness(() => ({ ...this.#period.settings, takeoverFactor: TAKEOVER_FACTOR }));
     this.#deadlineTimer = new DeadlineTimer(clock, (nowMs, lateMs) => this.#checkDeadlines(nowMs, lateMs));
     this.#orphanTimer = new DeadlineTimer(clock, (nowMs) => this.#orphan(nowMs));
   }
@@ -70,13 +75,13 @@ export class Registrar {
     const { store, clock } = this.#options;
     const { seen, end } = store.viewAndWatch(
       (read) => {
-        this.#period.look(read);
+        this.#period.resync(read);
         return read.all("node");
       },
       [{ kind: "node" }, { kind: "cluster" }],
       (events) => {
         for (const event of events) {
-          if (event.kind === "cluster") store.view((read) => this.#period.look(read));
+          if (event.kind === "cluster") store.view((read) => this.#period.resync(read));
           if (event.kind !== "node") continue;
           if (event.action === "remove") this.#removed(event.object.id);
           else this.#updateOrphanDeadline(event.object);
@@ -111,8 +116,8 @@ export class Registrar {
    * Opens the link of a manager that reports for its nodes.
    * @param superseded called with the nodes whose session there is over
    */
-  open(managerId: string, superseded: (nodeIds: readonly string[]) => void): Hold {
-    const link = new Hold(managerId, superseded, {
+  open(managerId: string, superseded: (nodeIds: readonly string[]) => void): RegistrarLink {
+    const link = new RegistrarLink(managerId, superseded, {
       claim: (held) => this.#claim(link, held),
       arrive: (arrival, held) => this.#arrive(link, arrival, held),
       report: (nodeId, reports) => this.#report(nodeId, reports),
@@ -122,14 +127,14 @@ export class Registrar {
   }
 
   /** Closes the link of a manager that is unreachable. */
-  close(link: Hold): void {
+  close(link: RegistrarLink): void {
     link.isClosed = true;
     if (this.#stopped) return;
     this.#liveness.holderGone(link, this.#options.clock.now());
     this.#arm();
   }
 
-  #claim(link: Hold, held: readonly HeldNode[]): void {
+  #claim(link: RegistrarLink, held: readonly HeldNode[]): void {
     if (this.#stopped) return;
     const nodeIds = held.map(({ nodeId }) => nodeId);
     const stale = this.#liveness.claimed(nodeIds, link);
@@ -143,7 +148,7 @@ export class Registrar {
     this.#arm();
   }
 
-  async #arrive(link: Hold, arrival: Arrival, held: () => void = () => {}): Promise<void> {
+  async #arrive(link: RegistrarLink, arrival: NodeRegistration, held: () => void = () => {}): Promise<void> {
     const { nodeId } = arrival;
     if (this.#stopped) throw new LinkLostError();
     const first = this.#liveness.holderOf(nodeId) && this.#origins.get(nodeId);
@@ -153,7 +158,7 @@ export class Registrar {
     }
     await withLinkLostError(() => this.#registry.register(arrival));
     if (this.#stopped) throw new LinkLostError();
-    const earlier = this.#liveness.arrived(nodeId, link) as Hold | undefined;
+    const earlier = this.#liveness.arrived(nodeId, link) as RegistrarLink | undefined;
     this.#origins.set(nodeId, { instance: arrival.instance, address: arrival.address });
     held();
     earlier?.superseded([nodeId]);
@@ -163,7 +168,7 @@ export class Registrar {
   }
 
   /** Refuses a copied machine. The status of the node itself reports the copy for as long as the copy tries to connect. */
-  #refuseClone({ nodeId, address }: Arrival, first: SessionOrigin): Error {
+  #refuseClone({ nodeId, address }: NodeRegistration, first: SessionOrigin): Error {
     const { clock, log } = this.#options;
     const setMessage = (message: string) => this.#write([{ nodeId, state: NodeState.READY, message }]);
     const forget = this.#cloned.get(nodeId);
@@ -193,7 +198,7 @@ export class Registrar {
     return withLinkLostError(() => this.#statuses.report(nodeId, reports));
   }
 
-  #left(link: Hold, nodeId: string, graceMs: number): void {
+  #left(link: RegistrarLink, nodeId: string, graceMs: number): void {
     if (this.#stopped) return;
     this.#liveness.left(nodeId, link, graceMs, this.#options.clock.now());
     this.#arm();
@@ -212,14 +217,14 @@ export class Registrar {
   }
 
   #checkDeadlines(nowMs: number, lateMs: number): void {
-    const changes = this.#liveness.look(nowMs, lateMs > this.#period.settings.periodMs);
+    const changes = this.#liveness.sweep(nowMs, lateMs > this.#period.settings.periodMs);
     if (changes.length > 0) this.#write(changes);
     this.#arm();
   }
 
   /** Writes states, and retries until they are written or the term is over. */
-  #write(changes: readonly Verdict[]): void {
-    const isStillValid = ({ nodeId, state }: Verdict) => {
+  #write(changes: readonly NodeStatusChange[]): void {
+    const isStillValid = ({ nodeId, state }: NodeStatusChange) => {
       const isHeld = this.#liveness.holderOf(nodeId) !== undefined;
       return isHeld === (state === NodeState.READY);
     };
@@ -259,7 +264,7 @@ export class Registrar {
 }
 
 /** The leader's end of the link to a manager that holds node sessions. */
-export class Hold implements Holder, LeaderLink {
+export class RegistrarLink implements SessionHolder, LeaderLink {
   isClosed = false;
   readonly managerId: string;
   readonly superseded: (nodeIds: readonly string[]) => void;

@@ -10,9 +10,9 @@ import {
 import { StatusError } from "../../api/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
-import type { Arrival } from "./node-registry.js";
+import type { NodeRegistration } from "./node-registry.js";
+import type { HeldNode } from "./node-sessions.js";
 import { RELAY_INTERVAL_MS } from "./relay-service.js";
-import type { HeldNode } from "./session-origin.js";
 import type { StatusReport } from "./status-collector.js";
 
 export interface RelayClientOptions {
@@ -83,7 +83,7 @@ export class RelayClient implements LeaderLink {
     this.#scheduleKeepalive();
   }
 
-  async arrive(arrival: Arrival, held?: () => void): Promise<void> {
+  async arrive(arrival: NodeRegistration, held?: () => void): Promise<void> {
     const { version } = await this.#request((number) => ({ $case: "arrival", value: { number, ...arrival } }), held);
     await this.#options.whenApplied(version);
   }

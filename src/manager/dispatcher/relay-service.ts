@@ -1,7 +1,6 @@
 /** The relay service is the leader's side of the relay: it takes what other managers forward from their nodes. */
 
-import type { handleBidiStreamingCall } from "@grpc/grpc-js";
-import { status } from "@grpc/grpc-js";
+import { type handleBidiStreamingCall, status } from "@grpc/grpc-js";
 import {
   type RefusedReport,
   type RelayAnswer,
@@ -19,8 +18,8 @@ import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import { asStatus } from "../write-error.js";
 import { LinkLostError } from "./leader-link.js";
-import type { Hold, Registrar } from "./registrar.js";
-import { reportsOf } from "./reports-of.js";
+import type { Registrar, RegistrarLink } from "./registrar.js";
+import { reportsOf } from "./status-collector.js";
 
 export interface RelayServiceOptions {
   readonly registrar: Registrar;
@@ -47,7 +46,7 @@ interface Batch {
 
 interface Relay {
   readonly stream: ResponseStream<RelayAnswer>;
-  readonly hold: Hold;
+  readonly hold: RegistrarLink;
   heardMs: number;
   unanswered: number;
   /** The batches that wait to be sent; the last one grows. */

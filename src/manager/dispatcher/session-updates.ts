@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type EncryptionKey, NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { SharedUpdates } from "./assignment-writer.js";
 import { managerPeers, samePeers } from "./manager-list.js";

@@ -1,12 +1,13 @@
 /** The status collector takes the reports of nodes on their tasks, and writes many of them in one transaction. */
 import { isDeepStrictEqual } from "node:util";
+import type { UpdateTaskStatusRequest_TaskStatusUpdate } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { timestampOf } from "../../api/time.js";
 import type { Clock } from "../../store/clock.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { stateOf } from "../task-life.js";
 import { WriteBatches } from "./write-batches.js";
@@ -88,4 +89,9 @@ function isSameReport(a: TaskStatus, b: TaskStatus | undefined): boolean {
 
 function isSame(a: unknown, b: unknown): boolean {
   return a === b || isDeepStrictEqual(a, b);
+}
+
+/** Returns the updates that contain a status. */
+export function reportsOf(updates: readonly UpdateTaskStatusRequest_TaskStatusUpdate[]): readonly StatusReport[] {
+  return updates.filter((update): update is StatusReport => update.status !== undefined);
 }

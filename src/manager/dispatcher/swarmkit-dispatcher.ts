@@ -15,9 +15,9 @@ import { partialService } from "../../api/partial-service.js";
 import { type ResponseStream, serverStream, unary } from "../../api/server-call.js";
 import { durationOf } from "../../api/time.js";
 import { writing } from "../write-error.js";
-import type { AgentSession, Outlet } from "./agent-session.js";
+import type { AgentSession, AgentSink } from "./agent-session.js";
 import type { Dispatcher } from "./dispatcher.js";
-import { reportsOf } from "./reports-of.js";
+import { reportsOf } from "./status-collector.js";
 
 export function swarmKitDispatcher(dispatcher: Dispatcher, log: Log) {
   return partialService(
@@ -59,7 +59,7 @@ export function swarmKitDispatcher(dispatcher: Dispatcher, log: Log) {
   function serveAssignments(
     sessionId: string,
     stream: ResponseStream<Buffer>,
-    begin: (agentSession: AgentSession, outlet: Outlet) => void,
+    begin: (agentSession: AgentSession, outlet: AgentSink) => void,
   ): void {
     const agentSession = dispatcher.agentSessionOf(stream.context, sessionId);
     const outlet = plainOutlet(stream);
@@ -70,7 +70,7 @@ export function swarmKitDispatcher(dispatcher: Dispatcher, log: Log) {
   }
 }
 
-function plainOutlet(stream: ResponseStream<Buffer>): Outlet {
+function plainOutlet(stream: ResponseStream<Buffer>): AgentSink {
   return {
     wrapping: "plain",
     get blocked() {

@@ -1,12 +1,12 @@
 /** The key manager creates the network keys of a cluster and rotates them every 12 hours, however often the leader changes meanwhile. */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { ROTATION_MS } from "../../model/network-keys.js";
+import { ROTATION_MS } from "../../model/network-encryption.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
-import type { Reconciler } from "../loop/reconciler.js";
-import { hasAllKeys, turned, turnedAtMs, withAllKeys } from "./key-ring.js";
+import type { Reconciler } from "../loop/control-loop.js";
+import { hasAllKeys, lastRotationMs, withAllKeys, withRotatedKeys } from "./key-ring.js";
 
 export class KeyManager implements Reconciler {
   readonly name = "key manager";
@@ -44,7 +44,7 @@ export class KeyManager implements Reconciler {
         return next;
       }
       if (nowMs < this.#dueMs(current)) return current;
-      const next = turned(current, this.#random, nowMs);
+      const next = withRotatedKeys(current, this.#random, nowMs);
       tx.update("cluster", next);
       return next;
     });
@@ -52,6 +52,6 @@ export class KeyManager implements Reconciler {
   }
 
   #dueMs(cluster: Cluster): number {
-    return (turnedAtMs(cluster, this.#clock.now()) ?? this.#sinceMs) + ROTATION_MS;
+    return (lastRotationMs(cluster, this.#clock.now()) ?? this.#sinceMs) + ROTATION_MS;
   }
 }

@@ -7,7 +7,7 @@ import {
   EncryptionKey_Algorithm as Algorithm,
   type EncryptionKey,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { keysRotatedAtMs } from "../../model/network-keys.js";
+import { keysRotatedAtMs } from "../../model/network-encryption.js";
 import type { RandomBytes } from "../../store/object-id.js";
 
 /** The subsystems have SwarmKit's names. */
@@ -19,7 +19,7 @@ const RING_SIZE = 3;
 const KEY_BYTES = 16;
 
 /** Returns when the ring was rotated last, in milliseconds since 1970; undefined without keys, or when they do not say. */
-export function turnedAtMs(cluster: Cluster, nowMs: number): number | undefined {
+export function lastRotationMs(cluster: Cluster, nowMs: number): number | undefined {
   return keysRotatedAtMs(Math.max(0, ...cluster.networkBootstrapKeys.map(({ lamportTime }) => lamportTime)), nowMs);
 }
 
@@ -37,7 +37,7 @@ export function withAllKeys(cluster: Cluster, random: RandomBytes, nowMs: number
 }
 
 /** Rotates the keys: returns the cluster with a new key in place of the oldest one of each ring. */
-export function turned(cluster: Cluster, random: RandomBytes, nowMs: number): Cluster {
+export function withRotatedKeys(cluster: Cluster, random: RandomBytes, nowMs: number): Cluster {
   return withNewKeys(cluster, random, nowMs, () => true);
 }
 

@@ -10,7 +10,7 @@ import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { writing } from "../write-error.js";
-import { hasAllKeys, turned } from "./key-ring.js";
+import { hasAllKeys, withRotatedKeys } from "./key-ring.js";
 
 export interface NetworkKeysOptions {
   readonly store: Store;
@@ -28,7 +28,7 @@ export function networkKeysService({ store, clock, random, log }: NetworkKeysOpt
       if (!cluster || !hasAllKeys(cluster)) {
         throw failedPrecondition("the cluster is still making its first network keys: try again in a moment");
       }
-      tx.update("cluster", turned(cluster, random, nowMs));
+      tx.update("cluster", withRotatedKeys(cluster, random, nowMs));
     });
     log("network keys were rotated on request");
     return { rotatedAt: timestampOf(nowMs) };

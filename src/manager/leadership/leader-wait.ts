@@ -23,7 +23,7 @@ export class LeaderWait {
   }
 
   /** Checks for a leader again; it must be called whenever the result of hasLeader may have changed. */
-  look(): void {
+  resync(): void {
     if (this.#hasLeader()) this.#leaderSeenAt = performance.now();
     this.#giveUpAt = undefined;
     this.#changed();
@@ -73,5 +73,10 @@ export class LeaderWait {
     this.#change = new Promise((resolve) => {
       this.#changed = resolve;
     });
+  }
+
+  /** @deprecated Use {@link resync}. */
+  look(): void {
+    this.resync();
   }
 }

@@ -17,9 +17,9 @@ import { aborted, invalidArgument, unavailable } from "../../api/status-error.js
 import type { CallerIdentity } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
-import { LinkGate } from "./link-gate.js";
+import type { StoreReader } from "../../store/tables.js";
+import { LinkAuthorizer } from "./link-authorizer.js";
 import { changesScope, nodeScope } from "./node-scope.js";
 import { ManagerRelayMachine } from "./relay-machine.js";
 import { serviceRows } from "./service-rows.js";
@@ -73,7 +73,7 @@ interface LinkEntry {
 export class LinkService {
   readonly #options: LinkServiceOptions;
   readonly #machine = new ManagerRelayMachine();
-  readonly #gate = new LinkGate(this.#machine);
+  readonly #gate = new LinkAuthorizer(this.#machine);
   readonly #links = new Map<string, LinkEntry>();
   /** Linked nodes whose allowed scope must be read again from the store. */
   readonly #staleScopes = new Set<string>();

@@ -8,7 +8,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
 import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import { canonicalIp } from "../../model/address.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 
 /** The part of a row that the cluster determines, whatever the node reports. */
 type OwnRow = Pick<Endpoint, "kind" | "networkId" | "taskId" | "serviceId" | "address" | "address6">;

@@ -8,7 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type ServicePort, ServiceResolution, type ServiceRow } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
-import { serviceNetworks } from "../../model/service-networks.js";
+import { serviceNetworks } from "../../model/service-spec.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
 /** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */

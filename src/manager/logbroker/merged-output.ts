@@ -3,11 +3,11 @@
  * asked for any.
  */
 import type { LogContext, LogMessage, SubscribeLogsMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { compareTimes } from "../../api/logs/log-time.js";
-import { notice } from "../../api/logs/notice.js";
+import { notice } from "../../api/logs/log-protocol.js";
 import { OrderedMerge } from "../../api/logs/ordered-merge.js";
 import type { ResponseStream } from "../../api/server-call.js";
-import { NodeLane } from "./node-lane.js";
+import { compareTimes } from "../../api/time.js";
+import { NodeLogSource } from "./node-log-source.js";
 
 /** How many lines are merged between size checks. Even lines of the maximum length then stay below gRPC's default limit of 4 MiB. */
 const BATCH_LINES = 32;
@@ -47,8 +47,8 @@ export class MergedOutput {
     return this.#merge.awaited > 0;
   }
 
-  open(nodeId: string): NodeLane {
-    return new NodeLane(nodeId, this.#merge);
+  open(nodeId: string): NodeLogSource {
+    return new NodeLogSource(nodeId, this.#merge);
   }
 
   /** Sends what can be sent now. */

@@ -1,9 +1,9 @@
 /** The streams on which nodes publish their logs for one subscription. Each node has one, and a later one replaces it. */
 import type { LogContext, LogMessage, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { isNotice } from "../../api/logs/notice.js";
+import { isNotice } from "../../api/logs/log-protocol.js";
 import { aborted, permissionDenied } from "../../api/status-error.js";
 import type { Store } from "../../store/store.js";
-import type { NodeLane } from "./node-lane.js";
+import type { NodeLogSource } from "./node-log-source.js";
 import { isNamed, isSelected } from "./selection.js";
 
 /** A publisher takes what a node publishes. */
@@ -25,9 +25,9 @@ export interface PublishersDependencies {
   passOn(): void;
   say(context: LogContext | undefined, text: string): void;
   /** Called when a node has sent everything. */
-  done(lane: NodeLane): void;
+  done(lane: NodeLogSource): void;
   /** Called when a node's stream broke. */
-  broke(lane: NodeLane): void;
+  broke(lane: NodeLogSource): void;
 }
 
 /** A notice is one sentence and bypasses backpressure, so a longer one is truncated. */
@@ -36,14 +36,14 @@ const MAX_NOTICE_BYTES = 512;
 export class Publishers {
   readonly #deps: PublishersDependencies;
   /** The functions that end the current publishers. */
-  readonly #ends = new Map<NodeLane, (reason: Error) => void>();
+  readonly #ends = new Map<NodeLogSource, (reason: Error) => void>();
   #isOver = false;
 
   constructor(dependencies: PublishersDependencies) {
     this.#deps = dependencies;
   }
 
-  open(lane: NodeLane): Publisher {
+  open(lane: NodeLogSource): Publisher {
     const number = ++lane.publisher;
     this.#ends.get(lane)?.(aborted("another stream of this node took its place"));
     const over = new Promise<never>((_resolve, reject) => this.#ends.set(lane, reject));
@@ -71,7 +71,7 @@ export class Publishers {
   }
 
   /** Ends the publisher of a node that is not waited for any more, if it has one. */
-  end(lane: NodeLane, reason: Error): void {
+  end(lane: NodeLogSource, reason: Error): void {
     this.#ends.get(lane)?.(reason);
     this.#ends.delete(lane);
   }
@@ -82,7 +82,7 @@ export class Publishers {
     this.#ends.clear();
   }
 
-  async #take(lane: NodeLane, messages: readonly LogMessage[], over: Promise<never>): Promise<void> {
+  async #take(lane: NodeLogSource, messages: readonly LogMessage[], over: Promise<never>): Promise<void> {
     const { passOn, say } = this.#deps;
     lane.silentMs = 0;
     for (const { context } of messages) this.#check(lane, context!);
@@ -100,7 +100,7 @@ export class Publishers {
   }
 
   /** Checks that a node publishes only for the selected ones of its own tasks. @throws StatusError */
-  #check(lane: NodeLane, { taskId, serviceId, nodeId }: LogContext): void {
+  #check(lane: NodeLogSource, { taskId, serviceId, nodeId }: LogContext): void {
     if (taskId === "") return;
     const { store, selector } = this.#deps;
     const task = lane.task(taskId) ?? store.view((read) => read.get("task", taskId));

@@ -1,9 +1,11 @@
 /** Finds the tasks that a log selector selects and those of them that can have output, and describes which logs are missing. The module is pure. */
+
+import { status } from "@grpc/grpc-js";
 import type { LogContext, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument } from "../../api/status-error.js";
-import type { StoreReader } from "../../store/reader.js";
+import { invalidArgument, StatusError } from "../../api/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 
@@ -79,4 +81,29 @@ export function mayHaveOutput(task: Task): boolean {
 /** Returns whether a task is supposed to run but has no node yet. */
 export function isUnplaced(task: Task): boolean {
   return task.nodeId === "" && isWanted(task) && !hasEnded(task);
+}
+
+/** Only a few tasks are named, so that the message stays one readable line. */
+const MAX_NAMED = 5;
+
+/** Returns a text such as "logs of web.1, web.2 and 3 more tasks are missing". */
+export function missingText(node: string, reason: string, tasks: readonly string[]): string {
+  if (tasks.length === 0) return `node ${node} ${reason}`;
+  const named = tasks.slice(0, MAX_NAMED).join(", ");
+  const more = tasks.length - MAX_NAMED;
+  return `node ${node} ${reason}: logs of ${named}${more > 0 ? ` and ${more} more task${more > 1 ? "s" : ""}` : ""} are missing`;
+}
+
+/** Returns the reason why a task without a node has no logs. */
+export function unplacedText(name: string, id: string): string {
+  return `task ${name === id ? id : `${name} (${id})`} has not been scheduled`;
+}
+
+/** Returns the status with which an incomplete stream ends: SwarmKit's words and code, as its clients show them. */
+export function incomplete(reasons: readonly string[]): StatusError | undefined {
+  if (reasons.length === 0) return undefined;
+  return new StatusError(
+    status.UNKNOWN,
+    `warning: incomplete log stream. some logs could not be retrieved for the following reasons: ${reasons.join(", ")}`,
+  );
 }

@@ -13,8 +13,7 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { NOTICES, outputStreams } from "../../api/logs/notice.js";
-import { TAIL_ALL } from "../../api/logs/tail.js";
+import { NOTICES, outputStreams, TAIL_ALL } from "../../api/logs/log-protocol.js";
 import type { ResponseStream } from "../../api/server-call.js";
 import { notFound } from "../../api/status-error.js";
 import { taskLabel } from "../../api/task-label.js";
@@ -23,10 +22,18 @@ import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Listeners } from "./listeners.js";
 import { MergedOutput } from "./merged-output.js";
-import { incomplete, missingText, unplacedText } from "./missing.js";
-import type { NodeLane } from "./node-lane.js";
+import type { NodeLogSource } from "./node-log-source.js";
 import { type Publisher, Publishers } from "./publishers.js";
-import { isExhausted, isSelected, isUnplaced, selectedTasks, watched } from "./selection.js";
+import {
+  incomplete,
+  isExhausted,
+  isSelected,
+  isUnplaced,
+  missingText,
+  selectedTasks,
+  unplacedText,
+  watched,
+} from "./selection.js";
 
 export interface SubscriptionDependencies {
   readonly store: Store;
@@ -50,7 +57,7 @@ export class Subscription {
   readonly #options: LogSubscriptionOptions;
   readonly #output: MergedOutput;
   readonly #deps: SubscriptionDependencies;
-  readonly #lanes = new Map<string, NodeLane>();
+  readonly #lanes = new Map<string, NodeLogSource>();
   readonly #unplaced = new Map<string, string>();
   readonly #publishers: Publishers;
   #endWatch: () => void = () => {};
@@ -173,13 +180,13 @@ export class Subscription {
     this.#lanes.get(nodeId)?.remove(id);
   }
 
-  #open(nodeId: string): NodeLane {
+  #open(nodeId: string): NodeLogSource {
     const lane = this.#output.open(nodeId);
     this.#lanes.set(nodeId, lane);
     return lane;
   }
 
-  #requestLogs(lane: NodeLane): void {
+  #requestLogs(lane: NodeLogSource): void {
     const { listeners, store } = this.#deps;
     if (listeners.has(lane.nodeId)) {
       lane.state = "asked";
@@ -194,7 +201,7 @@ export class Subscription {
     else this.#await(lane);
   }
 
-  #await(lane: NodeLane): void {
+  #await(lane: NodeLogSource): void {
     lane.state = "unheard";
     lane.silentMs = 0;
     if (this.#options.follow) lane.merge.rest();
@@ -202,27 +209,27 @@ export class Subscription {
     this.#flush();
   }
 
-  #message(lane: NodeLane) {
+  #message(lane: NodeLogSource) {
     return { id: this.id, selector: this.#selector, options: lane.options(this.#options), close: false };
   }
 
-  #done(lane: NodeLane): void {
+  #done(lane: NodeLogSource): void {
     lane.state = "done";
     this.#endLane(lane);
   }
 
-  #broke(lane: NodeLane): void {
+  #broke(lane: NodeLogSource): void {
     if (lane.broke()) this.#requestLogs(lane);
     else this.#markMissing(lane, "breaks off each time that it is asked");
   }
 
-  #nodeLost(lane: NodeLane): void {
+  #nodeLost(lane: NodeLogSource): void {
     // A node that listens is reachable, whatever has become of its session.
     if (lane.state === "done" || lane.state === "missing" || this.#deps.listeners.has(lane.nodeId)) return;
     this.#markMissing(lane, "went down");
   }
 
-  #markMissing(lane: NodeLane, reason: string): void {
+  #markMissing(lane: NodeLogSource, reason: string): void {
     this.#publishers.end(lane, notFound(`node ${lane.nodeId} is not waited for any more`));
     lane.cut();
     lane.state = "missing";
@@ -232,7 +239,7 @@ export class Subscription {
   }
 
   /** Closes a lane, except for readers that follow, because the node may publish again. */
-  #endLane(lane: NodeLane): void {
+  #endLane(lane: NodeLogSource): void {
     if (this.#options.follow) lane.merge.rest();
     else lane.merge.close();
     this.#flush();

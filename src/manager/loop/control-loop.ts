@@ -2,11 +2,32 @@
 import type { Log } from "../../api/log/log.js";
 import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
 import { RaftError } from "../../raft/node/raft.js";
+import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";
-import { isTermOver } from "../leadership/term-over.js";
-import type { Reconciler } from "./reconciler.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Selector } from "../../store/watch-hub.js";
+import { isTermOver } from "../write-error.js";
+
+/** A controller that brings one aspect of the store closer to the desired state. */
+export interface Reconciler {
+  readonly name: string;
+  /** The changes that the reconciler is notified of. */
+  readonly selectors: readonly Selector[];
+  /** Reads the whole state once, before the first event. */
+  begin(read: StoreReader): void;
+  /**
+   * Records what is to be reconciled, and returns quickly.
+   * @returns whether there is anything to do
+   */
+  noticed(events: readonly StoreEvent[]): boolean;
+  /**
+   * Does what is to be done now. What failed because of an error must be retried at the next call.
+   * @returns when to call again even if nothing was noticed, in milliseconds since 1970
+   */
+  reconcile(): Promise<number | undefined>;
+}
 
 /** The delay after a reconciler has failed: short enough to recover promptly, and long enough not to flood the log. */
 const RETRY_MS = 1000;

@@ -1,9 +1,12 @@
 /** Opens the keys that encrypt a manager's Raft log, and keeps them sealed with the same unlock key as the private key of its certificate. */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
+import type { SealedLogStorage } from "../../raft/storage/disk-log-storage.js";
 import { KeyFile } from "../../security/at-rest/key-file.js";
 import { KeyFileError } from "../../security/at-rest/sealed-keys.js";
 import { textFileAt } from "../../security/at-rest/text-file.js";
+import type { SealedKeys } from "../autolock/unlock-key-watcher.js";
+import type { ManagerCertificate } from "./manager-certificate.js";
 
 /** The folder within a manager's state folder that contains everything the log needs. */
 const RAFT_FOLDER = "raft";
@@ -42,4 +45,33 @@ async function holdsFiles(folder: string): Promise<boolean> {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
     throw error;
   }
+}
+
+/** A version that no unlock key has. It forces resealing when only one of the log's keys and the certificate's key is sealed. */
+const NO_VERSION = -1;
+
+/**
+ * Combines the log's keys and the certificate's key. They are resealed one after the other, so a crash may leave them different; that counts as a
+ * pending change.
+ */
+export function sealedKeys(
+  keys: KeyFile,
+  storage: SealedLogStorage,
+  certificate: Pick<ManagerCertificate, "isSealed" | "reseal">,
+): SealedKeys {
+  return {
+    get isLocked() {
+      return keys.isLocked || certificate.isSealed;
+    },
+    get version() {
+      return keys.isLocked === certificate.isSealed ? keys.kekVersion : NO_VERSION;
+    },
+    async reseal(kek, version) {
+      // The log's keys decide when the manager starts: at each step, the certificate's key opens with the same unlock key, or without one.
+      if (certificate.isSealed) await certificate.reseal(undefined);
+      await keys.reseal(kek, version === NO_VERSION ? keys.kekVersion : version);
+      if (kek) await certificate.reseal(kek);
+      await storage.rotateKey();
+    },
+  };
 }

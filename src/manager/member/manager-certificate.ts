@@ -6,14 +6,17 @@
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../api/log/log.js";
-import { LogLockedError } from "../../security/at-rest/locked-error.js";
+import { LogLockedError } from "../../security/at-rest/unlock-key.js";
 import { acceptCertificate, type CertificateAnswer } from "../../security/node-certificate/accept-certificate.js";
-import { CertificateFilesError } from "../../security/node-certificate/certificate-files-error.js";
 import { CertificateRenewer } from "../../security/node-certificate/certificate-renewer.js";
 import type { CertificateStore } from "../../security/node-certificate/certificate-store.js";
-import { type NodeCertificate, tlsInfoOf } from "../../security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../security/pki/certificate-facts.js";
+import {
+  CertificateFilesError,
+  type NodeCertificate,
+  tlsInfoOf,
+} from "../../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../security/pki/csr.js";
+import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -79,7 +82,7 @@ export class ManagerCertificate {
       await store.reseal(kek);
       await store.save(certificate);
     }
-    this.#isSealed = (await store.look())?.isSealed ?? false;
+    this.#isSealed = (await store.inspect())?.isSealed ?? false;
     identity.replace(certificate);
   }
 
@@ -109,7 +112,7 @@ export class ManagerCertificate {
       if (next !== identity.current) identity.replace(next);
       if (next.certificatePem === loggedPem) return;
       loggedPem = next.certificatePem;
-      const until = new Date(certificateFacts(next.certificatePem).notAfterMs).toISOString();
+      const until = new Date(parseCertificatePem(next.certificatePem).notAfterMs).toISOString();
       log(`the manager's certificate is valid until ${until}`);
     });
     const check = () => this.#checkRotation(cluster);
@@ -191,7 +194,7 @@ export class ManagerCertificate {
 function rotationReason(node: Node | undefined, { rootCa }: Cluster, current: NodeCertificate): string | undefined {
   const next = rootCa?.rootRotation?.caCert.toString();
   if (next) {
-    const key = certificateFacts(next).publicKeyDer;
+    const key = parseCertificatePem(next).publicKeyDer;
     return tlsInfoOf(current).certIssuerPublicKey.equals(key) ? undefined : `${ROTATION}${key.toString("base64")}`;
   }
   const record = node?.certificate;

@@ -13,7 +13,7 @@ import type { Raft } from "../../raft/node/raft.js";
 import { RaftNode } from "../../raft/node/raft-node.js";
 import { openLogStorage } from "../../raft/storage/disk-log-storage.js";
 import { GrpcTransport } from "../../raft/transport/grpc-transport.js";
-import { membersOfTheirNodes, RaftServices } from "../../raft/transport/raft-services.js";
+import { memberAuthorizer, RaftServices } from "../../raft/transport/raft-services.js";
 import type { KeyFile } from "../../security/at-rest/key-file.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
@@ -27,10 +27,9 @@ import type { NewCluster } from "../ca/new-cluster.js";
 import type { ManagerOptions } from "../manager-options.js";
 import { askToJoin } from "../membership/joining.js";
 import type { ServiceHost } from "../serving/services.js";
-import { logFolder, openLogKeys } from "./log-keys.js";
+import { logFolder, openLogKeys, sealedKeys } from "./log-keys.js";
 import type { ManagerCertificate } from "./manager-certificate.js";
 import { RunningMember } from "./running-member.js";
-import { sealedKeys } from "./sealed-keys.js";
 
 export interface MemberStarterOptions
   extends Pick<ManagerOptions, "stateDir" | "nodeId" | "join" | "forceNewCluster" | "raft" | "disk" | "log"> {
@@ -66,7 +65,7 @@ export class MemberStarter {
     this.#options = options;
     this.#received = new RaftServices({
       resolveAddress: (id) => this.#raft?.members().find(({ raftId }) => raftId === id)?.address,
-      authorize: membersOfTheirNodes(options.identity, () => this.#raft?.members() ?? []),
+      authorize: memberAuthorizer(options.identity, () => this.#raft?.members() ?? []),
       isAway: (id) => this.#transport?.peers().some((peer) => peer.id === id && peer.isAway) ?? false,
       heardOf: (id) => this.#transport?.nudge(id),
       log: options.log,

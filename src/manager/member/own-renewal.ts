@@ -4,7 +4,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { IssueManagerCertificateRequest, ManagerSupportService } from "../../api/generated/tswarm/v1/node.js";
 import type { CertificateAnswer } from "../../security/node-certificate/accept-certificate.js";
-import { grpcTarget, trustingCredentials } from "../../security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../security/transport.js";
 
 /** The timeout of a renewal, which leaves time for an election and a request to an external CA. */
 const CALL_TIMEOUT_MS = 15_000;
@@ -17,7 +17,7 @@ const SUPPORT_TIMEOUT_MS = 40_000;
  * @throws ServiceError
  */
 export async function renewOverSocket(socket: string, csrPem: string): Promise<CertificateAnswer> {
-  const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
   try {
     const request = { role: NodeRole.MANAGER, csr: Buffer.from(csrPem) };
     const answer = await callUnary(client, NodeIdentityService.renew, request, { timeoutMs: CALL_TIMEOUT_MS });
@@ -32,8 +32,8 @@ export async function renewOverSocket(socket: string, csrPem: string): Promise<C
  * @param socket the socket of the daemon on the same host
  * @throws ServiceError
  */
-export async function issueBySupport(socket: string, csrPem: string): Promise<CertificateAnswer> {
-  const client = openChannel(grpcTarget(socket), trustingCredentials(), true);
+export async function issueThroughDaemon(socket: string, csrPem: string): Promise<CertificateAnswer> {
+  const client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
   try {
     const request = IssueManagerCertificateRequest.fromPartial({ csr: Buffer.from(csrPem) });
     const answer = await callUnary(client, ManagerSupportService.issueManagerCertificate, request, {

@@ -22,12 +22,11 @@ import type { NewCluster } from "../ca/new-cluster.js";
 import { controlService } from "../control/control-service.js";
 import { clusterPorts } from "../control/validation/endpoint-spec.js";
 import { Dispatcher } from "../dispatcher/dispatcher.js";
-import { dispatcherServices } from "../dispatcher/dispatcher-services.js";
-import { LeaderFollower } from "../dispatcher/leader-follower.js";
+import { LeaderConnector } from "../dispatcher/leader-connector.js";
 import { LeaderRoute } from "../leadership/leader-route.js";
 import { LeaderTerm } from "../leadership/leader-term.js";
 import { Terms } from "../leadership/terms.js";
-import { ServedMember } from "../serving/served-member.js";
+import { dispatcherServices, ServedMember } from "../serving/served-member.js";
 import { StoreWatch } from "../watch/watch-service.js";
 import { RaftSettingsWatcher } from "./raft-settings-watcher.js";
 
@@ -74,7 +73,7 @@ export class RunningMember {
   readonly #options: RunningMemberOptions;
   readonly #terms: Terms<LeaderTerm>;
   readonly #dispatcher: Dispatcher;
-  readonly #connector: LeaderFollower;
+  readonly #connector: LeaderConnector;
   readonly #keys: UnlockKeyWatcher;
   readonly #settings: RaftSettingsWatcher;
   readonly #watch: StoreWatch;
@@ -100,7 +99,7 @@ export class RunningMember {
     const manager = { managerNodeId: nodeId, managerAddress: address };
     this.#dispatcher = new Dispatcher({ store, clock: options.steadyClock, random, identity, ...manager });
     this.#dispatcher.start();
-    this.#connector = new LeaderFollower({
+    this.#connector = new LeaderConnector({
       dispatcher: this.#dispatcher,
       clock,
       managerNodeId: nodeId,
@@ -206,7 +205,7 @@ export class RunningMember {
   }
 
   #changed(): void {
-    this.#connector.look();
+    this.#connector.resync();
     this.served.leadershipChanged();
     this.#onChange();
   }

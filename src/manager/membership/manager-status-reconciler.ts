@@ -2,13 +2,18 @@
  * The manager status reconciler keeps each manager's status in the store up to date: its id in the log, its address, whether it leads, and whether it
  * is reachable.
  */
-import type { Raft } from "../../raft/node/raft.js";
+
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  type ManagerStatus,
+  RaftMemberStatus_Reachability as Reachability,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Raft, RaftStatus } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
-import { changedStatuses } from "./manager-statuses.js";
+import type { Reconciler } from "../loop/control-loop.js";
 
 /** Reachability must be polled. Once a second keeps `node ls` current, and writes nothing while the statuses are unchanged. */
 const POLL_INTERVAL_MS = 1000;
@@ -48,4 +53,31 @@ export async function writeStatuses(store: Store, raft: Raft<unknown>): Promise<
   await store.update((tx) => {
     for (const node of changedStatuses(tx.all("node"), members)) tx.update("node", node);
   });
+}
+
+/** A Raft member as the leader sees it. */
+export type SeenMember = RaftStatus["members"][number];
+
+/** Returns new versions of the nodes whose manager status must change. */
+export function changedStatuses(nodes: readonly Node[], members: readonly SeenMember[]): readonly Node[] {
+  const statuses = new Map(members.map((member) => [member.nodeId, statusOf(member)]));
+  return nodes.flatMap((node) => {
+    const managerStatus = statuses.get(node.id);
+    return isSame(node.managerStatus, managerStatus) ? [] : [{ ...node, managerStatus }];
+  });
+}
+
+function statusOf({ raftId, address, isLeader, isSelf, isReachable }: SeenMember): ManagerStatus {
+  return {
+    raftId,
+    addr: address,
+    leader: isLeader,
+    reachability: isSelf || isReachable ? Reachability.REACHABLE : Reachability.UNREACHABLE,
+  };
+}
+
+function isSame(a: ManagerStatus | undefined, b: ManagerStatus | undefined): boolean {
+  return (
+    a?.raftId === b?.raftId && a?.addr === b?.addr && a?.leader === b?.leader && a?.reachability === b?.reachability
+  );
 }

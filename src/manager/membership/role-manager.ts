@@ -7,8 +7,8 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
-import { isTermOver } from "../leadership/term-over.js";
-import type { Reconciler } from "../loop/reconciler.js";
+import type { Reconciler } from "../loop/control-loop.js";
+import { isTermOver } from "../write-error.js";
 import { planRoles, type RolePlan, type RoleStep } from "./role-plan.js";
 
 export interface RoleManagerOptions {

@@ -71,7 +71,7 @@ function withoutPull(spec: TaskSpec): TaskSpec {
 }
 
 /** Whether both tasks were created from the same specification. */
-export function sameMake(a: Task, b: Task): boolean {
+export function haveSameSpec(a: Task, b: Task): boolean {
   if (a.specVersion !== undefined && a.specVersion.index === b.specVersion?.index) return true;
   return isDeepStrictEqual(a.spec, b.spec) && isDeepStrictEqual(a.endpoint?.spec, b.endpoint?.spec);
 }

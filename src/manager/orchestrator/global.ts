@@ -4,12 +4,12 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isDrained, isOver, isWanted, stateOf } from "../task-life.js";
 import { NOTHING, type Outcome } from "./action.js";
+import { reconcileSlot, replacement, stopSlot } from "./reconcile-slot.js";
 import type { ServiceRules } from "./service-rules.js";
 import { type ClusterContext, isOpen, newestTask, type Slot } from "./slot.js";
-import { careForSlot, replacement, stopSlot } from "./slot-care.js";
 
 /** Whether the node should run a task of the service and can run one now; if so, its slot takes part in updates. */
-export function isServed(node: Node | undefined, rules: ServiceRules): node is Node {
+export function isEligibleNode(node: Node | undefined, rules: ServiceRules): node is Node {
   return (
     node !== undefined &&
     node.spec?.availability === Availability.ACTIVE &&
@@ -22,7 +22,7 @@ export function isServed(node: Node | undefined, rules: ServiceRules): node is N
  * Reconciles a global service on one node.
  * @param slot the node's tasks of the service, if it has any
  */
-export function careForNode(
+export function reconcileGlobalNode(
   nodeId: string,
   slot: Slot | undefined,
   rules: ServiceRules,
@@ -33,13 +33,13 @@ export function careForNode(
   if (!node) return slot ? deleteTasks(slot) : NOTHING;
   if (slot && mustLeave(node, rules)) return stopSlot(slot);
   // A paused node keeps its tasks. What runs on a silent node is unknown, and no other node can take its place.
-  if (!isServed(node, rules)) return NOTHING;
+  if (!isEligibleNode(node, rules)) return NOTHING;
   if (!slot || !isOpen(slot)) return create(nodeId, slot, rules);
   const newest = newestTask(slot)!;
   const wasStopped = !slot.tasks.some(isWanted) && isOver(newest) && !endedByItself(stateOf(newest));
   // A task that was stopped because of its node is created again when the node returns, whatever the restart policy says.
   if (wasStopped) return { steps: [[replacement(slot, rules.goal)]] };
-  return careForSlot(slot, rules, context);
+  return reconcileSlot(slot, rules, context);
 }
 
 /** Whether the service's tasks must leave the node. A paused node keeps its tasks. */

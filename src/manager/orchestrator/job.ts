@@ -7,12 +7,12 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
 import { type Action, NOTHING, type Outcome } from "./action.js";
-import { create, deleteTasks, isServed, mustLeave } from "./global.js";
+import { create, deleteTasks, isEligibleNode, mustLeave } from "./global.js";
 import type { JobPhase, JobSize } from "./job-tally.js";
+import { reconcileSlot, removeSlot } from "./reconcile-slot.js";
 import { mayRestart } from "./restart.js";
 import type { ServiceRules } from "./service-rules.js";
 import { type ClusterContext, newestTask, type Slot } from "./slot.js";
-import { careForSlot, removeSlot } from "./slot-care.js";
 
 /** The size of a replicated job. A job that does not limit how many tasks run at once may run all of them. */
 export function jobSize({ service }: ServiceRules): JobSize {
@@ -33,7 +33,7 @@ export function jobPhase(slot: Slot, { iteration }: ServiceRules): JobPhase {
 }
 
 /** Reconciles one slot of a replicated job. Whether the slot starts is not decided here but for all slots together. */
-export function careForJobSlot(slot: Slot, rules: ServiceRules, context: ClusterContext): Outcome {
+export function reconcileJobSlot(slot: Slot, rules: ServiceRules, context: ClusterContext): Outcome {
   const { completions } = jobSize(rules);
   if (slot.number > completions) {
     const surplus = slot.tasks.filter((task) => !isInIteration(task, rules.iteration) || !hasEnded(task));
@@ -47,7 +47,7 @@ export function careForJobSlot(slot: Slot, rules: ServiceRules, context: Cluster
  * Reconciles a global job on one node.
  * @param slot the node's tasks of the job, if it has any
  */
-export function careForJobNode(
+export function reconcileJobNode(
   nodeId: string,
   slot: Slot | undefined,
   rules: ServiceRules,
@@ -58,7 +58,7 @@ export function careForJobNode(
   const past = slot ? removeEarlierIterations(slot, rules) : NOTHING;
   if (past.steps.length > 0) return past;
   if (slot && mustLeave(node, rules)) return removeSlot({ tasks: slot.tasks.filter((task) => !hasEnded(task)) });
-  if (!isServed(node, rules)) return NOTHING;
+  if (!isEligibleNode(node, rules)) return NOTHING;
   if (!slot || jobPhase(slot, rules) === "open") return create(nodeId, slot, rules);
   return reconcileCurrentIteration(slot, rules, context);
 }
@@ -77,7 +77,7 @@ function reconcileCurrentIteration(slot: Slot, rules: ServiceRules, context: Clu
   // Of earlier iterations, only tasks that are still stopping matter.
   const tasks = slot.tasks.filter((task) => isInIteration(task, rules.iteration) || !isOver(task));
   const newest = newestTask({ ...slot, tasks });
-  return newest ? careForSlot({ ...slot, tasks }, rules, context) : NOTHING;
+  return newest ? reconcileSlot({ ...slot, tasks }, rules, context) : NOTHING;
 }
 
 function isInIteration(task: Task, iteration: number | undefined): boolean {

@@ -2,9 +2,10 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type Driver, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isJob as isJobSpec } from "../../model/service-mode.js";
-import type { StoreReader } from "../../store/reader.js";
+import { type Driver, type JobStatus, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampOf } from "../../api/time.js";
+import { isJob as isJobSpec } from "../../model/service-spec.js";
+import type { StoreReader } from "../../store/tables.js";
 import { statusAt } from "../task-life.js";
 import type { Labels } from "./action.js";
 
@@ -31,7 +32,7 @@ export function iterationOf(service: Service): number | undefined {
   return isJob(service) ? (service.jobStatus?.jobIteration?.index ?? 0) : undefined;
 }
 
-export interface TaskPlace {
+export interface NewTaskOptions {
   readonly id: string;
   /** The number of the task's slot; 0 in a global service. */
   readonly slot: number;
@@ -51,7 +52,7 @@ export function defaultLogDriver(read: StoreReader): Driver | undefined {
 
 export function newTask(
   service: Service,
-  { id, slot, nodeId, desiredState, labels = NO_LABELS, logDriver }: TaskPlace,
+  { id, slot, nodeId, desiredState, labels = NO_LABELS, logDriver }: NewTaskOptions,
   nowMs: number,
 ): Task {
   const spec = specOf(service);
@@ -80,4 +81,20 @@ export function newTask(
     jobIteration: iteration === undefined ? undefined : (service.jobStatus?.jobIteration ?? { index: 0 }),
     volumes: [],
   };
+}
+
+/**
+ * Returns the status of a job's next run.
+ * @param service the service as it will be
+ * @param before the service as it was; absent for a new one
+ * @returns undefined unless the service is a job
+ */
+export function nextJobStatus(
+  service: Pick<Service, "spec">,
+  before: Pick<Service, "jobStatus"> | undefined,
+  nowMs: number,
+): JobStatus | undefined {
+  if (!isJob(service as Service)) return undefined;
+  const index = before ? (before.jobStatus?.jobIteration?.index ?? 0) + 1 : 0;
+  return { jobIteration: { index }, lastExecution: timestampOf(nowMs) };
 }

@@ -2,8 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isOver, isWanted, stateOf } from "../task-life.js";
-import { restartRules } from "./defaults.js";
-import { restarts } from "./restart.js";
+import { restartRules, restarts } from "./restart.js";
 import { newestTask, type Slot } from "./slot.js";
 import { hasFailedIn, isMadeBy } from "./task-marks.js";
 

@@ -4,13 +4,13 @@ import { isOver } from "../task-life.js";
 import type { Step } from "./action.js";
 import { jobSize } from "./job.js";
 import type { JobTally } from "./job-tally.js";
+import { removeSlot, replacement } from "./reconcile-slot.js";
 import { surplusSlots } from "./scale-down.js";
 import type { ServiceRules } from "./service-rules.js";
 import { type ClusterContext, isOpen, type Slot } from "./slot.js";
-import { removeSlot, replacement } from "./slot-care.js";
 import type { SlotTable } from "./slot-table.js";
 
-export interface Count {
+export interface ScalePlan {
   readonly steps: readonly Step[];
   /** The slots that are removed from the service. */
   readonly removed: readonly Slot[];
@@ -18,18 +18,18 @@ export interface Count {
   readonly isPartial: boolean;
 }
 
-const NO_CHANGE: Count = { steps: [], removed: [], isPartial: false };
+const NO_CHANGE: ScalePlan = { steps: [], removed: [], isPartial: false };
 
 /**
  * Adds the slots that are missing, or removes those that are surplus.
  * @param limit how many slots to change at most in one pass
  */
-export function* countReplicas(
+export function* scaleReplicas(
   rules: ServiceRules,
   table: SlotTable,
   context: ClusterContext,
   limit: number,
-): Generator<undefined, Count> {
+): Generator<undefined, ScalePlan> {
   const { mode } = rules.service.spec ?? {};
   const replicas = mode?.$case === "replicated" ? mode.value.replicas : 0;
   const missing = replicas - table.open;
@@ -45,7 +45,7 @@ export function* countReplicas(
 }
 
 /** Starts the slots of a replicated job whose turn it is, the lowest numbers first. */
-export function countJob(rules: ServiceRules, table: SlotTable, tally: JobTally, limit: number): Count {
+export function scaleJob(rules: ServiceRules, table: SlotTable, tally: JobTally, limit: number): ScalePlan {
   const size = jobSize(rules);
   const missing = tally.missing(size);
   const numbers = tally.lowestOpen((number) => table.get(number), size.completions, Math.min(missing, limit));

@@ -3,19 +3,42 @@
  * restarts of a slot is the number of tasks of the same version that it has had.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   RestartPolicy_RestartCondition as RestartCondition,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { durationMs } from "../../api/time.js";
+import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { evictionReason } from "../scheduler/eviction.js";
 import { lacksEngine } from "../scheduler/plugins.js";
 import { isDrained, isNodeLost, isOver, isWanted, stateOf } from "../task-life.js";
 import { desire, type Outcome } from "./action.js";
-import { restartRules } from "./defaults.js";
-import { sameMake } from "./dirty.js";
+import { haveSameSpec } from "./dirty.js";
 import { type ClusterContext, changedMs, createdMs, predecessors, type Slot } from "./slot.js";
 import { isMadeByUpdate } from "./task-marks.js";
+
+/** A restart policy in milliseconds. */
+export interface RestartRules {
+  readonly condition: RestartCondition;
+  readonly delayMs: number;
+  /** The maximum number of restart attempts; 0 means no limit. */
+  readonly maxAttempts: number;
+  /** How long an attempt counts towards the limit; 0 means forever. */
+  readonly windowMs: number;
+}
+
+/** Returns the restart policy of a task, with the defaults filled in. */
+export function restartRules(spec: TaskSpec | undefined): RestartRules {
+  const policy = spec?.restart ?? DEFAULT_RESTART;
+  return {
+    condition: policy.condition,
+    delayMs: durationMs(policy.delay, durationMs(DEFAULT_RESTART.delay, 0)),
+    maxAttempts: policy.maxAttempts,
+    windowMs: durationMs(policy.window, 0),
+  };
+}
 
 /** How long a replacement waits for its predecessor to stop, as in SwarmKit's restart supervisor. */
 const OLD_TASK_TIMEOUT_MS = 60_000;
@@ -112,7 +135,7 @@ export function startDueMs(slot: Slot, task: Task, context: ClusterContext): num
  */
 function startDelayMs(slot: Slot, task: Task, context: ClusterContext): number {
   const before = predecessors(slot, task).at(-1);
-  if (!before || !endedByItself(before) || isMadeByUpdate(task) || !sameMake(before, task)) return 0;
+  if (!before || !endedByItself(before) || isMadeByUpdate(task) || !haveSameSpec(before, task)) return 0;
   if (before.nodeId !== "" && isDrained(context.node(before.nodeId))) return 0;
   return restartRules(task.spec).delayMs;
 }

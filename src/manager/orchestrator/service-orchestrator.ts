@@ -4,12 +4,12 @@ import { TimerQueue } from "../../api/timers/timer-queue.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
+import type { Reconciler } from "../loop/control-loop.js";
 import type { Step } from "./action.js";
-import { Actor } from "./actor.js";
+import { ActionApplier } from "./action-applier.js";
 import { isOrphaned } from "./reaper.js";
 import { ServiceReconciler, type ServiceTimer } from "./service-reconciler.js";
 import { historyLimitOf, serviceStoreView } from "./service-store-view.js";
@@ -35,7 +35,7 @@ export class ServiceOrchestrator implements Reconciler {
   ];
   readonly #store: Store;
   readonly #clock: Clock;
-  readonly #actor: Actor;
+  readonly #actor: ActionApplier;
   /** Reconcilers by service id, including those of removed services that still have tasks. */
   readonly #reconcilers = new Map<string, ServiceReconciler>();
   /** Reconcilers with something to do, in the order in which it came up. */
@@ -46,7 +46,7 @@ export class ServiceOrchestrator implements Reconciler {
   constructor({ store, clock, random }: OrchestratorOptions) {
     this.#store = store;
     this.#clock = clock;
-    this.#actor = new Actor(clock, random);
+    this.#actor = new ActionApplier(clock, random);
   }
 
   begin(read: StoreReader): void {

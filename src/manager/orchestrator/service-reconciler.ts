@@ -9,15 +9,15 @@ import type { StoreEvent } from "../../store/change.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Outcome, Step } from "./action.js";
 import { sameTasks } from "./dirty.js";
-import { careForNode, isServed } from "./global.js";
-import { careForJobNode, careForJobSlot, jobPhase } from "./job.js";
+import { isEligibleNode, reconcileGlobalNode } from "./global.js";
+import { jobPhase, reconcileJobNode, reconcileJobSlot } from "./job.js";
 import { JobTally } from "./job-tally.js";
 import { reapableTasks } from "./reaper.js";
-import { type Count, countJob, countReplicas } from "./replicated.js";
+import { reconcileSlot, removeSlot } from "./reconcile-slot.js";
+import { type ScalePlan, scaleJob, scaleReplicas } from "./replicated.js";
 import { ServiceRules } from "./service-rules.js";
 import type { ServiceStoreView } from "./service-store-view.js";
 import { isOpen, type Slot } from "./slot.js";
-import { careForSlot, removeSlot } from "./slot-care.js";
 import { progressOf } from "./slot-progress.js";
 import { type SlotKey, SlotTable } from "./slot-table.js";
 import { lastUpdate, updateInProgress } from "./task-marks.js";
@@ -202,7 +202,7 @@ export class ServiceReconciler {
       return;
     }
     // Nodes that cannot run a task now take no part in the update.
-    if (!isOpen(slot) || (rules.isGlobal && !isServed(view.node(slot.nodeId), rules))) {
+    if (!isOpen(slot) || (rules.isGlobal && !isEligibleNode(view.node(slot.nodeId), rules))) {
       this.#update.forget(slot);
       return;
     }
@@ -212,12 +212,12 @@ export class ServiceReconciler {
     if (busyUntilMs !== undefined && busyUntilMs > view.nowMs) timers.push({ key, atMs: busyUntilMs });
   }
 
-  *#scale(rules: ServiceRules, view: ServiceStoreView): Generator<undefined, Count> {
+  *#scale(rules: ServiceRules, view: ServiceStoreView): Generator<undefined, ScalePlan> {
     switch (rules.service.spec?.mode?.$case) {
       case "replicated":
-        return yield* countReplicas(rules, this.#table, view, MAX_STEPS);
+        return yield* scaleReplicas(rules, this.#table, view, MAX_STEPS);
       case "replicatedJob":
-        return countJob(rules, this.#table, this.#job, MAX_STEPS);
+        return scaleJob(rules, this.#table, this.#job, MAX_STEPS);
       default:
         return { steps: [], removed: [], isPartial: false };
     }
@@ -266,13 +266,13 @@ export class ServiceReconciler {
   #reconcileByMode(key: SlotKey, slot: Slot | undefined, rules: ServiceRules, view: ServiceStoreView): Outcome {
     switch (rules.service.spec?.mode?.$case) {
       case "global":
-        return careForNode(String(key), slot, rules, view);
+        return reconcileGlobalNode(String(key), slot, rules, view);
       case "globalJob":
-        return careForJobNode(String(key), slot, rules, view);
+        return reconcileJobNode(String(key), slot, rules, view);
       case "replicatedJob":
-        return slot ? careForJobSlot(slot, rules, view) : { steps: [] };
+        return slot ? reconcileJobSlot(slot, rules, view) : { steps: [] };
       default:
-        return slot && isOpen(slot) ? careForSlot(slot, rules, view) : { steps: [] };
+        return slot && isOpen(slot) ? reconcileSlot(slot, rules, view) : { steps: [] };
     }
   }
 

@@ -4,13 +4,13 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
+import type { SlotRules } from "./reconcile-slot.js";
 import type { Slot } from "./slot.js";
-import type { CareRules } from "./slot-care.js";
 import { isFailure, type ProgressRules } from "./slot-progress.js";
 import { lastUpdate, updateInProgress } from "./task-marks.js";
 import { type UpdateSettings, updateSettings } from "./update-settings.js";
 
-export class ServiceRules implements CareRules, ProgressRules {
+export class ServiceRules implements SlotRules, ProgressRules {
   readonly service: Service;
   readonly update: string | undefined;
   readonly lastUpdate: string | undefined;

@@ -1,6 +1,6 @@
 import type { Cluster, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { ClusterContext } from "./slot.js";
 
 /** What the reconciler of a service can read from the store. */

@@ -4,8 +4,7 @@
  * on the leader.
  */
 
-import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { Task as TaskMessage } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { type Network, Task as TaskMessage } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type AttachNetworkRequest,
   type AttachNetworkResponse,
@@ -13,8 +12,7 @@ import {
   type DetachNetworkResponse,
   ResourceAllocatorService,
 } from "../../api/generated/docker/swarmkit/v1/resource.js";
-import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type NetworkAttachmentConfig, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type AttachAllRequest, ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
 import type { Log } from "../../api/log/log.js";
 import { partialService } from "../../api/partial-service.js";
@@ -24,9 +22,8 @@ import { contains, parseAddress, parseRange } from "../../model/address.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
-import { nameKey } from "../../store/tables.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAttachment, statusAt } from "../task-life.js";
 import { writing } from "../write-error.js";
 

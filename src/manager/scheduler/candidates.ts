@@ -4,7 +4,7 @@ import { PriorityQueue } from "../../api/priority-queue.js";
 import type { ClusterState } from "./cluster-state.js";
 import { MAX_REPLICAS, mayTakeOneMore } from "./filters.js";
 import type { NodeEntry } from "./node-entry.js";
-import { PER_FAILURE, type Ranking, type ServiceRules } from "./ranking.js";
+import { PER_FAILURE, type Ranking, type RankingRules } from "./ranking.js";
 import { failureRank } from "./recent-failures.js";
 
 export interface Candidates {
@@ -66,13 +66,13 @@ interface SkippedNode {
 export class SharedCandidates implements Candidates {
   readonly #state: ClusterState;
   readonly #ranking: Ranking;
-  readonly #rules: ServiceRules;
+  readonly #rules: RankingRules;
   readonly #aside: PriorityQueue<SkippedNode>[] = [];
   /** The rows of all nodes that were set aside and must be put back in the end. */
   readonly #rows: number[] = [];
   readonly #leafTasks: number[] | undefined;
 
-  constructor(state: ClusterState, ranking: Ranking, rules: ServiceRules) {
+  constructor(state: ClusterState, ranking: Ranking, rules: RankingRules) {
     this.#state = state;
     this.#ranking = ranking;
     this.#rules = rules;

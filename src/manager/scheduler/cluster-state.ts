@@ -6,16 +6,15 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { type GenericResource, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { LargeMap } from "../../store/large-map.js";
-import { isWanted, stateOf } from "../task-life.js";
+import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { ChangedNodes } from "./changed-nodes.js";
 import { type Demand, demandOf } from "./demand.js";
 import { NodeEntry, sameFacts } from "./node-entry.js";
 import { RecentFailures, versionKey } from "./recent-failures.js";
 import { ServiceLoad } from "./service-load.js";
-import { isOnNode } from "./task-place.js";
 
 /** The resources that one task holds on its node. */
-export interface Place {
+export interface TaskReservation {
   readonly entry: NodeEntry;
   readonly serviceId: string;
   readonly version: string;
@@ -32,7 +31,7 @@ export class ClusterState {
   readonly #entries = new Map<string, NodeEntry>();
   readonly #rows: NodeEntry[] = [];
   readonly #freeRows: number[] = [];
-  readonly #reservations = new LargeMap<string, Place>();
+  readonly #reservations = new LargeMap<string, TaskReservation>();
   readonly #services = new Map<string, ServiceLoad>();
   readonly #changed = new ChangedNodes();
   readonly #failures: RecentFailures;
@@ -84,7 +83,7 @@ export class ClusterState {
   }
 
   /** Returns the reservation of a task; undefined when it holds nothing on any node. */
-  place(taskId: string): Place | undefined {
+  place(taskId: string): TaskReservation | undefined {
     return this.#reservations.get(taskId);
   }
 
@@ -140,7 +139,7 @@ export class ClusterState {
    * Assumes that an unplaced task runs on a node, before the store says so.
    * @returns undefined when the node does not have enough generic resources
    */
-  decide(task: Task, entry: NodeEntry, wanted: Parameters<NodeEntry["chooseGeneric"]>[0]): Place | undefined {
+  decide(task: Task, entry: NodeEntry, wanted: Parameters<NodeEntry["chooseGeneric"]>[0]): TaskReservation | undefined {
     const generic = wanted.size === 0 ? NO_GENERIC : entry.chooseGeneric(wanted);
     if (!generic) return undefined;
     return this.#put(task, entry, generic, true, true);
@@ -160,7 +159,7 @@ export class ClusterState {
   }
 
   /** Restores a reservation that {@link forget} has removed. */
-  restore(taskId: string, reservation: Place): void {
+  restore(taskId: string, reservation: TaskReservation): void {
     this.#reservations.set(taskId, reservation);
     this.#count(reservation, 1);
   }
@@ -170,8 +169,14 @@ export class ClusterState {
     this.#failures.expire(nowMs);
   }
 
-  #put(task: Task, entry: NodeEntry, generic: readonly GenericResource[], counts: boolean, isDecision: boolean): Place {
-    const reservation: Place = {
+  #put(
+    task: Task,
+    entry: NodeEntry,
+    generic: readonly GenericResource[],
+    counts: boolean,
+    isDecision: boolean,
+  ): TaskReservation {
+    const reservation: TaskReservation = {
       entry,
       serviceId: task.serviceId,
       version: versionKey(task.serviceId, task.specVersion?.index),
@@ -184,7 +189,7 @@ export class ClusterState {
     return reservation;
   }
 
-  #count({ entry, serviceId, demand, generic, counts }: Place, sign: 1 | -1): void {
+  #count({ entry, serviceId, demand, generic, counts }: TaskReservation, sign: 1 | -1): void {
     entry.hold(demand, generic, sign);
     if (counts) {
       entry.tasks += sign;

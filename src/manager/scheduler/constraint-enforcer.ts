@@ -1,19 +1,18 @@
 /** Checks nodes that have changed, and evicts the tasks that they can no longer run. It comes before the orchestrator in the loop. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
-import { isWanted } from "../task-life.js";
+import type { Reconciler } from "../loop/control-loop.js";
+import { isOnNode, isWanted } from "../task-life.js";
 import { evict } from "./eviction.js";
-import { type Eviction, isHeldUp, planEvictions } from "./eviction-plan.js";
+import { type Eviction, isWaitingForEngine, planEvictions } from "./eviction-plan.js";
 import { sameFacts } from "./node-entry.js";
-import { isOnNode } from "./task-place.js";
 
 /** How long containers wait for their node's engine before they are evicted; long enough for an engine that restarts. */
-export const ENGINE_PATIENCE_MS = 20_000;
+export const ENGINE_EVICTION_TIMEOUT_MS = 20_000;
 /** How many nodes are checked without a pause; a node has hundreds of tasks at most. */
 const NODES_AT_ONCE = 10;
 
@@ -46,7 +45,8 @@ export class ConstraintEnforcer implements Reconciler {
 
   async reconcile(): Promise<number | undefined> {
     const nowMs = this.#store.clock.now();
-    for (const [id, sinceMs] of this.#withoutEngine) if (nowMs >= sinceMs + ENGINE_PATIENCE_MS) this.#due.add(id);
+    for (const [id, sinceMs] of this.#withoutEngine)
+      if (nowMs >= sinceMs + ENGINE_EVICTION_TIMEOUT_MS) this.#due.add(id);
     while (this.#due.size > 0) {
       const ids = [...this.#due].slice(0, NODES_AT_ONCE);
       for (const id of ids) {
@@ -57,7 +57,7 @@ export class ConstraintEnforcer implements Reconciler {
       await this.#store.turns.next();
     }
     const since = [...this.#withoutEngine.values()];
-    return since.length > 0 ? Math.min(...since) + ENGINE_PATIENCE_MS : undefined;
+    return since.length > 0 ? Math.min(...since) + ENGINE_EVICTION_TIMEOUT_MS : undefined;
   }
 
   #plan(nodeId: string, read: StoreReader): { readonly node?: Node; readonly evictions: readonly Eviction[] } {
@@ -69,13 +69,13 @@ export class ConstraintEnforcer implements Reconciler {
   }
 
   #isEngineGivenUp(node: Node, tasks: readonly Task[]): boolean {
-    if (!tasks.some((task) => isHeldUp(task, node))) {
+    if (!tasks.some((task) => isWaitingForEngine(task, node))) {
       this.#withoutEngine.delete(node.id);
       return false;
     }
     const nowMs = this.#store.clock.now();
     const sinceMs = this.#withoutEngine.get(node.id) ?? nowMs;
-    const isGivenUp = nowMs >= sinceMs + ENGINE_PATIENCE_MS;
+    const isGivenUp = nowMs >= sinceMs + ENGINE_EVICTION_TIMEOUT_MS;
     if (isGivenUp) this.#withoutEngine.delete(node.id);
     else this.#withoutEngine.set(node.id, sinceMs);
     return isGivenUp;

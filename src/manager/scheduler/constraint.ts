@@ -4,9 +4,8 @@
  * compared under all their names.
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeRole, type Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { contains, parseAddress, rangeOf } from "../../model/address.js";
-import { architectureName, osName } from "./platform.js";
 
 export interface Constraint {
   readonly key: string;
@@ -111,4 +110,30 @@ function compileAddress(value: string, isEqual: boolean): Matcher {
     const address = parseAddress(node.status?.addr ?? "");
     return (address !== undefined && contains(range, address)) === isEqual;
   };
+}
+
+/** Maps the kernel's names of architectures, which engines report, to those that registries use. */
+const ARCHITECTURES = new Map([
+  ["x86_64", "amd64"],
+  ["aarch64", "arm64"],
+]);
+
+/** Returns the canonical name of an architecture, such as "amd64" for "x86_64". */
+export function architectureName(name: string): string {
+  const lower = name.toLowerCase();
+  return ARCHITECTURES.get(lower) ?? lower;
+}
+
+/** Returns the canonical name of an operating system. */
+export function osName(name: string): string {
+  return name.toLowerCase();
+}
+
+/** Whether the platform is the one that is wanted. An empty field of the wanted platform matches anything. */
+export function fitsPlatform(wanted: Platform, actual: Platform | undefined): boolean {
+  return (
+    (wanted.os === "" || osName(wanted.os) === osName(actual?.os ?? "")) &&
+    (wanted.architecture === "" ||
+      architectureName(wanted.architecture) === architectureName(actual?.architecture ?? ""))
+  );
 }

@@ -8,12 +8,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
 import { timestampMs } from "../../api/time.js";
-import { isWanted, stateOf } from "../task-life.js";
+import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "./constraint.js";
 import { demandOf } from "./demand.js";
 import { coversGeneric, genericAmounts } from "./generic-resources.js";
 import { lacksEngine } from "./plugins.js";
-import { isOnNode } from "./task-place.js";
 
 export interface Eviction {
   readonly taskId: string;
@@ -45,7 +44,7 @@ export function planEvictions(
       if (broken !== undefined) {
         return [{ taskId: task.id, reason: `assigned node no longer meets constraints (${broken})` }];
       }
-      if (isEngineGivenUp && isHeldUp(task, node)) {
+      if (isEngineGivenUp && isWaitingForEngine(task, node)) {
         const why = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
         return [{ taskId: task.id, reason: `assigned node runs no containers any more${why ? ` (${why})` : ""}` }];
       }
@@ -57,7 +56,7 @@ export function planEvictions(
 }
 
 /** Whether the task is a container that waits on its node for an engine. */
-export function isHeldUp(task: Task, node: Node): boolean {
+export function isWaitingForEngine(task: Task, node: Node): boolean {
   return isOnNode(task) && isWanted(task) && stateOf(task) < TaskState.RUNNING && lacksEngine(task, node);
 }
 

@@ -4,11 +4,9 @@
  */
 
 import { canEncrypt } from "../../model/node-encryption.js";
-import { nodeMatches } from "./constraint.js";
-import { carriesIpv6 } from "./ipv6.js";
+import { fitsPlatform, nodeMatches } from "./constraint.js";
 import type { NodeEntry } from "./node-entry.js";
-import { fitsPlatform } from "./platform.js";
-import { hasPlugins } from "./plugins.js";
+import { carriesIpv6, hasPlugins } from "./plugins.js";
 import type { Requirements } from "./requirements.js";
 
 export interface Filter {

@@ -5,14 +5,14 @@
 import type { GenericResource, Resources } from "../../api/generated/docker/swarmkit/v1/types.js";
 
 /** The resources of one kind that a task reserves, or that a node has. */
-export interface OfKind {
+export interface GenericAmount {
   /** The number of units that are not given by name. */
   readonly count: number;
   /** The named values, in the order in which they were listed. */
   readonly values: readonly string[];
 }
 
-export type GenericAmounts = ReadonlyMap<string, OfKind>;
+export type GenericAmounts = ReadonlyMap<string, GenericAmount>;
 
 const NOTHING: GenericAmounts = new Map();
 const read = new WeakMap<readonly GenericResource[], GenericAmounts>();

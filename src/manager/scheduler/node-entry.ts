@@ -51,7 +51,7 @@ export class NodeEntry {
 
   setNode(node: Node | undefined): void {
     this.node = node;
-    this.isOpen = node !== undefined && isOpen(node);
+    this.isOpen = node !== undefined && acceptsTasks(node);
     this.isDiskFull = node?.description?.engine?.labels[DISK_PRESSURE_LABEL] !== undefined;
     this.#totalCpus = node?.description?.resources?.nanoCpus ?? 0;
     this.#totalMemory = node?.description?.resources?.memoryBytes ?? 0;
@@ -103,7 +103,7 @@ export class NodeEntry {
   }
 }
 
-export function isOpen(node: Node): boolean {
+export function acceptsTasks(node: Node): boolean {
   return (
     node.status?.state === NodeState.READY && (node.spec?.availability ?? Availability.ACTIVE) === Availability.ACTIVE
   );

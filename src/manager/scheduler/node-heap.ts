@@ -2,7 +2,7 @@
  * A heap of nodes, given by their rows, in which any node can be moved or removed. The sort keys are kept in columns that several heaps share,
  * as a node is in one of them at most. The priority queue of src/api can do neither: it would be built anew for every task that is placed.
  */
-const OUTSIDE = -1;
+const NOT_IN_HEAP = -1;
 const MIN_ROWS = 64;
 
 export class NodeColumns {
@@ -25,7 +25,7 @@ export class NodeColumns {
     this.first = wider(new Float64Array(rows), this.first);
     this.second = wider(new Float64Array(rows), this.second);
     this.third = wider(new Float64Array(rows), this.third);
-    this.position = wider(new Int32Array(rows).fill(OUTSIDE), this.position);
+    this.position = wider(new Int32Array(rows).fill(NOT_IN_HEAP), this.position);
     this.rows = rows;
   }
 }
@@ -48,7 +48,7 @@ export class NodeHeap {
   }
 
   has(row: number): boolean {
-    return this.#columns.position[row] !== OUTSIDE;
+    return this.#columns.position[row] !== NOT_IN_HEAP;
   }
 
   /** Iterates over the nodes in no particular order. */
@@ -59,25 +59,25 @@ export class NodeHeap {
   /** Moves the node to where its sort keys put it, and adds it if it is not in the heap. */
   place(row: number): void {
     const { position } = this.#columns;
-    if (position[row] === OUTSIDE) {
+    if (position[row] === NOT_IN_HEAP) {
       position[row] = this.#items.length;
       this.#items.push(row);
-      this.#rise(row);
-    } else if (!this.#rise(row)) {
-      this.#sink(row);
+      this.#siftUp(row);
+    } else if (!this.#siftUp(row)) {
+      this.#siftDown(row);
     }
   }
 
   remove(row: number): void {
     const { position } = this.#columns;
     const at = position[row]!;
-    if (at === OUTSIDE) return;
-    position[row] = OUTSIDE;
+    if (at === NOT_IN_HEAP) return;
+    position[row] = NOT_IN_HEAP;
     const last = this.#items.pop()!;
     if (last === row) return;
     this.#items[at] = last;
     position[last] = at;
-    if (!this.#rise(last)) this.#sink(last);
+    if (!this.#siftUp(last)) this.#siftDown(last);
   }
 
   #isBefore(a: number, b: number): boolean {
@@ -89,7 +89,7 @@ export class NodeHeap {
   }
 
   /** @returns whether the node has moved */
-  #rise(row: number): boolean {
+  #siftUp(row: number): boolean {
     const items = this.#items;
     const { position } = this.#columns;
     const start = position[row]!;
@@ -107,7 +107,7 @@ export class NodeHeap {
     return at !== start;
   }
 
-  #sink(row: number): void {
+  #siftDown(row: number): void {
     const items = this.#items;
     const { position } = this.#columns;
     let at = position[row]!;

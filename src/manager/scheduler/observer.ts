@@ -1,12 +1,11 @@
 /** Keeps the cluster's state and the pending tasks up to date with the store, a little at a time. Events only tell which objects to read again. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { StoreReader } from "../../store/reader.js";
-import { isWanted } from "../task-life.js";
+import type { StoreReader } from "../../store/tables.js";
+import { isOnNode, isSchedulable, isWanted } from "../task-life.js";
 import { ClusterState } from "./cluster-state.js";
 import type { NodeEntry } from "./node-entry.js";
 import { PendingTasks } from "./pending-tasks.js";
-import { isOnNode, isSchedulable } from "./task-place.js";
 import type { WorkBudget } from "./work-budget.js";
 
 /** The estimated costs of reading a node and a task from the store, in the units of {@link WorkBudget}. */

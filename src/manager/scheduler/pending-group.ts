@@ -1,6 +1,6 @@
 /** Holds the tasks of one service and one specification that wait for a node, and the reason that was written to their status. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceRules } from "./ranking.js";
+import type { RankingRules } from "./ranking.js";
 import { versionKey } from "./recent-failures.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import type { Strategy } from "./strategy.js";
@@ -11,14 +11,14 @@ const REASON_INTERVAL_MS = 5000;
 const MANY_TASKS = 100;
 
 /** A task's place in its group's queue. */
-export interface Waiting {
+export interface QueuedTask {
   readonly task: Task;
   readonly group: PendingGroup;
   /** Whether the task no longer waits, so that the queue skips it. */
   isGone: boolean;
 }
 
-export function rulesOf({ serviceId, specVersion, spec }: Task): ServiceRules {
+export function rulesOf({ serviceId, specVersion, spec }: Task): RankingRules {
   return {
     serviceId,
     version: versionKey(serviceId, specVersion?.index),
@@ -28,15 +28,15 @@ export function rulesOf({ serviceId, specVersion, spec }: Task): ServiceRules {
 
 export class PendingGroup {
   readonly key: string;
-  readonly rules: ServiceRules;
+  readonly rules: RankingRules;
   readonly #sample: Task;
   #requirements: Requirements | undefined;
   /** The waiting tasks, oldest first; those before the head have been removed. */
-  #queue: Waiting[] = [];
+  #queue: QueuedTask[] = [];
   #head = 0;
   #size = 0;
   /** The tasks to which the current reason has not been written yet; undefined while there has been no reason. */
-  #unreported: Set<Waiting> | undefined;
+  #unreported: Set<QueuedTask> | undefined;
   #reason = "";
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #nextReportMs: number | undefined;
@@ -71,15 +71,15 @@ export class PendingGroup {
     this.#requirements = undefined;
   }
 
-  add(task: Task): Waiting {
-    const waiting: Waiting = { task, group: this, isGone: false };
+  add(task: Task): QueuedTask {
+    const waiting: QueuedTask = { task, group: this, isGone: false };
     this.#queue.push(waiting);
     this.#size++;
     this.#unreported?.add(waiting);
     return waiting;
   }
 
-  delete(waiting: Waiting): void {
+  delete(waiting: QueuedTask): void {
     waiting.isGone = true;
     this.#size--;
     this.#unreported?.delete(waiting);
@@ -88,13 +88,13 @@ export class PendingGroup {
   }
 
   /** The task that has been waiting the longest. */
-  first(): Waiting | undefined {
+  first(): QueuedTask | undefined {
     while (this.#queue[this.#head]?.isGone) this.#head++;
     return this.#queue[this.#head];
   }
 
   /** Marks a task so that the reason is written to it again. */
-  untell(waiting: Waiting): void {
+  untell(waiting: QueuedTask): void {
     this.#unreported?.add(waiting);
   }
 

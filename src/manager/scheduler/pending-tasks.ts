@@ -1,11 +1,11 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PendingGroup, type Waiting } from "./pending-group.js";
+import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
 
 export class PendingTasks {
   readonly #groups = new Map<string, PendingGroup>();
-  readonly #waiting = new Map<string, Waiting>();
+  readonly #waiting = new Map<string, QueuedTask>();
   /** The tasks that wait for a certain node, by the id of the node. */
   readonly #preassigned = new Map<string, Map<string, Task>>();
   readonly #dueGroups = new Set<PendingGroup>();
@@ -60,7 +60,7 @@ export class PendingTasks {
   }
 
   /** Removes a task from its group, as when it has been given a node. */
-  deleteWaiting(waiting: Waiting): void {
+  deleteWaiting(waiting: QueuedTask): void {
     const { task, group } = waiting;
     this.#waiting.delete(task.id);
     group.delete(waiting);

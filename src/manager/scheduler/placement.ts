@@ -7,7 +7,7 @@ import { type Candidates, OwnCandidates, SharedCandidates } from "./candidates.j
 import type { ClusterState } from "./cluster-state.js";
 import { ACCEPTED, explain, FilterSet } from "./filters.js";
 import type { NodeEntry } from "./node-entry.js";
-import type { Ranking, ServiceRules } from "./ranking.js";
+import type { Ranking, RankingRules } from "./ranking.js";
 import type { Requirements } from "./requirements.js";
 import { WaterFilling } from "./water-filling.js";
 
@@ -41,7 +41,7 @@ export class GroupPlacement {
    * Starts a placement run.
    * @param isOwn whether the ranking is the service's own
    */
-  constructor(state: ClusterState, ranking: Ranking, rules: ServiceRules, isOwn: boolean) {
+  constructor(state: ClusterState, ranking: Ranking, rules: RankingRules, isOwn: boolean) {
     this.#state = state;
     this.#wanted = ranking.requirements;
     const candidates = isOwn ? new OwnCandidates(state, ranking) : new SharedCandidates(state, ranking, rules);
@@ -82,7 +82,7 @@ export function placeOnItsNode(
   task: Task,
   state: ClusterState,
   wanted: Requirements,
-  { serviceId, maxReplicas }: ServiceRules,
+  { serviceId, maxReplicas }: RankingRules,
 ): Decision {
   const entry = state.entry(task.nodeId);
   if (!entry?.node) return { taskId: task.id, reason: "no suitable node (its node is gone)" };

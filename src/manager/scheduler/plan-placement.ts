@@ -2,10 +2,10 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { StoreReader } from "../../store/reader.js";
+import type { StoreReader } from "../../store/tables.js";
 import { newTask } from "../orchestrator/new-task.js";
 import { adviceFor } from "./advice.js";
-import { ClusterState, type Place } from "./cluster-state.js";
+import { ClusterState, type TaskReservation } from "./cluster-state.js";
 import { ACCEPTED, explain, FILTERS, FilterSet } from "./filters.js";
 import { rulesOf } from "./pending-group.js";
 import { GroupPlacement } from "./placement.js";
@@ -108,8 +108,8 @@ export function plannedTask(service: Pick<Service, "id" | "spec"> & Partial<Serv
   return newTask(whole, { id: "", slot: 1, nodeId: "", desiredState: TaskState.RUNNING }, 0);
 }
 
-function withdraw(state: ClusterState, taskIds: readonly string[]): Map<string, Place> {
-  const gone = new Map<string, Place>();
+function withdraw(state: ClusterState, taskIds: readonly string[]): Map<string, TaskReservation> {
+  const gone = new Map<string, TaskReservation>();
   for (const taskId of taskIds) {
     const reservation = state.place(taskId);
     if (!reservation) continue;

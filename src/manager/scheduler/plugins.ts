@@ -1,13 +1,15 @@
 /** Determines the drivers, privileges and IPv6 support that a task needs on its node, and whether the node has them. */
-import { PRIVILEGE_PLUGIN } from "../../api/container-labels.js";
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   Mount_Type as MountType,
   type NodeDescription,
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
 import { predefinedNetwork } from "../../api/node-local-networks.js";
-import { readExtraRights, wantedPrivileges } from "../../model/extra-rights.js";
+import { PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
+import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {
@@ -43,7 +45,7 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
     if (name !== "" && !predefinedNetwork(network)) needed.push({ type: "Network", name });
   }
   if (workload.kind === "container") {
-    const privileges = wantedPrivileges(readExtraRights(workload.spec.labels));
+    const privileges = wantedPrivileges(readHostPrivileges(workload.spec.labels));
     for (const name of privileges) needed.push({ type: PRIVILEGE_PLUGIN, name });
   }
   // If the service names no log driver, the cluster's default applies.
@@ -80,4 +82,19 @@ function isAmong({ type, name }: NeededPlugin, plugins: readonly PluginDescripti
   if (isListed) return false;
   if (type === "Log") return true;
   return type === "Runtime" && (name === "container" || name === PLUGIN_RUNTIME || plugins.length === 0);
+}
+
+/** Whether one of the task's networks, other than ingress, has IPv6 enabled. */
+export function needsIpv6({ networks }: Task): boolean {
+  return networks.some(({ network }) => network?.spec?.ipv6Enabled && !network.spec.ingress);
+}
+
+/**
+ * Whether the node supports IPv6. An agent that does not report it is too old for it. Nothing is known of other kinds of engines, so they are
+ * accepted.
+ */
+export function carriesIpv6({ description }: Node): boolean {
+  if (!isTswarmAgent(description)) return true;
+  const support = description?.engine?.labels[IPV6_LABEL];
+  return support !== undefined && support !== "none";
 }

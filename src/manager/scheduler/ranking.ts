@@ -22,7 +22,7 @@ export const PER_FAILURE = 1e9;
 const PER_TASK = 1e-9;
 
 /** The rules of a service that make a ranking its own. */
-export interface ServiceRules {
+export interface RankingRules {
   readonly serviceId: string;
   /** The key of the service's version, under which failures are counted. */
   readonly version: string;
@@ -34,7 +34,7 @@ export class Ranking {
   readonly requirements: Requirements;
   readonly tree: LabelTree;
   readonly #state: ClusterState;
-  readonly #own: ServiceRules | undefined;
+  readonly #own: RankingRules | undefined;
   readonly #filters: FilterSet;
   readonly #columns = new NodeColumns();
   readonly #heaps: NodeHeap[] = [];
@@ -50,7 +50,7 @@ export class Ranking {
   #seen = 0;
   #last: NodeEntry | undefined;
 
-  constructor(state: ClusterState, requirements: Requirements, own?: ServiceRules) {
+  constructor(state: ClusterState, requirements: Requirements, own?: RankingRules) {
     this.#state = state;
     this.requirements = requirements;
     this.#own = own;

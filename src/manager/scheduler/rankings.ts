@@ -3,7 +3,7 @@
  * dropped.
  */
 import type { ClusterState } from "./cluster-state.js";
-import { Ranking, type ServiceRules } from "./ranking.js";
+import { Ranking, type RankingRules } from "./ranking.js";
 import type { Requirements } from "./requirements.js";
 
 /** The maximum number of rows in all rankings together; each row takes some 40 bytes. */
@@ -34,17 +34,17 @@ export class Rankings {
    * Chooses the service's own ranking or a shared one.
    * @param tasks how many tasks are to be placed
    */
-  choose(wanted: Requirements, rules: ServiceRules, tasks: number): RankingChoice {
+  choose(wanted: Requirements, rules: RankingRules, tasks: number): RankingChoice {
     const isOwn = this.#hasOwn(wanted, rules) || this.#isDense(rules.serviceId, tasks);
     return { ranking: isOwn ? this.own(wanted, rules) : this.#use(wanted.key, wanted, undefined), isOwn };
   }
 
   /** The service's own ranking. */
-  own(wanted: Requirements, rules: ServiceRules): Ranking {
+  own(wanted: Requirements, rules: RankingRules): Ranking {
     return this.#use(ownKey(wanted, rules), wanted, rules);
   }
 
-  #use(key: string, wanted: Requirements, rules: ServiceRules | undefined): Ranking {
+  #use(key: string, wanted: Requirements, rules: RankingRules | undefined): Ranking {
     if (this.#newest?.key === key) return this.#newest.ranking;
     const ranking = this.#rankings.get(key) ?? this.#make(wanted, rules);
     this.#rankings.delete(key);
@@ -54,12 +54,12 @@ export class Rankings {
     return ranking;
   }
 
-  #make(wanted: Requirements, rules: ServiceRules | undefined): Ranking {
+  #make(wanted: Requirements, rules: RankingRules | undefined): Ranking {
     if (rules) this.#countOwn(rules.version, 1);
     return new Ranking(this.#state, wanted, rules);
   }
 
-  #hasOwn(wanted: Requirements, rules: ServiceRules): boolean {
+  #hasOwn(wanted: Requirements, rules: RankingRules): boolean {
     return this.#ownVersions.has(rules.version) && this.#rankings.has(ownKey(wanted, rules));
   }
 
@@ -90,6 +90,6 @@ export class Rankings {
   }
 }
 
-function ownKey(wanted: Requirements, { version, maxReplicas }: ServiceRules): string {
+function ownKey(wanted: Requirements, { version, maxReplicas }: RankingRules): string {
   return `${version}/${maxReplicas}/${wanted.key}`;
 }

@@ -5,10 +5,10 @@
  * and none is ever undone.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ClusterState, Place } from "./cluster-state.js";
+import type { ClusterState, TaskReservation } from "./cluster-state.js";
 import type { LabelBranch } from "./label-tree.js";
 import type { NodeEntry } from "./node-entry.js";
-import type { Ranking, ServiceRules } from "./ranking.js";
+import type { Ranking, RankingRules } from "./ranking.js";
 import { failureRank } from "./recent-failures.js";
 
 export interface Move {
@@ -37,11 +37,11 @@ const MIN_GAIN = 2;
 export function planRebalance(
   state: ClusterState,
   ranking: Ranking,
-  rules: ServiceRules,
+  rules: RankingRules,
   movable: readonly Task[],
   { moves: limit }: RebalanceLimits,
 ): readonly Move[] {
-  const moved: { readonly move: Move; readonly place: Place }[] = [];
+  const moved: { readonly move: Move; readonly place: TaskReservation }[] = [];
   const sources = new SourceNodes(state, ranking, movable);
   try {
     while (moved.length < limit) {
@@ -108,11 +108,11 @@ class SourceNodes {
 class Search {
   readonly #state: ClusterState;
   readonly #ranking: Ranking;
-  readonly #rules: ServiceRules;
+  readonly #rules: RankingRules;
   readonly #sources: SourceNodes;
   readonly #counts = new Map<LabelBranch, number>();
 
-  constructor(state: ClusterState, ranking: Ranking, rules: ServiceRules, sources: SourceNodes) {
+  constructor(state: ClusterState, ranking: Ranking, rules: RankingRules, sources: SourceNodes) {
     this.#state = state;
     this.#ranking = ranking;
     this.#rules = rules;

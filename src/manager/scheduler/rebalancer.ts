@@ -7,12 +7,12 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
+import type { Reconciler } from "../loop/control-loop.js";
 import { stateOf } from "../task-life.js";
-import { isOpen } from "./node-entry.js";
+import { acceptsTasks } from "./node-entry.js";
 import { rulesOf } from "./pending-group.js";
 import { plannedTask } from "./plan-placement.js";
 import { type Move, planRebalance } from "./rebalance.js";
@@ -171,7 +171,7 @@ export class Rebalancer implements Reconciler {
 
   /** Starts rebalancing when a node begins to accept tasks. */
   #handleNode(node: Node | undefined, previous: Node | undefined): void {
-    if (node && isOpen(node) && !(previous && isOpen(previous))) this.#startAll();
+    if (node && acceptsTasks(node) && !(previous && acceptsTasks(previous))) this.#startAll();
   }
 
   #handleService(service: Service, isGone: boolean): void {

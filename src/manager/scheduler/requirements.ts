@@ -5,9 +5,8 @@ import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-
 import { type Constraint, ConstraintError, parseConstraints } from "./constraint.js";
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";
-import { needsIpv6 } from "./ipv6.js";
 import { type SpreadLabel, spreadLabels } from "./label-tree.js";
-import { type NeededPlugin, neededPlugins } from "./plugins.js";
+import { type NeededPlugin, neededPlugins, needsIpv6 } from "./plugins.js";
 import { type Strategy, strategyOf } from "./strategy.js";
 
 export interface Requirements {

@@ -7,22 +7,21 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
-import type { StoreReader } from "../../store/reader.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
-import type { Reconciler } from "../loop/reconciler.js";
-import { isAttachment, statusAt } from "../task-life.js";
+import type { Reconciler } from "../loop/control-loop.js";
+import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
 import type { ClusterState } from "./cluster-state.js";
-import { isOpen, sameFacts } from "./node-entry.js";
+import { acceptsTasks, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
 import { type PendingGroup, rulesOf } from "./pending-group.js";
 import { type Decision, GroupPlacement, placeOnItsNode } from "./placement.js";
-import type { Ranking, ServiceRules } from "./ranking.js";
+import type { Ranking, RankingRules } from "./ranking.js";
 import { Rankings } from "./rankings.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
-import { isSchedulable } from "./task-place.js";
 import { WorkBudget } from "./work-budget.js";
 
 /** The budget of a slice, which takes a millisecond or less, and somewhat more before the code is compiled. */
@@ -127,7 +126,7 @@ export class Scheduler implements Reconciler {
   }
 
   /** The service's own ranking. The caller must advance it before using it. */
-  rankingOf(wanted: Requirements, rules: ServiceRules): Ranking {
+  rankingOf(wanted: Requirements, rules: RankingRules): Ranking {
     return this.#rankings.own(wanted, rules);
   }
 
@@ -223,7 +222,7 @@ export class Scheduler implements Reconciler {
     }
     const { entry, node, generic } = decision;
     const current = tx.get("node", entry.id);
-    if (!current || !(isOpen(current) || isAttachment(task)) || !sameFacts(current, node)) return;
+    if (!current || !(acceptsTasks(current) || isAttachment(task)) || !sameFacts(current, node)) return;
     if (task.nodeId !== "" && task.nodeId !== entry.id) return;
     tx.update("task", {
       ...task,

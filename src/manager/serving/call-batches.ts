@@ -15,10 +15,10 @@ import type { Method, RawService } from "../../api/proxy/raw-service.js";
 import {
   bidirectional,
   type CallContext,
-  type CallFacts,
+  type CallContextSource,
   type DefectLog,
   type ResponseStream,
-  remember,
+  rememberCallContext,
 } from "../../api/server-call.js";
 
 /** The number of results that are sent without waiting for the end of the turn, so that the caller can begin with them. */
@@ -97,7 +97,7 @@ function failure(id: number, code: status, details: string): CallResult {
 }
 
 /** A call as handlers see it, with the same interface as a call on a stream of its own. */
-class ServedCall extends EventEmitter implements CallFacts {
+class ServedCall extends EventEmitter implements CallContextSource {
   readonly metadata = new Metadata();
   request: unknown;
   cancelled = false;
@@ -113,7 +113,7 @@ class ServedCall extends EventEmitter implements CallFacts {
     this.request = request;
     this.#deadline = new Date(Date.now() + timeoutMs);
     this.#context = { ...stream, path, metadata: this.metadata };
-    remember(this.#context);
+    rememberCallContext(this.#context);
   }
 
   getPath(): string {

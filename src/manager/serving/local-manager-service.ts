@@ -17,8 +17,7 @@ import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-res
 import type { Store } from "../../store/store.js";
 import { portOf } from "../address.js";
 import { writing } from "../write-error.js";
-import { managerStatus } from "./manager-status.js";
-import { countObjects } from "./object-counts.js";
+import { countObjects, managerStatus } from "./manager-status.js";
 import { type Phase, refusalOf } from "./phase.js";
 
 export interface LocalManagerHost {

@@ -1,4 +1,6 @@
 /** The phase says what a manager can do at present, and what callers are told when it cannot serve them. */
+
+import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { failedPrecondition, type StatusError, unavailable } from "../../api/status-error.js";
 
 export type Phase =
@@ -24,4 +26,19 @@ const REFUSALS: Readonly<Record<Exclude<Phase, "running">, StatusError>> = {
 /** Returns the error with which calls fail in a phase; undefined while the manager runs. */
 export function refusalOf(phase: Phase): StatusError | undefined {
   return phase === "running" ? undefined : REFUSALS[phase];
+}
+
+type Answer = ((error: object) => void) | undefined;
+type Call = { emit(event: "error", error: object): boolean };
+
+/** Creates a service whose methods all fail with this error. */
+export function refusing(definition: ServiceDefinition, { code, message }: StatusError): UntypedServiceImplementation {
+  const error = { code, details: message };
+  const handler = (call: Call, answer: Answer) => {
+    if (answer) answer(error);
+    else call.emit("error", error);
+  };
+  return Object.fromEntries(
+    Object.keys(definition).map((name) => [name, handler as unknown as UntypedServiceImplementation[string]]),
+  );
 }

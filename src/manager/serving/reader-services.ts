@@ -3,7 +3,7 @@ import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { permissionDenied } from "../../api/status-error.js";
-import { refusing } from "./refusing.js";
+import { refusing } from "./phase.js";
 
 const READ_ONLY = permissionDenied("this client certificate may look at the cluster, and change nothing");
 

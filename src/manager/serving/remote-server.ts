@@ -12,18 +12,17 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { admission, clientAdmission } from "../../api/authorization/admission.js";
-import { MANAGER_WINDOW_BYTES, widenWindows } from "../../api/flow-control.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { AllowedRoles } from "../../api/generated/tswarm/v1/authorization.js";
 import type { CertificateSubject } from "../../api/peer-certificate.js";
 import type { CallContext } from "../../api/server-call.js";
 import { permissionDenied, resourceExhausted } from "../../api/status-error.js";
-import { SERVER_OPTIONS } from "../../api/transport-options.js";
-import { isForMembers } from "../../raft/transport/raft-services.js";
+import { MANAGER_WINDOW_BYTES, SERVER_OPTIONS, widenWindows } from "../../api/transport-options.js";
+import { isRaftMethod } from "../../raft/transport/raft-services.js";
 import { AttemptLimiter, type AttemptLimits } from "../../security/attempt-limiter.js";
 import { Authorizer, allowedRoles } from "../../security/authorizer.js";
 import type { CallerIdentity } from "../../security/identity.js";
-import { CLIENT_UNIT, ORGANIZATIONAL_UNIT } from "../../security/pki/organizational-unit.js";
+import { CLIENT_UNIT, ORGANIZATIONAL_UNIT } from "../../security/pki/distinguished-name.js";
 import { TlsListener, type TlsListenerOptions } from "../../security/tls/tls-listener.js";
 import type { KnownClients } from "../clients/known-clients.js";
 
@@ -33,16 +32,16 @@ export interface RemoteServerOptions extends Omit<TlsListenerOptions, "enter"> {
   /** Admits people with a certificate of their own; nobody is admitted when this is absent. */
   readonly clients?: Pick<KnownClients, "admit">;
   /** Overrides the connection limits for kinds of peers. */
-  readonly visitors?: Partial<Record<Visitor, Partial<VisitorLimits>>>;
+  readonly visitors?: Partial<Record<PeerKind, Partial<PeerConnectionLimits>>>;
   /** Limits the calls without a certificate from one address. */
   readonly anonymousCalls?: AttemptLimits;
 }
 
 /** The kind of peer on a connection, according to its certificate. */
-export type Visitor = "anonymous" | "worker" | "manager" | "client" | "reader";
+export type PeerKind = "anonymous" | "worker" | "manager" | "client" | "reader";
 
 /** These limits apply to one connection. */
-export interface VisitorLimits {
+export interface PeerConnectionLimits {
   /** The number of concurrent calls. */
   readonly streams: number;
   readonly messageBytes: number;
@@ -54,7 +53,7 @@ export interface VisitorLimits {
   readonly idleMs?: number;
 }
 
-const LIMITS: Readonly<Record<Visitor, VisitorLimits>> = {
+const LIMITS: Readonly<Record<PeerKind, PeerConnectionLimits>> = {
   // A node that joins sends one certificate request and gets one answer.
   anonymous: { streams: 16, messageBytes: 64 * 1024, headerBytes: 8192, idleMs: 10_000 },
   // A worker has a session, its assignments, the link, reports, and one stream for each log that somebody reads.
@@ -88,11 +87,11 @@ interface PeerServer {
 }
 
 export class RemoteServer {
-  readonly #servers: Readonly<Record<Visitor, PeerServer>>;
+  readonly #servers: Readonly<Record<PeerKind, PeerServer>>;
   readonly #listener: TlsListener;
 
   constructor(options: RemoteServerOptions) {
-    const authorizer = new Authorizer(options.callers, isForMembers);
+    const authorizer = new Authorizer(options.callers, isRaftMethod);
     const calls = new AttemptLimiter(options.anonymousCalls ?? ANONYMOUS_CALLS, () => performance.now());
     const admit = (context: CallContext) => {
       if (!context.certificate && !calls.take(context.peer)) {
@@ -100,7 +99,7 @@ export class RemoteServer {
       }
       authorizer.admit(context);
     };
-    const serverFor = (kind: Visitor): PeerServer => {
+    const serverFor = (kind: PeerKind): PeerServer => {
       const limits = { ...LIMITS[kind], ...options.visitors?.[kind] };
       const interceptor = isClientKind(kind)
         ? clientAdmission(
@@ -133,7 +132,7 @@ export class RemoteServer {
       if (allowedRoles(path) === AllowedRoles.ROLES_UNSPECIFIED) throw new Error(`no rule says who may call ${path}`);
     }
     for (const [kind, { server }] of Object.entries(this.#servers)) {
-      if (!isClientKind(kind as Visitor)) server.addService(definition, implementation);
+      if (!isClientKind(kind as PeerKind)) server.addService(definition, implementation);
     }
   }
 
@@ -176,18 +175,18 @@ export class RemoteServer {
   }
 }
 
-function peerKindOf(certificate: CertificateSubject | undefined): Visitor {
+function peerKindOf(certificate: CertificateSubject | undefined): PeerKind {
   if (!certificate) return "anonymous";
   if (certificate.organizationalUnit === CLIENT_UNIT.full) return "client";
   if (certificate.organizationalUnit === CLIENT_UNIT.readOnly) return "reader";
   return certificate.organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER] ? "manager" : "worker";
 }
 
-function isClientKind(kind: Visitor): boolean {
+function isClientKind(kind: PeerKind): boolean {
   return kind === "client" || kind === "reader";
 }
 
-function optionsFor({ streams, messageBytes, idleMs }: VisitorLimits): ChannelOptions {
+function optionsFor({ streams, messageBytes, idleMs }: PeerConnectionLimits): ChannelOptions {
   return {
     ...SERVER_OPTIONS,
     // Channelz is off, because nobody reads its counts and each call would pay for them; the listener ends connections.

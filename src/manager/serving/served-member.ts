@@ -1,17 +1,30 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
 import type { Metadata, UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Log } from "../../api/log/log.js";
 import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { Store } from "../../store/store.js";
 import { VERSION_KEY } from "../control/context.js";
 import type { Dispatcher } from "../dispatcher/dispatcher.js";
-import type { DispatcherServices } from "../dispatcher/dispatcher-services.js";
+import { nodeSessionService } from "../dispatcher/node-session-service.js";
+import { swarmKitDispatcher } from "../dispatcher/swarmkit-dispatcher.js";
 import type { LeaderRoute } from "../leadership/leader-route.js";
 import type { LeaderServices, LeaderTerm } from "../leadership/leader-term.js";
 import { LeaderWait } from "../leadership/leader-wait.js";
 import { noLeaderText } from "../leadership/no-leader.js";
 import type { Terms } from "../leadership/terms.js";
-import type { Patience } from "./patient.js";
+import type { LeaderRetryHooks } from "./leader-retry.js";
+
+/** The handlers of both services that agents use. */
+export interface DispatcherServices {
+  readonly dispatcher: UntypedServiceImplementation;
+  readonly nodeSession: UntypedServiceImplementation;
+}
+
+/** Creates the handlers of SwarmKit's Dispatcher service and of tswarm's NodeSession service. */
+export function dispatcherServices(dispatcher: Dispatcher, log: Log): DispatcherServices {
+  return { dispatcher: swarmKitDispatcher(dispatcher, log), nodeSession: nodeSessionService(dispatcher, log) };
+}
 
 export interface ServedMemberOptions {
   readonly store: Store;
@@ -31,7 +44,7 @@ const MIN_LEADER_WAIT_MS = 3000;
 /** How long a response waits for this manager to apply the write. That normally takes one round trip; a follower that lags for seconds answers anyway. */
 const CATCH_UP_TIMEOUT_MS = 5000;
 
-export class ServedMember implements Patience {
+export class ServedMember implements LeaderRetryHooks {
   readonly store: Store;
   readonly raft: Raft<unknown>;
   readonly control: UntypedServiceImplementation;
@@ -95,7 +108,7 @@ export class ServedMember implements Patience {
 
   /** Reacts to another leader, the loss of the leader, or the start of a term. */
   leadershipChanged(): void {
-    this.#wait.look();
+    this.#wait.resync();
   }
 
   stop(): void {

@@ -25,23 +25,23 @@ import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import type { Log } from "../../api/log/log.js";
 import { LOG_SERVICES } from "../../api/logs/log-codec.js";
 import { CallProxy } from "../../api/proxy/call-proxy.js";
+import type { ForwardedCaller } from "../../api/proxy/forwarded-metadata.js";
 import { type RawService, rawDefinition } from "../../api/proxy/raw-service.js";
 import { switchable } from "../../api/proxy/switchable.js";
 import type { CallContext } from "../../api/server-call.js";
 import { permissionDenied, unavailable } from "../../api/status-error.js";
 import { Timeout } from "../../api/timers/timeout.js";
 import type { CallerIdentity } from "../../security/identity.js";
+import { ORGANIZATIONAL_UNIT } from "../../security/pki/distinguished-name.js";
 import { NODE_SERVICES } from "../access/node-calls.js";
 import { caService } from "../ca/ca-service.js";
 import { healthService } from "../health.js";
 import { LINK_SERVICE } from "../link/link-service.js";
 import { callBatches } from "./call-batches.js";
-import { forwardedCaller } from "./forwarded-caller.js";
+import { type LeaderRetryHooks, withLeaderRetry } from "./leader-retry.js";
 import { type LocalManagerHost, localManagerService } from "./local-manager-service.js";
-import { type Patience, patient } from "./patient.js";
-import { type Phase, refusalOf } from "./phase.js";
+import { type Phase, refusalOf, refusing } from "./phase.js";
 import { readerCalls, readerControl, refusedToReaders } from "./reader-services.js";
-import { refusing } from "./refusing.js";
 import type { ServedMember } from "./served-member.js";
 
 export interface ServingManager extends LocalManagerHost {
@@ -259,12 +259,12 @@ export class Services {
   /** Makes the calls of a service wait for a leader. @param start returns undefined when there is nothing to wait for before that */
   #waiting(service: RawService, start: () => Promise<void> | undefined = () => undefined): RawService {
     const manager = this.#manager;
-    const waits: Patience = {
+    const waits: LeaderRetryHooks = {
       leader: () => start()?.then(() => manager.member?.leader()) ?? manager.member?.leader(),
       anotherLeader: () => manager.member?.anotherLeader(),
       seen: (trailer) => manager.member?.seen(trailer),
     };
-    return patient(service, waits);
+    return withLeaderRetry(service, waits);
   }
 }
 
@@ -275,4 +275,17 @@ function controlHere({ leading, control, reads }: ServedMember): UntypedServiceI
 
 function add(server: ServiceHost, { definition, implementation }: RawService): void {
   server.addService(definition, implementation);
+}
+
+/**
+ * Returns on whose behalf a call is forwarded to the leader.
+ * @returns "self" for a call over this host's socket, because anybody who may open it speaks for this manager
+ * @throws StatusError for a caller that may not call
+ */
+export function forwardedCaller(callers: CallerIdentity, context: CallContext): ForwardedCaller | "self" | undefined {
+  if (context.isLocal) return "self";
+  const { caller } = callers.origin(context);
+  if (!caller) return undefined;
+  const { nodeId, role, organization = "" } = caller;
+  return { nodeId, organizationalUnit: ORGANIZATIONAL_UNIT[role] ?? "", clusterId: organization };
 }

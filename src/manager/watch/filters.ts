@@ -10,9 +10,9 @@ import { invalidArgument } from "../../api/status-error.js";
 import type { ChangeAction, StoreEvent } from "../../store/change.js";
 import { INDEXES, type IndexKeys, KINDS, type Kind, nameKey, type StoredObject, slotKey } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
-import { type Need, needsOfSpec } from "../task-references.js";
+import { specDependencies, type TaskDependency } from "../task-references.js";
 
-export interface Interest {
+export interface WatchMatcher {
   readonly selector: Selector;
   readonly wants: (event: StoreEvent) => boolean;
 }
@@ -36,7 +36,7 @@ interface Filter {
  * Compiles one entry of a watch request.
  * @throws StatusError (INVALID_ARGUMENT) for what cannot be watched
  */
-export function interestOf({ kind: named, action, filters }: WatchRequest_WatchEntry): Interest {
+export function compileWatchEntry({ kind: named, action, filters }: WatchRequest_WatchEntry): WatchMatcher {
   if (named === "") throw invalidArgument("an entry of the watch names no kind of object");
   if ((action & ALL_ACTIONS) === 0) {
     throw invalidArgument(`the entry for ${named} asks for no action: 1 create, 2 update, 4 remove, or their sum`);
@@ -126,12 +126,12 @@ function annotationsOf(object: StoredObject): Annotations | undefined {
   return "annotations" in object ? object.annotations : object.spec?.annotations;
 }
 
-function refersTo(kind: Kind, by: By, what: Need["kind"], id: string): Filter["matches"] {
+function refersTo(kind: Kind, by: By, what: TaskDependency["kind"], id: string): Filter["matches"] {
   if (kind !== "service" && kind !== "task") throw unsupportedFilter(kind, by);
   return (object) => {
     if (!("serviceId" in object || "previousSpec" in object)) return false;
     const spec = "previousSpec" in object ? object.spec?.task : object.spec;
-    return spec !== undefined && needsOfSpec(spec).some((need) => need.kind === what && need.id === id);
+    return spec !== undefined && specDependencies(spec).some((need) => need.kind === what && need.id === id);
   };
 }
 

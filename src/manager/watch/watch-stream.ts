@@ -16,8 +16,8 @@ import { HistoryError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";
 import type { StoredObject } from "../../store/tables.js";
 import { withoutData } from "../control/secrets.js";
-import { showService, showTask } from "../registry-credentials.js";
-import { ACTION_BITS, type Interest, interestOf } from "./filters.js";
+import { redactService, redactTask } from "../registry-credentials.js";
+import { ACTION_BITS, compileWatchEntry, type WatchMatcher } from "./filters.js";
 
 /** Every event is tested against the entries one by one, so their number is limited, far above the few that clients use. */
 const MAX_ENTRIES = 1000;
@@ -25,7 +25,7 @@ const MAX_ENTRIES = 1000;
 export class WatchStream {
   readonly #store: Store;
   readonly #stream: ResponseStream<WatchMessage>;
-  readonly #matchers: readonly Interest[];
+  readonly #matchers: readonly WatchMatcher[];
   readonly #withOld: boolean;
   /** The client has received everything up to this version. */
   #version: number;
@@ -42,7 +42,7 @@ export class WatchStream {
     if (entries.length > MAX_ENTRIES) throw invalidArgument(`the watch has more than ${MAX_ENTRIES} entries`);
     this.#store = store;
     this.#stream = stream;
-    this.#matchers = entries.map(interestOf);
+    this.#matchers = entries.map(compileWatchEntry);
     this.#hidesSecrets = hidesSecrets;
     this.#withOld = includeOldObject;
     this.#version = resumeFrom?.index ?? store.version;
@@ -108,7 +108,7 @@ export class WatchStream {
 
 function wrapped(kind: StoreEvent["kind"], object: StoredObject): WatchedObject {
   const value =
-    kind === "service" ? showService(object as Service) : kind === "task" ? showTask(object as Task) : object;
+    kind === "service" ? redactService(object as Service) : kind === "task" ? redactTask(object as Task) : object;
   return { Object: { $case: kind, value } as WatchedObject["Object"] };
 }
 

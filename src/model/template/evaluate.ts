@@ -1,7 +1,17 @@
 /** Evaluates a parsed template with its data. */
 import type { Functions } from "./functions.js";
-import { type Command, type Operand, operandText, type Pipeline, type Statement, type Syntax } from "./syntax.js";
-import { MAX_DEPTH, MAX_STEPS, MAX_TEXT_LENGTH, TemplateError } from "./template-error.js";
+import {
+  type Command,
+  MAX_DEPTH,
+  MAX_STEPS,
+  MAX_TEXT_LENGTH,
+  type Operand,
+  operandText,
+  type Pipeline,
+  type Statement,
+  type Syntax,
+  TemplateError,
+} from "./syntax.js";
 import { entriesOf, isList, isMap, isStruct, isTrue, kindOf, textOf, type Value } from "./values.js";
 
 /** The text that Go writes for a missing value. */

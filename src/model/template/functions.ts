@@ -3,7 +3,7 @@
  * that rejects its arguments throws a plain Error.
  */
 import { printf } from "./printf.js";
-import { MAX_TEXT_LENGTH } from "./template-error.js";
+import { MAX_TEXT_LENGTH } from "./syntax.js";
 import { isList, isMap, isTrue, jsonOf, kindOf, textOf, type Value } from "./values.js";
 
 export interface TemplateFunction {

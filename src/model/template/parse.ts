@@ -1,6 +1,13 @@
 /** Parses the tokens of a template into its syntax tree, by the grammar of Go's text/template. */
-import type { Command, Operand, Pipeline, Statement, Syntax } from "./syntax.js";
-import { MAX_DEPTH, TemplateError } from "./template-error.js";
+import {
+  type Command,
+  MAX_DEPTH,
+  type Operand,
+  type Pipeline,
+  type Statement,
+  type Syntax,
+  TemplateError,
+} from "./syntax.js";
 import { type Token, type TokenKind, tokenize } from "./tokens.js";
 
 type End = "end" | "else" | "end of template";

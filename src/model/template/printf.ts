@@ -1,5 +1,5 @@
 /** Implements the verbs of Go's fmt that people use in templates. */
-import { MAX_TEXT_LENGTH } from "./template-error.js";
+import { MAX_TEXT_LENGTH } from "./syntax.js";
 import { isMap, isStruct, kindOf, textOf, type Value } from "./values.js";
 
 /** The largest width and precision that Go allows. */

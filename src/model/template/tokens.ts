@@ -1,5 +1,5 @@
 /** Splits a template into tokens, as Go's text/template does. */
-import { TemplateError } from "./template-error.js";
+import { TemplateError } from "./syntax.js";
 
 export type TokenKind =
   | "text"

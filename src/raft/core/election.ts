@@ -4,7 +4,6 @@
  */
 
 import { EntryType, type Message, MessageType } from "../../api/generated/raftpb/raft.js";
-import { hasWhatWasLost } from "./lost-entries.js";
 import { type MemberId, NOBODY } from "./member-id.js";
 import { isVoter, votersOf } from "./membership.js";
 import { type Draft, draft, NO_BYTES } from "./outgoing.js";
@@ -68,7 +67,7 @@ export function ownVotePersisted(raft: RaftState, term: number): void {
 }
 
 /** Responds to a MsgVote or MsgPreVote whose term is not older than this member's. */
-export function answerVote(raft: RaftState, message: Message): void {
+export function onVoteRequest(raft: RaftState, message: Message): void {
   const isPre = message.type === MessageType.MsgPreVote;
   const answerType = isPre ? MessageType.MsgPreVoteResp : MessageType.MsgVoteResp;
   const mayVote =
@@ -76,8 +75,8 @@ export function answerVote(raft: RaftState, message: Message): void {
     (raft.vote === NOBODY && raft.leader === NOBODY) ||
     (isPre && message.term > raft.term);
   // A learner votes too: the candidate believes it to be a voter, and may know a later membership.
-  if (!mayVote || !raft.log.isUpToDate(message.index, message.logTerm) || !hasWhatWasLost(raft, message)) {
-    refuseVote(raft, message.from, answerType);
+  if (!mayVote || !raft.log.isUpToDate(message.index, message.logTerm) || !coversLostEntries(raft, message)) {
+    rejectVote(raft, message.from, answerType);
     return;
   }
   // The response carries the term of the request. For a pre-vote that is a term that no member has entered yet.
@@ -90,7 +89,7 @@ export function answerVote(raft: RaftState, message: Message): void {
   }
 }
 
-export function refuseVote(raft: RaftState, to: MemberId, answerType: MessageType): void {
+export function rejectVote(raft: RaftState, to: MemberId, answerType: MessageType): void {
   const answer = raft.draft(answerType, to);
   answer.reject = true;
   attachCommit(raft, answer);
@@ -137,4 +136,24 @@ function hasUnappliedMembershipChange(raft: RaftState): boolean {
     if (entry !== undefined && entry.Type !== EntryType.EntryNormal) return true;
   }
   return false;
+}
+
+/**
+ * Detects that the disk has lost acknowledged entries: the leader's heartbeat refers to entries that this member does not have. This happens when a
+ * machine was reset to a snapshot, a folder was restored from a copy, or a device lost a write. Raft relies on acknowledgements, so such a member
+ * must not help to elect a leader that lacks those entries. It continues to accept entries, and is a full member again once it has recovered them.
+ * etcd's members panic in this case ("tocommit is out of range"). The loss is not persisted: after a restart the next heartbeat reveals it again.
+ */
+export function detectLostEntries(raft: RaftState, { commit }: Message): void {
+  if (commit > raft.log.last && commit > (raft.lost?.index ?? 0)) raft.lost = { index: commit, term: raft.term };
+}
+
+/** Notes that the log matches the leader's up to an index, which ends the recovery when it covers the lost entries. */
+export function recordLogMatch(raft: RaftState, index: number): void {
+  if (raft.lost !== undefined && index >= raft.lost.index) raft.lost = undefined;
+}
+
+/** Whether a candidate has the entries that this member has lost. */
+export function coversLostEntries({ lost }: RaftState, { index, logTerm }: Message): boolean {
+  return lost === undefined || logTerm > lost.term || (logTerm === lost.term && index >= lost.index);
 }

@@ -8,7 +8,7 @@ import type {
 } from "../../api/generated/raftpb/raft.js";
 import type { Ticks } from "./config.js";
 import type { MemberId } from "./member-id.js";
-import type { Progress, Ready, Role } from "./ready.js";
+import type { Ready, ReadyProgress, Role } from "./ready.js";
 
 /** Why a proposal was rejected. A rejected proposal has had no effect. */
 export type ProposalRefusal =
@@ -120,7 +120,7 @@ export interface RaftMachine {
   hasReady(): boolean;
   /** Returns the work that has to be done now, or undefined when there is none. */
   ready(): Ready | undefined;
-  advance(progress: Progress): void;
+  advance(progress: ReadyProgress): void;
 
   status(): MachineStatus;
   /** The role of this member. Reading this property and those below is cheaper than calling {@link status}. */

@@ -48,18 +48,18 @@ export function leavesJoint(change: ConfChangeV2): boolean {
 }
 
 /** Returns the membership after a change. @throws InvalidMembershipError */
-export function changed(membership: Membership, change: ConfChangeV2): Membership {
+export function applyConfChange(membership: Membership, change: ConfChangeV2): Membership {
   if (leavesJoint(change)) return leaveJoint(membership);
   const { transition, changes } = change;
   // A single change never needs joint consensus: this is etcd's rule for "auto".
   if (transition === ConfChangeTransition.ConfChangeTransitionAuto && changes.length <= 1) {
-    return changeSimply(membership, changes);
+    return applySimpleChange(membership, changes);
   }
   return enterJoint(membership, transition !== ConfChangeTransition.ConfChangeTransitionJointExplicit, changes);
 }
 
 /** Changes at most one voter, so that any majority before and any majority after have a member in common. */
-export function changeSimply(membership: Membership, changes: readonly ConfChangeSingle[]): Membership {
+export function applySimpleChange(membership: Membership, changes: readonly ConfChangeSingle[]): Membership {
   if (isJoint(membership))
     throw new InvalidMembershipError("the group is in a joint configuration, which must end first");
   const next = changedBy(membership, [], changes);

@@ -2,16 +2,16 @@ import { ConfChangeTransition, EntryType } from "../../api/generated/raftpb/raft
 import type { MembershipChange, ProposalRefusal, ProposalResult } from "./machine.js";
 import { NOBODY } from "./member-id.js";
 import { isJoint, type Membership } from "./membership.js";
-import { asV2, changed, encodeChange, InvalidMembershipError } from "./membership-change.js";
+import { applyConfChange, asV2, encodeChange, InvalidMembershipError } from "./membership-change.js";
 import { asBuffer, NO_BYTES } from "./outgoing.js";
 import type { RaftState } from "./raft-state.js";
-import { appendOwn } from "./replication.js";
+import { appendAsLeader } from "./replication.js";
 
 /** Proposes data to the group. */
 export function propose(raft: RaftState, data: Uint8Array): ProposalResult {
   const refusal = refusalOf(raft, data.length);
   if (refusal !== undefined) return refused(refusal);
-  return accepted(raft, appendOwn(raft, EntryType.EntryNormal, asBuffer(data)));
+  return accepted(raft, appendAsLeader(raft, EntryType.EntryNormal, asBuffer(data)));
 }
 
 /**
@@ -22,7 +22,7 @@ export function proposeChange(raft: RaftState, change: MembershipChange): Propos
   const { type, data } = encodeChange(change);
   const refusal = refusalOf(raft, data.length) ?? changeRefusalOf(raft, change);
   if (refusal !== undefined) return refused(refusal);
-  const index = appendOwn(raft, type, data);
+  const index = appendAsLeader(raft, type, data);
   raft.pendingMembershipIndex = index;
   return accepted(raft, index);
 }
@@ -37,7 +37,7 @@ export function leaveJointWhenDue(raft: RaftState): void {
 /** The membership after a committed change, whichever member proposed it. A change that does not fit is ignored, on every member alike. */
 export function afterChange(membership: Membership, change: MembershipChange): Membership {
   try {
-    return changed(membership, asV2(change));
+    return applyConfChange(membership, asV2(change));
   } catch (error) {
     if (error instanceof InvalidMembershipError) return membership;
     throw error;
@@ -66,7 +66,7 @@ function changeRefusalOf(raft: RaftState, change: MembershipChange): ProposalRef
   const v2 = asV2(change);
   if (isJoint(raft.membership) && v2.changes.length > 0) return "membership-change-pending";
   try {
-    changed(raft.membership, v2);
+    applyConfChange(raft.membership, v2);
     return undefined;
   } catch (error) {
     if (error instanceof InvalidMembershipError) return "membership-change-invalid";

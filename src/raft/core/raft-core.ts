@@ -1,20 +1,19 @@
 import type { ConfState, Message, SnapshotMetadata } from "../../api/generated/raftpb/raft.js";
 import { checkTicks, type InitialState, type RaftConfig, type Ticks } from "./config.js";
 import { startElection } from "./election.js";
-import type { MachineStatus, MembershipChange, ProposalResult, RaftMachine } from "./machine.js";
-import { statusOf } from "./machine-status.js";
+import type { FollowerStatus, MachineStatus, MembershipChange, ProposalResult, RaftMachine } from "./machine.js";
 import { type MemberId, NOBODY } from "./member-id.js";
-import { confStateOf } from "./membership.js";
+import { confStateOf, isVoter, type Membership } from "./membership.js";
 import { afterChange, leaveJointWhenDue, propose, proposeChange } from "./proposals.js";
 import { RaftState } from "./raft-state.js";
-import { askToRead } from "./reading.js";
-import type { Progress, Ready, Role } from "./ready.js";
+import { requestReadIndex } from "./read-index.js";
+import type { Ready, ReadyProgress, Role } from "./ready.js";
 import { ReadyAssembly } from "./ready-assembly.js";
-import { switchTo } from "./reconfiguration.js";
-import { becomeFollower, drawElectionTimeout } from "./roles.js";
+import { maybeCommit } from "./replication.js";
+import { becomeFollower, randomizeElectionTimeout } from "./roles.js";
 import { step } from "./stepping.js";
 import { tick } from "./ticking.js";
-import { beginTransfer } from "./transfer.js";
+import { abandonTransfer, beginTransfer } from "./transfer.js";
 
 /** The implementation of {@link RaftMachine}, which combines the state of one member with the functions that change it. */
 export class RaftCore implements RaftMachine {
@@ -49,12 +48,12 @@ export class RaftCore implements RaftMachine {
 
   applyMembershipChange(change: MembershipChange | undefined): ConfState {
     const raft = this.#raft;
-    if (change !== undefined) switchTo(raft, afterChange(raft.membership, change));
+    if (change !== undefined) switchToMembership(raft, afterChange(raft.membership, change));
     return confStateOf(raft.membership);
   }
 
   readIndex(context: Uint8Array): boolean {
-    return askToRead(this.#raft, context);
+    return requestReadIndex(this.#raft, context);
   }
 
   transferLeadership(to: MemberId): boolean {
@@ -70,7 +69,7 @@ export class RaftCore implements RaftMachine {
     if (electionTicks === raft.config.electionTicks && heartbeatTicks === raft.config.heartbeatTicks) return;
     checkTicks({ electionTicks, heartbeatTicks });
     raft.config = { ...raft.config, electionTicks, heartbeatTicks };
-    drawElectionTimeout(raft);
+    randomizeElectionTimeout(raft);
   }
 
   forgetLeader(): void {
@@ -116,7 +115,7 @@ export class RaftCore implements RaftMachine {
     return this.#assembly.next();
   }
 
-  advance({ persisted, applied }: Progress): void {
+  advance({ persisted, applied }: ReadyProgress): void {
     if (persisted !== undefined) this.#assembly.persisted(persisted);
     if (applied !== undefined) {
       this.#raft.log.appliedTo(applied);
@@ -160,4 +159,53 @@ export class RaftCore implements RaftMachine {
   get hasCommitNews(): boolean {
     return this.hasPendingCommit;
   }
+}
+
+/** Returns the status of a member and, on a leader, the progress of its followers. */
+export function statusOf(raft: RaftState): MachineStatus {
+  const { log } = raft;
+  return {
+    id: raft.id,
+    hardState: raft.hardState,
+    lostUpTo: raft.lost?.index ?? 0,
+    role: raft.role,
+    leader: raft.leader,
+    applied: log.applied,
+    firstIndex: log.first,
+    lastIndex: log.last,
+    lastTerm: log.lastTerm,
+    membership: confStateOf(raft.membership),
+    transferee: raft.transferee,
+    followers: raft.tracker.all.map(
+      (one): FollowerStatus => ({
+        id: one.id,
+        match: one.match,
+        next: one.id === raft.id ? log.last + 1 : one.next,
+        state: one.state,
+        isLearner: one.isLearner,
+        recentlyActive: one.recentlyActive,
+        isRecovering: one.match < one.acknowledged,
+        paused: one.paused,
+        inflight: one.inflights.count,
+        pendingSnapshot: one.pendingSnapshot,
+      }),
+    ),
+  };
+}
+
+export function switchToMembership(raft: RaftState, membership: Membership): void {
+  raft.membership = membership;
+  if (raft.role === "follower") return;
+  if (!isVoter(membership, raft.id)) {
+    // This leader led until its own removal was committed (section 6). The others know of the removal from the messages it has sent.
+    becomeFollower(raft, raft.term, NOBODY);
+    return;
+  }
+  if (raft.role !== "leader") return;
+  // A new member is probed at the log's end first: its rejection tells where its log ends.
+  raft.tracker.follow(membership, Math.max(raft.log.last, 1), true);
+  // A smaller quorum may hold further entries already, which are committed then.
+  maybeCommit(raft);
+  raft.isReplicationDue = true;
+  if (raft.transferee !== NOBODY && !isVoter(membership, raft.transferee)) abandonTransfer(raft);
 }

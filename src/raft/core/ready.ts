@@ -46,7 +46,7 @@ export interface Ready {
 }
 
 /** What the caller has completed; both fields are optional. */
-export interface Progress {
+export interface ReadyProgress {
   /** The writes of all Readys up to this sequence are durable. */
   readonly persisted?: number;
   /** The state machine has applied all entries up to this index. */

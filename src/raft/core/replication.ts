@@ -4,10 +4,10 @@ import { type Entry, EntryType, type Message, MessageType } from "../../api/gene
 import { snapshotOf } from "./outgoing.js";
 import type { Progress } from "./progress.js";
 import type { RaftState } from "./raft-state.js";
-import { releaseHeldReads } from "./reading.js";
+import { releaseHeldReads } from "./read-index.js";
 
 /** Appends an entry of the leader's term to its log. The entry is sent with the next Ready, together with others. @returns its index */
-export function appendOwn(raft: RaftState, type: EntryType, data: Buffer): number {
+export function appendAsLeader(raft: RaftState, type: EntryType, data: Buffer): number {
   const entry: Entry = { Term: raft.term, Index: raft.log.last + 1, Type: type, Data: data };
   raft.log.append([entry]);
   raft.uncommittedBytes += data.length;
@@ -74,7 +74,7 @@ function sendSnapshot(raft: RaftState, progress: Progress): boolean {
 }
 
 /** Handles a MsgAppResp. @returns whether the member holds more than was known */
-export function onAppendAnswer(raft: RaftState, progress: Progress, message: Message): boolean {
+export function onAppendResponse(raft: RaftState, progress: Progress, message: Message): boolean {
   progress.recentlyActive = true;
   if (!message.reject) return onAcceptance(raft, progress, message.index);
   onRejection(raft, progress, message);
@@ -106,13 +106,13 @@ function onAcceptance(raft: RaftState, progress: Progress, index: number): boole
     progress.becomeProbe();
     progress.becomeReplicate();
   }
-  commitWhatQuorumHas(raft);
+  maybeCommit(raft);
   raft.isReplicationDue = true;
   return true;
 }
 
 /** Handles a MsgHeartbeatResp: the member is alive, so messages that may have been lost are worth a retry. */
-export function onHeartbeatAnswer(raft: RaftState, progress: Progress): void {
+export function onHeartbeatResponse(raft: RaftState, progress: Progress): void {
   progress.recentlyActive = true;
   progress.flowPaused = false;
   if (progress.match < raft.log.last || progress.state === "probe") sendAppend(raft, progress, true);
@@ -121,7 +121,7 @@ export function onHeartbeatAnswer(raft: RaftState, progress: Progress): void {
 /** Counts the leader's own log, of which more is durable now. */
 export function onOwnPersisted(raft: RaftState): void {
   if (!raft.tracker.get(raft.id)?.matched(raft.log.persisted)) return;
-  commitWhatQuorumHas(raft);
+  maybeCommit(raft);
 }
 
 /**
@@ -129,7 +129,7 @@ export function onOwnPersisted(raft: RaftState): void {
  * it are committed with it (section 5.4.2).
  * @returns whether more is committed
  */
-export function commitWhatQuorumHas(raft: RaftState): boolean {
+export function maybeCommit(raft: RaftState): boolean {
   const { log } = raft;
   const index = raft.tracker.committed();
   if (index <= log.committed || !log.has(index, raft.term)) return false;

@@ -4,7 +4,7 @@ import { EntryType } from "../../api/generated/raftpb/raft.js";
 import { type MemberId, NOBODY } from "./member-id.js";
 import { NO_BYTES } from "./outgoing.js";
 import type { RaftState } from "./raft-state.js";
-import { appendOwn } from "./replication.js";
+import { appendAsLeader } from "./replication.js";
 
 export function becomeFollower(raft: RaftState, term: number, leader: MemberId): void {
   reset(raft, term);
@@ -39,10 +39,10 @@ export function becomeLeader(raft: RaftState): void {
   // The entries of earlier terms may contain a membership change. They are not searched for one: no new
   // change is accepted until they are applied.
   raft.pendingMembershipIndex = log.last;
-  appendOwn(raft, EntryType.EntryNormal, NO_BYTES);
+  appendAsLeader(raft, EntryType.EntryNormal, NO_BYTES);
 }
 
-export function drawElectionTimeout(raft: RaftState): void {
+export function randomizeElectionTimeout(raft: RaftState): void {
   const { electionTicks, random } = raft.config;
   raft.electionTimeout = electionTicks + Math.floor(random() * electionTicks);
 }
@@ -55,7 +55,7 @@ function reset(raft: RaftState, term: number): void {
   raft.leader = NOBODY;
   raft.electionElapsed = 0;
   raft.heartbeatElapsed = 0;
-  drawElectionTimeout(raft);
+  randomizeElectionTimeout(raft);
   raft.votes.clear();
   raft.isOwnVoteDue = false;
   raft.tracker.clear();

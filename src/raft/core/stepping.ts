@@ -1,13 +1,13 @@
 /** The handling of messages in each role (figure 2, "rules for servers"). */
 
 import { type Message, MessageType } from "../../api/generated/raftpb/raft.js";
-import { answerVote, countVote, holdsLease, learnCommit, refuseVote, startElection } from "./election.js";
-import { onAppend, onHeartbeat, onSnapshot } from "./following.js";
+import { countVote, holdsLease, learnCommit, onVoteRequest, rejectVote, startElection } from "./election.js";
+import { onAppend, onHeartbeat, onSnapshot } from "./follower.js";
 import { NOBODY } from "./member-id.js";
 import { includes } from "./membership.js";
 import type { RaftState } from "./raft-state.js";
-import { onReadAnswer, onReadRoundAnswer, takeRead } from "./reading.js";
-import { onAppendAnswer, onHeartbeatAnswer } from "./replication.js";
+import { onReadIndex, onReadIndexResponse, onReadRoundResponse } from "./read-index.js";
+import { onAppendResponse, onHeartbeatResponse } from "./replication.js";
 import { becomeFollower } from "./roles.js";
 import { beginTransfer, continueTransfer } from "./transfer.js";
 
@@ -27,7 +27,7 @@ export function step(raft: RaftState, message: Message): void {
     return;
   }
   if (type === MessageType.MsgVoteResp || type === MessageType.MsgPreVoteResp) learnCommit(raft, message);
-  if (type === MessageType.MsgVote || type === MessageType.MsgPreVote) answerVote(raft, message);
+  if (type === MessageType.MsgVote || type === MessageType.MsgPreVote) onVoteRequest(raft, message);
   else if (raft.role === "leader") stepLeader(raft, message);
   else if (raft.role === "follower") stepFollower(raft, message);
   else stepCandidate(raft, message);
@@ -65,7 +65,7 @@ function answerOldTerm(raft: RaftState, message: Message): void {
       return;
     case MessageType.MsgPreVote:
       // Without a response, a candidate that is behind would keep asking indefinitely.
-      refuseVote(raft, message.from, MessageType.MsgPreVoteResp);
+      rejectVote(raft, message.from, MessageType.MsgPreVoteResp);
       return;
     default:
   }
@@ -75,19 +75,19 @@ function stepLeader(raft: RaftState, message: Message): void {
   const progress = raft.tracker.get(message.from);
   switch (message.type) {
     case MessageType.MsgReadIndex:
-      if (message.entries.length === 1) takeRead(raft, message);
+      if (message.entries.length === 1) onReadIndex(raft, message);
       return;
     case MessageType.MsgTransferLeader:
       // The sender of the message is the member that wants to lead.
       beginTransfer(raft, message.from);
       return;
     case MessageType.MsgAppResp:
-      if (progress !== undefined && onAppendAnswer(raft, progress, message)) continueTransfer(raft, progress);
+      if (progress !== undefined && onAppendResponse(raft, progress, message)) continueTransfer(raft, progress);
       return;
     case MessageType.MsgHeartbeatResp:
       if (progress === undefined) return;
-      onHeartbeatAnswer(raft, progress);
-      onReadRoundAnswer(raft, message);
+      onHeartbeatResponse(raft, progress);
+      onReadRoundResponse(raft, message);
       return;
     default:
   }
@@ -132,7 +132,7 @@ function stepFollower(raft: RaftState, message: Message): void {
       startElection(raft, "transfer");
       return;
     case MessageType.MsgReadIndexResp:
-      onReadAnswer(raft, message);
+      onReadIndexResponse(raft, message);
       return;
     default:
   }

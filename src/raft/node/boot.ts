@@ -15,7 +15,7 @@ import { forcedAppend, type SnapshotMembership } from "./forced-cluster.js";
 import type { RaftNodeOptions } from "./options.js";
 import { decodeMembershipChange, memberChange, newMemberId } from "./roster.js";
 import type { RaftSettings } from "./settings.js";
-import { readBack } from "./stored-snapshot.js";
+import { restoreStoredSnapshot } from "./stored-snapshot.js";
 
 /** The error for a storage that does not contain what this member is to start from. */
 export class RaftStartError extends Error {
@@ -60,7 +60,7 @@ export async function boot<Local>(options: RaftNodeOptions<Local>, settings: Raf
   let members = NO_MEMBERS;
   if (snapshot.index > 0) {
     const restore = (parts: AsyncIterable<Uint8Array>) => stateMachine.restore(parts, snapshot.index);
-    members = await readBack(storage.readSnapshot(snapshot.index), restore, clock, settings.sliceMs);
+    members = await restoreStoredSnapshot(storage.readSnapshot(snapshot.index), restore, clock, settings.sliceMs);
   }
   const foundation = {
     index: snapshot.index,

@@ -9,7 +9,7 @@ export const noLeader = () => new RaftError("not-leader", LOST_QUORUM_TEXT);
 
 export const notLeader = () => new RaftError("not-leader", "this manager is not the leader");
 
-export const notTaken = () =>
+export const proposalDropped = () =>
   new RaftError("not-leader", "another manager took over before the change was safe: nothing has happened");
 
 export const outcomeUnknown = () =>

@@ -3,15 +3,53 @@ import type { Log } from "../../api/log/log.js";
 import type { RaftMachine } from "../core/machine.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { noLeader, notLeader } from "./errors.js";
-import { Handover } from "./handover.js";
+import { LeadershipTransfer } from "./leadership-transfer.js";
 import { LeadershipWatch } from "./leadership-watch.js";
 import type { Lifecycle } from "./lifecycle.js";
+import type { RaftNodeOptions } from "./options.js";
 import type { Peers } from "./peers.js";
 import type { Proposals } from "./proposals.js";
 import type { Leadership, RaftError } from "./raft.js";
 import type { ReadBarriers } from "./read-barriers.js";
 import type { RaftSettings } from "./settings.js";
-import { giveWay, Wedge } from "./wedge.js";
+
+/**
+ * Detects a leader that cannot commit anything although its peers hear it. No member notices this fault, so the leader transfers
+ * leadership. An applied entry is both committed and on this member's disk, so this also detects a disk that hangs.
+ */
+export class LeaderStallDetector {
+  #stalledTicks = 0;
+  #ticksSinceTransfer = Number.POSITIVE_INFINITY;
+  #applied = 0;
+
+  /**
+   * Advances the time.
+   * @param timeoutTicks the ticks without progress after which leadership is transferred, which happens at most once in twice that time
+   * @returns whether to transfer leadership now
+   */
+  tick(timeoutTicks: number, isLeading: boolean, applied: number, lastIndex: number): boolean {
+    this.#ticksSinceTransfer++;
+    if (!isLeading || applied !== this.#applied || applied === lastIndex) {
+      this.#applied = applied;
+      this.#stalledTicks = 0;
+      return false;
+    }
+    this.#stalledTicks++;
+    if (this.#stalledTicks < timeoutTicks || this.#ticksSinceTransfer < 2 * timeoutTicks) return false;
+    this.#stalledTicks = 0;
+    this.#ticksSinceTransfer = 0;
+    return true;
+  }
+}
+
+/** Transfers leadership away from a leader that makes no progress. */
+export function transferStalledLeadership(
+  transfer: () => Promise<unknown>,
+  log: RaftNodeOptions<unknown>["log"],
+): void {
+  log("raft: nothing gets through from this member: leadership goes to another", "warning");
+  transfer().catch((error: unknown) => log(`raft: leadership stays: ${(error as Error).message}`, "warning"));
+}
 
 export interface LeadershipDependencies {
   readonly self: MemberId;
@@ -28,14 +66,14 @@ export interface LeadershipDependencies {
 export class LeadershipControl {
   readonly #deps: LeadershipDependencies;
   readonly #watch: LeadershipWatch;
-  readonly #transfer: Handover;
-  readonly #stallDetector = new Wedge();
+  readonly #transfer: LeadershipTransfer;
+  readonly #stallDetector = new LeaderStallDetector();
   #hasLed = false;
 
   constructor(dependencies: LeadershipDependencies) {
     this.#deps = dependencies;
     this.#watch = new LeadershipWatch(dependencies.core, dependencies.log);
-    this.#transfer = new Handover(dependencies.core, dependencies.self);
+    this.#transfer = new LeadershipTransfer(dependencies.core, dependencies.self);
   }
 
   get current(): Leadership {
@@ -78,11 +116,11 @@ export class LeadershipControl {
   }
 
   /** Advances the stall detector, and transfers leadership when the leader has applied nothing for too long although entries are pending. */
-  tickWedge(applied: number, tickMs: number): void {
+  tickStallDetector(applied: number, tickMs: number): void {
     const { core, settings, log } = this.#deps;
     const timeoutTicks = Math.ceil((settings.wedgeTicks * settings.tickMs) / tickMs);
     if (this.#stallDetector.tick(timeoutTicks, this.isLeading, applied, core.lastIndex))
-      giveWay(() => this.transfer(), log);
+      transferStalledLeadership(() => this.transfer(), log);
   }
 
   /** Announces changes of the leader, the role or the term. */
@@ -94,7 +132,7 @@ export class LeadershipControl {
       if (leadsInCore) proposals.leading();
       else proposals.ledNoMore();
     }
-    this.#transfer.look();
+    this.#transfer.resync();
     const change = this.#watch.update(applied);
     if (!change) return;
     if (change.now.role === "leader") proposals.termOpened(change.now.term);

@@ -8,7 +8,7 @@ import type { PeerStatus, Transport, TransportFactory } from "../transport/trans
 import type { Identity } from "./boot.js";
 import { Contacts } from "./contacts.js";
 import { Inbox } from "./inbox.js";
-import { PeerBook } from "./peer-book.js";
+import { PeerAddressBook } from "./peer-address-book.js";
 import type { Roster } from "./roster.js";
 import type { RaftSettings } from "./settings.js";
 
@@ -31,7 +31,7 @@ export class Peers {
   readonly #contacts = new Contacts();
   #inbox: Inbox | undefined;
   #transport: Transport | undefined;
-  #addresses: PeerBook | undefined;
+  #addresses: PeerAddressBook | undefined;
 
   constructor(dependencies: PeersDependencies) {
     this.#deps = dependencies;
@@ -48,7 +48,7 @@ export class Peers {
       heardFrom: (from, announced) => this.#addresses?.heard(from, announced),
     });
     this.#transport = makeTransport(self, this.#inbox);
-    this.#addresses = new PeerBook(self, this.#transport);
+    this.#addresses = new PeerAddressBook(self, this.#transport);
     // A member that has just joined knows the others only from the response to its request.
     const members = roster.raftMembers();
     for (const member of members.length > 0 ? members : identity.members) this.#addresses.told(member);

@@ -1,5 +1,5 @@
 /** The pending proposals of this process, by their index in the log. */
-import { notTaken, outcomeUnknown } from "./errors.js";
+import { outcomeUnknown, proposalDropped } from "./errors.js";
 import type { RaftError } from "./raft.js";
 
 export interface Proposal<Local> {
@@ -41,7 +41,7 @@ export class Proposals<Local> {
     let winner: Proposal<Local> | undefined;
     for (let one: Proposal<Local> | undefined = newest; one; one = one.older) {
       if (one.term === term) winner = one;
-      else reject(one, notTaken);
+      else reject(one, proposalDropped);
     }
     return winner;
   }
@@ -59,7 +59,7 @@ export class Proposals<Local> {
   termOpened(term: number): void {
     for (const [index, newest] of this.#byIndex) {
       for (let one: Proposal<Local> | undefined = newest; one; one = one.older)
-        if (one.term < term) reject(one, notTaken);
+        if (one.term < term) reject(one, proposalDropped);
       if (newest.term < term) this.#byIndex.delete(index);
     }
   }

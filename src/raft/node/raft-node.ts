@@ -12,7 +12,7 @@ import { proposeChange } from "./change-proposals.js";
 import { outcomeUnknown, refusal } from "./errors.js";
 import { LeadershipControl } from "./leadership-control.js";
 import { Lifecycle } from "./lifecycle.js";
-import { LossNotice } from "./loss-notice.js";
+import { LostEntriesLogger } from "./lost-entries-logger.js";
 import { MembershipChanges } from "./membership-changes.js";
 import { statusFrom } from "./node-status.js";
 import type { RaftNodeOptions } from "./options.js";
@@ -49,7 +49,7 @@ export class RaftNode<Local> implements Raft<Local> {
   readonly #waiters = new AppliedWaiters();
   readonly #leadership: LeadershipControl;
   readonly #changes: MembershipChanges;
-  readonly #lostEntries: LossNotice;
+  readonly #lostEntries: LostEntriesLogger;
   readonly #snapshots: StateSnapshots;
   readonly #replication: Replication<Local>;
   readonly #ticker: Ticker;
@@ -92,7 +92,7 @@ export class RaftNode<Local> implements Raft<Local> {
       retryTicks: Math.ceil(settings.electionTicks / 2),
       timeoutTicks: settings.readTimeoutTicks,
     });
-    this.#lostEntries = new LossNotice(this.#core, log);
+    this.#lostEntries = new LostEntriesLogger(this.#core, log);
     const failed = (error: unknown) => this.#lifecycle.failed(error);
     this.#ticker = new Ticker(clock, settings.tickMs, () => this.#tick(), failed);
     const common = { self: this.id, storage, stateMachine, clock, core: this.#core, roster: this.#roster, settings };
@@ -305,7 +305,7 @@ export class RaftNode<Local> implements Raft<Local> {
     this.#snapshots.tick();
     this.#replication.tick();
     if (this.#leadership.isLeading) this.#changes.tick();
-    this.#leadership.tickWedge(this.appliedIndex, this.#ticker.tickMs);
+    this.#leadership.tickStallDetector(this.appliedIndex, this.#ticker.tickMs);
     this.#replication.wakeNow();
   }
 

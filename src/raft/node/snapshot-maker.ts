@@ -3,10 +3,10 @@ import type { SnapshotMetadata } from "../../api/generated/raftpb/raft.js";
 import type { LogStorage, SnapshotSink } from "../storage/log-storage.js";
 import type { Clock } from "./clock.js";
 import { stopped } from "./errors.js";
-import { Pace } from "./stored-snapshot.js";
+import { TimeSlicer } from "./stored-snapshot.js";
 
 /** The state at one point in time, which is captured but not encoded yet. */
-export interface HeldState {
+export interface CapturedState {
   readonly metadata: SnapshotMetadata;
   readonly parts: Iterable<Uint8Array>;
 }
@@ -41,7 +41,7 @@ export class SnapshotMaker {
    * @param compact discards what is not needed any more, once the snapshot is durable
    * @returns a promise that resolves when both are done; it is that of the current snapshot if one is being made already
    */
-  make(capture: () => HeldState, compact: (metadata: SnapshotMetadata) => Promise<void>): Promise<SnapshotResult> {
+  make(capture: () => CapturedState, compact: (metadata: SnapshotMetadata) => Promise<void>): Promise<SnapshotResult> {
     if (this.#ended) return Promise.reject(stopped());
     this.#current ??= this.#make(capture(), compact).finally(() => {
       this.#current = undefined;
@@ -60,7 +60,7 @@ export class SnapshotMaker {
   }
 
   async #make(
-    { metadata, parts }: HeldState,
+    { metadata, parts }: CapturedState,
     compact: (metadata: SnapshotMetadata) => Promise<void>,
   ): Promise<SnapshotResult> {
     const startedAt = this.#clock.now();
@@ -73,7 +73,7 @@ export class SnapshotMaker {
   }
 
   async #write(sink: SnapshotSink, parts: Iterable<Uint8Array>): Promise<number> {
-    const timeSlice = new Pace(this.#clock, this.#sliceMs);
+    const timeSlice = new TimeSlicer(this.#clock, this.#sliceMs);
     let bytes = 0;
     try {
       for (const part of parts) {

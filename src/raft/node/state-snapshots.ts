@@ -7,9 +7,9 @@ import type { Clock } from "./clock.js";
 import type { StateMachine } from "./raft.js";
 import type { Roster } from "./roster.js";
 import type { RaftSettings } from "./settings.js";
-import { type HeldState, SnapshotMaker, type SnapshotResult } from "./snapshot-maker.js";
+import { type CapturedState, SnapshotMaker, type SnapshotResult } from "./snapshot-maker.js";
 import { SnapshotSchedule } from "./snapshot-schedule.js";
-import { encodeMembership, readBack } from "./stored-snapshot.js";
+import { encodeMembership, restoreStoredSnapshot } from "./stored-snapshot.js";
 
 export interface SnapshotDependencies {
   readonly self: MemberId;
@@ -83,7 +83,7 @@ export class StateSnapshots {
   /** Restores the state from a leader's snapshot, which is durable here. */
   async restore(metadata: SnapshotMetadata): Promise<void> {
     const { storage, stateMachine, clock, settings, roster } = this.#deps;
-    const members = await readBack(
+    const members = await restoreStoredSnapshot(
       storage.readSnapshot(metadata.index),
       (parts) => stateMachine.restore(parts, metadata.index),
       clock,
@@ -100,7 +100,7 @@ export class StateSnapshots {
     return this.#maker.end();
   }
 
-  #capture(): HeldState {
+  #capture(): CapturedState {
     const { roster, stateMachine } = this.#deps;
     const metadata = { index: this.#applied, term: this.#appliedTerm, confState: roster.confState };
     return { metadata, parts: prepend(encodeMembership(roster.snapshot()), stateMachine.snapshot()) };

@@ -11,7 +11,7 @@ export function encodeMembership(membership: ClusterSnapshot): Uint8Array {
  * Reads a stored snapshot and passes its parts to the state machine, in slices between which other work gets its turn.
  * @returns the members that it names
  */
-export async function readBack(
+export async function restoreStoredSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   restore: (parts: AsyncIterable<Uint8Array>) => Promise<void>,
   clock: Clock,
@@ -19,7 +19,7 @@ export async function readBack(
 ): Promise<ClusterSnapshot> {
   const members: ClusterSnapshot["members"][number][] = [];
   const removed: string[] = [];
-  const timeSlice = new Pace(clock, sliceMs);
+  const timeSlice = new TimeSlicer(clock, sliceMs);
   async function* parts(): AsyncGenerator<Uint8Array> {
     for await (const piece of splitSnapshot(chunks)) {
       if (piece.kind === "membership") {
@@ -39,7 +39,7 @@ export async function readBack(
 }
 
 /** Divides long work into time slices, between which other work gets its turn. */
-export class Pace {
+export class TimeSlicer {
   readonly #clock: Clock;
   readonly #sliceMs: number;
   #until: number;

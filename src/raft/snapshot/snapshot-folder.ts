@@ -3,7 +3,7 @@ import type { SnapshotMetadata } from "../../api/generated/raftpb/raft.js";
 import type { KeyRing } from "../../security/at-rest/key-ring.js";
 import { type Disk, DiskError } from "../disk/disk.js";
 import { SnapshotMissingError, type SnapshotSink } from "../storage/log-storage.js";
-import { UNFINISHED } from "../wal/segment-name.js";
+import { UNFINISHED } from "../wal/segment-header.js";
 import { type SnapshotId, snapshotName } from "./snapshot-format.js";
 import { SnapshotReader } from "./snapshot-reader.js";
 import { SnapshotWriter } from "./snapshot-writer.js";

@@ -22,7 +22,7 @@ import { crc32 } from "node:zlib";
 import { SnapshotMetadata } from "../../api/generated/raftpb/raft.js";
 import type { DataKey } from "../../security/at-rest/key-ring.js";
 import { counterNonce, deriveKey, SALT_BYTES, seal, TAG_BYTES, unseal } from "../../security/at-rest/sealing.js";
-import { padded } from "../wal/segment-name.js";
+import { padded } from "../wal/segment-header.js";
 
 export const FRAME_HEADER_BYTES = 8;
 /**
@@ -139,7 +139,7 @@ export function parseFrameHeader(bytes: Buffer): FrameHeader | undefined {
   return { sealedBytes, isLast, word: bytes.subarray(0, 4), crc: bytes.readUInt32LE(4) };
 }
 
-export function isWholeFrame({ word, crc }: FrameHeader, sealed: Buffer): boolean {
+export function isIntactFrame({ word, crc }: FrameHeader, sealed: Buffer): boolean {
   return crc32(sealed, crc32(word)) === crc;
 }
 

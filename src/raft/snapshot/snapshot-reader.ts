@@ -5,7 +5,7 @@ import { LogDamagedError, LogLockedError } from "../storage/log-storage.js";
 import { ByteReader } from "../wal/entry-codec.js";
 import {
   FRAME_HEADER_BYTES,
-  isWholeFrame,
+  isIntactFrame,
   MAX_HEADER_BYTES,
   openFrame,
   openHeader,
@@ -76,7 +76,7 @@ export class SnapshotReader {
       if (!header) throw damaged(offset < this.sizeBytes ? "a frame has a wrong length" : "the file ends too early");
       const sealed = asBuffer(await this.#file.read(offset + FRAME_HEADER_BYTES, header.sealedBytes));
       if (sealed.length < header.sealedBytes) throw damaged("the file ends within a frame");
-      if (!isWholeFrame(header, sealed)) throw damaged("a frame fails its checksum");
+      if (!isIntactFrame(header, sealed)) throw damaged("a frame fails its checksum");
       const content = openFrame(header, sealed, this.#key, number);
       if (!content) throw damaged(`frame ${number} cannot be opened with key ${this.keyId}`);
       for (const reader = new ByteReader(content); !reader.isAtEnd; ) yield reader.bytes(reader.varint());

@@ -4,8 +4,8 @@ import type { KeyRing } from "../../security/at-rest/key-ring.js";
 import type { Disk } from "../disk/disk.js";
 import { parseSnapshotName } from "../snapshot/snapshot-format.js";
 import { SnapshotReader } from "../snapshot/snapshot-reader.js";
-import { inspectSegment, type SegmentItem, type SegmentPlace } from "../wal/segment-inspection.js";
-import { parseSegmentName } from "../wal/segment-name.js";
+import { parseSegmentName } from "../wal/segment-header.js";
+import { inspectSegment, type SegmentBounds, type SegmentItem } from "../wal/segment-inspection.js";
 import { readWhole } from "../wal/segment-reader.js";
 import { LogDamagedError, LogLockedError } from "./log-storage.js";
 
@@ -35,18 +35,18 @@ export interface LogFolder {
 export async function* readLogFolder({ disk, keyRing }: LogFolder): AsyncGenerator<LogItem, void, undefined> {
   const names = await disk.list();
   for (const file of names) if (parseSnapshotName(file)) yield* inspectSnapshot(disk, file, keyRing);
-  let before: SegmentPlace | undefined;
+  let before: SegmentBounds | undefined;
   for (const file of names) {
     const named = parseSegmentName(file);
     if (!named) continue;
-    const bounds: SegmentPlace | undefined = yield* inspectSegment(file, await readWhole(disk, file), keyRing);
+    const bounds: SegmentBounds | undefined = yield* inspectSegment(file, await readWhole(disk, file), keyRing);
     if (before && bounds) yield* checkOrder(file, before, bounds);
     before = bounds ?? { sequence: named.sequence, previous: undefined, end: undefined };
   }
   for (const file of names) if (!parseSnapshotName(file) && !parseSegmentName(file)) yield { kind: "other", file };
 }
 
-function* checkOrder(file: string, before: SegmentPlace, { sequence, previous }: SegmentPlace): Generator<LogItem> {
+function* checkOrder(file: string, before: SegmentBounds, { sequence, previous }: SegmentBounds): Generator<LogItem> {
   const damage = (reason: string) => ({ kind: "damage", file, offset: 0, reason }) as const;
   if (sequence !== before.sequence + 1) {
     const [first, last] = [before.sequence + 1, sequence - 1];

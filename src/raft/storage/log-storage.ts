@@ -88,7 +88,7 @@ export class LogDamagedError extends Error {
   }
 }
 
-export { LogLockedError } from "../../security/at-rest/locked-error.js";
+export { LogLockedError } from "../../security/at-rest/unlock-key.js";
 
 export class SnapshotMissingError extends Error {
   override readonly name = "SnapshotMissingError";

@@ -7,7 +7,7 @@ import { parseSnapshotName, type SnapshotId, snapshotName } from "../snapshot/sn
 import { SnapshotReader } from "../snapshot/snapshot-reader.js";
 import { type RecoveredLog, recoverLog } from "../wal/recovery.js";
 import type { Replay } from "../wal/replay.js";
-import { UNFINISHED } from "../wal/segment-name.js";
+import { UNFINISHED } from "../wal/segment-header.js";
 import { LogDamagedError, type StoredState } from "./log-storage.js";
 
 export interface Recovered {

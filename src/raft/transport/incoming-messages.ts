@@ -7,7 +7,7 @@ import { invalidArgument, StatusError } from "../../api/status-error.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { type ReceivedBatch, readBatch } from "./batch-reader.js";
 import { MAX_BATCH_BYTES, RECEIPT_INTERVAL_MS, type TransportClock } from "./limits.js";
-import { memberRemoved } from "./removed.js";
+import { memberRemoved } from "./peer-channel.js";
 import type { TransportHandler } from "./transport.js";
 
 /** The sender of a stream, which claims to be a member. */

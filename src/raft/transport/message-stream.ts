@@ -7,7 +7,7 @@ import { RaftBatchReceipt, RaftTransportService } from "../../api/generated/tswa
 import { writeBatch } from "./batch-writer.js";
 import type { TransportClock, TransportLimits } from "./limits.js";
 import type { Outbox } from "./outbox.js";
-import { asBytes } from "./raw-bytes.js";
+import { asBytes } from "./peer-channel.js";
 
 export interface StreamEnd {
   readonly code: status;

@@ -1,8 +1,8 @@
 /** The gRPC channel to a peer, and the serializer and errors that the calls between peers share. */
 import type { Socket } from "node:net";
-import { type ChannelCredentials, type ChannelOptions, Client } from "@grpc/grpc-js";
-import { MANAGER_WINDOW_BYTES } from "../../api/flow-control.js";
-import { CHANNEL_OPTIONS } from "../../api/transport-options.js";
+import { type ChannelCredentials, type ChannelOptions, Client, status } from "@grpc/grpc-js";
+import { notFound } from "../../api/status-error.js";
+import { CHANNEL_OPTIONS, MANAGER_WINDOW_BYTES } from "../../api/transport-options.js";
 import { WatchedCredentials } from "../../security/tls/channel-connector.js";
 import { grpcTarget } from "../../security/transport.js";
 
@@ -55,4 +55,22 @@ export class PeerChannel {
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
   }
+}
+
+/** The serializer of calls whose messages are encoded and decoded by hand. */
+export const asBytes = (bytes: Buffer): Buffer => bytes;
+
+/** SwarmKit's error message for a removed member, by which the error is recognized. */
+const MEMBER_REMOVED = "raft: member was removed from the cluster";
+
+/** Creates the error by which a member learns from its peers that it was removed. Its code and text are SwarmKit's. */
+export const memberRemoved = () => notFound(MEMBER_REMOVED);
+
+/** Matches the error for a node that was removed from the cluster, and not only demoted from manager. */
+const NODE_REMOVED = / was removed from swarm$/;
+
+/** Whether a peer's error means that this member, or its whole node, was removed. */
+export function isMemberRemovedError({ code, details }: { readonly code: status; readonly details: string }): boolean {
+  if (code === status.PERMISSION_DENIED) return NODE_REMOVED.test(details);
+  return code === status.NOT_FOUND && details === MEMBER_REMOVED;
 }

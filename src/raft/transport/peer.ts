@@ -8,8 +8,7 @@ import type { MemberId } from "../core/member-id.js";
 import type { TransportClock, TransportLimits } from "./limits.js";
 import { MessageStream, type StreamEnd } from "./message-stream.js";
 import { Outbox } from "./outbox.js";
-import { PeerChannel } from "./peer-channel.js";
-import { saysRemoved } from "./removed.js";
+import { isMemberRemovedError, PeerChannel } from "./peer-channel.js";
 import { ReportLimiter } from "./report-limiter.js";
 import { SwarmKitCalls } from "./swarmkit-calls.js";
 import type { PeerStatus } from "./transport.js";
@@ -202,7 +201,7 @@ export class Peer {
     if (wasConnected && clock.now() - this.#openedAt > limits.lastPauseMs) this.#attempt = 0;
     this.#disconnect();
     this.#outbox.clear();
-    if (saysRemoved(end)) this.#events.removedByPeer();
+    if (isMemberRemovedError(end)) this.#events.removedByPeer();
     this.#unreachable.report();
     // The event handlers may have closed this peer.
     if (this.#isClosed) return;

@@ -1,6 +1,5 @@
 /** The gRPC services that other members call. They are registered before the member runs, and stay registered while it does not. */
-import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
-import { status } from "@grpc/grpc-js";
+import { type ServiceDefinition, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import {
   ProcessRaftMessageRequest,
   type ProcessRaftMessageResponse,
@@ -26,18 +25,17 @@ import {
   StatusError,
   unavailable,
 } from "../../api/status-error.js";
-import { type CallerIdentity, notPartOf } from "../../security/identity.js";
+import { type CallerIdentity, unauthorizedRole } from "../../security/identity.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { systemClock } from "../node/clock.js";
 import { IncomingMessages } from "./incoming-messages.js";
 import { MAX_BATCH_BYTES, type TransportClock } from "./limits.js";
-import { asBytes } from "./raw-bytes.js";
-import { memberRemoved } from "./removed.js";
-import { type KnownMembers, Senders } from "./senders.js";
+import { asBytes, memberRemoved } from "./peer-channel.js";
+import { type MemberAddressResolver, Senders } from "./senders.js";
 import { type Download, openDownload, openSwarmKitDownload, single, withoutData } from "./snapshot-download.js";
 import type { TransportHandler } from "./transport.js";
 
-export interface RaftServicesOptions extends KnownMembers {
+export interface RaftServicesOptions extends MemberAddressResolver {
   /**
    * Checks whether the caller may speak for a member.
    * @param from the member, or NOBODY when the call is not from a particular one
@@ -170,13 +168,13 @@ export class RaftServices {
  * the certificate of its node. A member that is not known here is accepted if its node is a manager: the others may have added it, or made
  * it their leader, and this member has not heard of it yet.
  */
-export function membersOfTheirNodes(
+export function memberAuthorizer(
   callers: CallerIdentity,
   members: () => readonly { readonly raftId: MemberId; readonly nodeId: string }[],
 ): (context: CallContext, from: MemberId) => void {
   return (context, from) => {
     const { nodeId, role, forwardedBy } = callers.identify(context);
-    if (role !== NodeRole.MANAGER || forwardedBy !== undefined) throw notPartOf("[swarm-manager]");
+    if (role !== NodeRole.MANAGER || forwardedBy !== undefined) throw unauthorizedRole("[swarm-manager]");
     const member = members().find(({ raftId }) => raftId === from);
     if (!member || member.nodeId === nodeId) return;
     throw permissionDenied(`Permission denied: node ${nodeId} does not speak for member ${BigInt(from).toString(16)}`);
@@ -187,7 +185,7 @@ export function membersOfTheirNodes(
  * Whether a path belongs to one of these services. Such a call is accepted even when the cluster does not want the caller as a manager
  * any more, because a member that has missed its own removal learns of it here. Nothing else is accepted from it.
  */
-export function isForMembers(path: string): boolean {
+export function isRaftMethod(path: string): boolean {
   return MEMBER_PATHS.has(path);
 }
 

@@ -13,7 +13,7 @@ import type { TransportClock } from "./limits.js";
  */
 const STARTUP_GRACE_MS = 5000;
 
-export interface KnownMembers {
+export interface MemberAddressResolver {
   /** Returns the address of a member according to the log; undefined when it is not known. */
   readonly resolveAddress: (id: MemberId) => string | undefined;
   /** Whether the member does not answer at that address. This is checked when the member connects from another one. */
@@ -22,11 +22,11 @@ export interface KnownMembers {
 
 export class Senders {
   readonly #clock: TransportClock;
-  readonly #members: KnownMembers;
+  readonly #members: MemberAddressResolver;
   readonly #present = new Map<MemberId, Sender>();
   #startedMs = 0;
 
-  constructor(clock: TransportClock, members: KnownMembers) {
+  constructor(clock: TransportClock, members: MemberAddressResolver) {
     this.#clock = clock;
     this.#members = members;
   }

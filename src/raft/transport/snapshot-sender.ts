@@ -3,8 +3,7 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import type { Message } from "../../api/generated/raftpb/raft.js";
 import type { MemberId } from "../core/member-id.js";
 import type { PeerSettings } from "./peer.js";
-import { PeerChannel } from "./peer-channel.js";
-import { saysRemoved } from "./removed.js";
+import { isMemberRemovedError, PeerChannel } from "./peer-channel.js";
 import { type UploadOptions, uploadSnapshot, uploadToSwarmKit } from "./snapshot-upload.js";
 import type { TransportHandler } from "./transport.js";
 
@@ -101,7 +100,7 @@ export class SnapshotSender {
         `raft: the snapshot for member ${id} was not delivered: ${(error as Error).message}`,
         "warning",
       );
-      if (isServiceError(error) && saysRemoved(error)) this.#handler.removedByPeers(id);
+      if (isServiceError(error) && isMemberRemovedError(error)) this.#handler.removedByPeers(id);
     }
     this.#handler.snapshotSent(id, error === undefined);
   }

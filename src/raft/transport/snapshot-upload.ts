@@ -5,7 +5,6 @@ import type { Message, SnapshotMetadata } from "../../api/generated/raftpb/raft.
 import { RaftSnapshotChunk, RaftTransportService } from "../../api/generated/tswarm/v1/raft.js";
 import { varintBytes, writeVarint } from "../wal/entry-codec.js";
 import { SNAPSHOT_PIECE_BYTES, type TransportClock } from "./limits.js";
-import { snapshotPieces } from "./snapshot-pieces.js";
 import { Upload } from "./upload.js";
 
 /** The tag of field 2 of RaftSnapshotChunk, which has type bytes. */
@@ -93,4 +92,31 @@ function dataChunk(parts: readonly Uint8Array[]): Buffer {
   head[0] = DATA_TAG;
   writeVarint(head, 1, bytes);
   return Buffer.concat([head, ...parts]);
+}
+
+/**
+ * Joins and splits a snapshot's chunks into pieces of equal size, so that there are few messages and none is too large.
+ * @returns the pieces as lists of views, which together are the chunks; all but the last have `pieceBytes`
+ */
+export async function* snapshotPieces(
+  chunks: AsyncIterable<Uint8Array>,
+  pieceBytes: number,
+): AsyncGenerator<readonly Uint8Array[], void, undefined> {
+  let parts: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    let rest = chunk;
+    while (bytes + rest.length >= pieceBytes) {
+      const taken = pieceBytes - bytes;
+      parts.push(rest.subarray(0, taken));
+      yield parts;
+      parts = [];
+      bytes = 0;
+      rest = rest.subarray(taken);
+    }
+    if (rest.length === 0) continue;
+    parts.push(rest);
+    bytes += rest.length;
+  }
+  if (bytes > 0) yield parts;
 }

@@ -5,7 +5,7 @@ import { RaftService } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import type { TransportLimits } from "./limits.js";
 import type { StreamEnd } from "./message-stream.js";
 import type { Outbox } from "./outbox.js";
-import { saysRemoved } from "./removed.js";
+import { isMemberRemovedError } from "./peer-channel.js";
 
 export interface CallEvents {
   /** Called when the peer has accepted a message. */
@@ -69,7 +69,7 @@ export class SwarmKitCalls {
     if (!error) this.#events.answered();
     else {
       this.#options.outbox.lost(1);
-      if (LOST.has(error.code) || saysRemoved(error)) {
+      if (LOST.has(error.code) || isMemberRemovedError(error)) {
         this.#isOver = true;
         this.#events.ended(error);
         return;

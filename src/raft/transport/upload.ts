@@ -3,7 +3,7 @@
 import type { Client, ClientWritableStream, ServiceError } from "@grpc/grpc-js";
 import { unavailable } from "../../api/status-error.js";
 import type { TransportClock } from "./limits.js";
-import { asBytes } from "./raw-bytes.js";
+import { asBytes } from "./peer-channel.js";
 
 export class Upload {
   readonly #stream: ClientWritableStream<Buffer>;

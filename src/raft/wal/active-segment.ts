@@ -6,8 +6,7 @@ import type { Disk } from "../disk/disk.js";
 import { CONTINUATION_NUMBER, encodeRecord, recordBytes, tagOf } from "./record.js";
 import { encodeContent, type RecordContent } from "./record-content.js";
 import type { SegmentEnd, SegmentSummary } from "./recovery.js";
-import { encodeHeader, type SegmentState, segmentKey } from "./segment-header.js";
-import { segmentName } from "./segment-name.js";
+import { encodeHeader, type SegmentState, segmentKey, segmentName } from "./segment-header.js";
 import type { PreparedFile, SegmentPreparer } from "./segment-preparer.js";
 
 const CONTINUATION = encodeContent({ entries: [], mark: "continued" });

@@ -7,7 +7,7 @@ import type { KeyRing } from "../../security/at-rest/key-ring.js";
 import type { Disk } from "../disk/disk.js";
 import { ActiveSegment, markContinued } from "./active-segment.js";
 import { recordBytes } from "./record.js";
-import { encodeContent, type Kept, laterKept, type RecordContent } from "./record-content.js";
+import { type CompactionPoint, encodeContent, laterCompactionPoint, type RecordContent } from "./record-content.js";
 import type { RecoveredLog, SegmentEnd, SegmentSummary } from "./recovery.js";
 import { NO_PREVIOUS } from "./segment-header.js";
 import { SegmentPreparer } from "./segment-preparer.js";
@@ -60,7 +60,7 @@ export class LogWriter {
   #nextSequence: number;
   #hardState: HardState;
   #identity: Uint8Array | undefined;
-  #kept: Kept;
+  #kept: CompactionPoint;
   #lastIndex: number;
   /** The id of the key for a new segment, while that segment is being created. */
   #nextKeyId: string | undefined;
@@ -92,7 +92,7 @@ export class LogWriter {
     return [...this.segments().map(({ keyId }) => keyId), ...(this.#nextKeyId ? [this.#nextKeyId] : [])];
   }
 
-  get kept(): Kept {
+  get kept(): CompactionPoint {
     return this.#kept;
   }
 
@@ -185,7 +185,7 @@ export class LogWriter {
     this.#lastIndex = entries.at(-1)?.Index ?? this.#lastIndex;
     if (hardState) this.#hardState = hardState;
     if (identity) this.#identity = identity;
-    if (kept) this.#kept = laterKept(this.#kept, kept);
+    if (kept) this.#kept = laterCompactionPoint(this.#kept, kept);
   }
 
   /** Switches to a new segment. */
@@ -230,7 +230,7 @@ export class LogWriter {
   }
 }
 
-function positionOf({ index, term }: SnapshotMetadata): Kept["snapshot"] {
+function positionOf({ index, term }: SnapshotMetadata): CompactionPoint["snapshot"] {
   return { index, term };
 }
 

@@ -20,7 +20,7 @@ export interface SnapshotPosition {
 }
 
 /** The point up to which the log was compacted. */
-export interface Kept {
+export interface CompactionPoint {
   /** The snapshot that the log depends on; its index is 0 when there is none. */
   readonly snapshot: SnapshotPosition;
   /** The first segment that is needed. Those with a lower sequence were removed, or are about to be. */
@@ -28,7 +28,7 @@ export interface Kept {
 }
 
 /** Merges two values in whichever order they were recorded: neither the snapshot nor the first segment ever goes back. */
-export function laterKept(a: Kept, b: Kept): Kept {
+export function laterCompactionPoint(a: CompactionPoint, b: CompactionPoint): CompactionPoint {
   return {
     snapshot: a.snapshot.index > b.snapshot.index ? a.snapshot : b.snapshot,
     firstSequence: Math.max(a.firstSequence, b.firstSequence),
@@ -41,7 +41,7 @@ export interface RecordContent {
   readonly entries: readonly Entry[];
   readonly hardState?: HardState | undefined;
   readonly identity?: Uint8Array | undefined;
-  readonly kept?: Kept | undefined;
+  readonly kept?: CompactionPoint | undefined;
   readonly mark?: "continued" | "closed" | undefined;
 }
 
@@ -104,14 +104,14 @@ function writeItem(target: Buffer, offset: number, kind: number, bytes: Uint8Arr
   return at + bytes.length;
 }
 
-function encodeKept({ snapshot, firstSequence }: Kept): Buffer {
+function encodeKept({ snapshot, firstSequence }: CompactionPoint): Buffer {
   const numbers = [snapshot.index, snapshot.term, firstSequence];
   const bytes = Buffer.allocUnsafe(numbers.reduce((sum, number) => sum + varintBytes(number), 0));
   numbers.reduce((at, number) => writeVarint(bytes, at, number), 0);
   return bytes;
 }
 
-function decodeKept(reader: ByteReader): Kept {
+function decodeKept(reader: ByteReader): CompactionPoint {
   return { snapshot: { index: reader.varint(), term: reader.varint() }, firstSequence: reader.varint() };
 }
 

@@ -78,7 +78,7 @@ export function isContinuation(header: Pick<RecordHeader, "number">): boolean {
 }
 
 /** Whether the record is intact, as far as that can be checked without its key. */
-export function isWhole(segment: Buffer, offset: number, header: RecordHeader): boolean {
+export function isIntactRecord(segment: Buffer, offset: number, header: RecordHeader): boolean {
   const end = offset + header.bytes;
   return end <= segment.length && crc32(segment.subarray(offset + RECORD_HEADER_BYTES, end)) === header.sealedCrc;
 }

@@ -4,8 +4,7 @@ import type { Disk } from "../disk/disk.js";
 import { LogDamagedError } from "../storage/log-storage.js";
 import { isContinuation, type RecordHeader } from "./record.js";
 import { INITIAL_HARD_STATE, Replay } from "./replay.js";
-import type { PreviousSegment, SegmentState } from "./segment-header.js";
-import { parseSegmentName } from "./segment-name.js";
+import { type PreviousSegment, parseSegmentName, type SegmentState } from "./segment-header.js";
 import { type OpenedSegment, openSegment } from "./segment-reader.js";
 
 /** The properties of a segment without its records. */
@@ -126,7 +125,7 @@ function readComplete(reading: SegmentReplay, next: OpenedSegment): void {
   const { segment } = reading;
   const { previous } = next.state;
   while (segment.number < previous.records) {
-    const found = segment.look();
+    const found = segment.scan();
     if (found.kind === "damage") throw segment.damaged(found.reason);
     if (found.kind !== "record" || isContinuation(found.header)) {
       throw segment.damaged(`the segment ends after ${segment.number} of ${previous.records} records`);
@@ -146,7 +145,7 @@ function readComplete(reading: SegmentReplay, next: OpenedSegment): void {
 function readLast(reading: SegmentReplay): number {
   const { segment } = reading;
   for (;;) {
-    const found = segment.look();
+    const found = segment.scan();
     if (found.kind === "damage") throw segment.damaged(found.reason);
     if (found.kind === "end") return 0;
     if (found.kind === "torn") return found.bytes;

@@ -1,6 +1,6 @@
 /** Replays the records of a log to get its state. */
 import type { Entry, HardState } from "../../api/generated/raftpb/raft.js";
-import { type Kept, laterKept, type RecordContent } from "./record-content.js";
+import { type CompactionPoint, laterCompactionPoint, type RecordContent } from "./record-content.js";
 import type { SegmentState } from "./segment-header.js";
 
 export const INITIAL_HARD_STATE: HardState = { term: 0, vote: "0", commit: 0 };
@@ -8,7 +8,7 @@ export const INITIAL_HARD_STATE: HardState = { term: 0, vote: "0", commit: 0 };
 export class Replay {
   hardState: HardState;
   identity: Uint8Array | undefined;
-  kept: Kept;
+  kept: CompactionPoint;
   lastIndex: number;
   /** The entries, consecutive and up to {@link lastIndex}. */
   entries: Entry[] = [];
@@ -37,7 +37,7 @@ export class Replay {
     }
     if (hardState) this.hardState = hardState;
     if (identity) this.identity = identity;
-    if (kept) this.kept = laterKept(this.kept, kept);
+    if (kept) this.kept = laterCompactionPoint(this.kept, kept);
     return undefined;
   }
 

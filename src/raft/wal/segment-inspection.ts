@@ -3,9 +3,16 @@ import { createHash } from "node:crypto";
 import type { KeyRing } from "../../security/at-rest/key-ring.js";
 import { isContinuation, openRecord, parseRecordHeader, type RecordHeader, tagOf } from "./record.js";
 import { decodeContent, type RecordContent } from "./record-content.js";
-import { openHeader, type PreviousSegment, parseHeader, type SegmentState, segmentKey } from "./segment-header.js";
-import { parseSegmentName, segmentName } from "./segment-name.js";
-import { lookAt, nextRecord } from "./segment-scan.js";
+import {
+  openHeader,
+  type PreviousSegment,
+  parseHeader,
+  parseSegmentName,
+  type SegmentState,
+  segmentKey,
+  segmentName,
+} from "./segment-header.js";
+import { nextRecord, scanAt } from "./segment-scan.js";
 
 export type SegmentItem =
   | {
@@ -36,7 +43,7 @@ export type SegmentItem =
   | { readonly kind: "locked"; readonly file: string; readonly keyId: string };
 
 /** The position of an inspected segment in the sequence of segments. */
-export interface SegmentPlace {
+export interface SegmentBounds {
   readonly sequence: number;
   /** The previous segment according to this one's header; undefined when that cannot be read. */
   readonly previous: PreviousSegment | undefined;
@@ -48,7 +55,7 @@ export function* inspectSegment(
   file: string,
   bytes: Buffer,
   keyRing: Pick<KeyRing, "get">,
-): Generator<SegmentItem, SegmentPlace | undefined, undefined> {
+): Generator<SegmentItem, SegmentBounds | undefined, undefined> {
   const damage = (offset: number, reason: string) => ({ kind: "damage", file, offset, reason }) as const;
   const header = parseHeader(bytes);
   if (typeof header === "string") {
@@ -73,7 +80,7 @@ export function* inspectSegment(
   let isWhole = true;
   let end: PreviousSegment | undefined;
   for (;;) {
-    const found = lookAt(bytes, offset, number);
+    const found = scanAt(bytes, offset, number);
     if (found.kind === "record") {
       const opened = key && contentOf(bytes, offset, found.header, key);
       if (typeof opened === "string") {

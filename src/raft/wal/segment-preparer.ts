@@ -1,5 +1,5 @@
 import type { Disk, DiskFile } from "../disk/disk.js";
-import { UNFINISHED } from "./segment-name.js";
+import { UNFINISHED } from "./segment-header.js";
 
 export interface PreparedFile {
   readonly name: string;

@@ -5,9 +5,16 @@ import { type Disk, DiskError } from "../disk/disk.js";
 import { LogDamagedError, LogLockedError } from "../storage/log-storage.js";
 import { openRecord, type RecordHeader, tagOf } from "./record.js";
 import { decodeContent, type RecordContent } from "./record-content.js";
-import { openHeader, parseHeader, type SealedHeader, type SegmentState, segmentKey } from "./segment-header.js";
-import { parseSegmentName, segmentName } from "./segment-name.js";
-import { type Found, lookAt } from "./segment-scan.js";
+import {
+  openHeader,
+  parseHeader,
+  parseSegmentName,
+  type SealedHeader,
+  type SegmentState,
+  segmentKey,
+  segmentName,
+} from "./segment-header.js";
+import { type SegmentScanResult, scanAt } from "./segment-scan.js";
 
 /** A segment's file in memory, whose header is decrypted. */
 export class OpenedSegment {
@@ -37,11 +44,11 @@ export class OpenedSegment {
   }
 
   /** Scans the current offset without advancing. */
-  look(): Found {
-    return lookAt(this.bytes, this.offset, this.number);
+  scan(): SegmentScanResult {
+    return scanAt(this.bytes, this.offset, this.number);
   }
 
-  /** Reads the record that {@link look} has found. @throws LogDamagedError */
+  /** Reads the record that {@link scan} has found. @throws LogDamagedError */
   take(header: RecordHeader): RecordContent {
     const plain = openRecord(this.bytes, this.offset, header, this.key);
     if (!plain) throw this.damaged(`a record cannot be opened with key ${this.header.keyId}`);
@@ -62,6 +69,11 @@ export class OpenedSegment {
 
   damaged(reason: string): LogDamagedError {
     return new LogDamagedError(this.name, this.offset, reason);
+  }
+
+  /** @deprecated Use {@link scan}. */
+  look(): SegmentScanResult {
+    return this.scan();
   }
 }
 

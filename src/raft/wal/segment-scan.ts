@@ -20,7 +20,7 @@
 import {
   ALIGNMENT,
   isContinuation,
-  isWhole,
+  isIntactRecord,
   parseRecordHeader,
   RECORD_HEADER_BYTES,
   type RecordHeader,
@@ -28,7 +28,7 @@ import {
 import { SECTOR_BYTES } from "./segment-header.js";
 
 /** What a scan has found at an offset of a segment. */
-export type Found =
+export type SegmentScanResult =
   | { readonly kind: "record"; readonly header: RecordHeader }
   /** The end of the records: there are only zeros from here on. */
   | { readonly kind: "end" }
@@ -37,7 +37,7 @@ export type Found =
   | { readonly kind: "damage"; readonly reason: string };
 
 /** Determines what is at an offset. @param segment the whole file @param number the number of the record that is expected at the offset */
-export function lookAt(segment: Buffer, offset: number, number: number): Found {
+export function scanAt(segment: Buffer, offset: number, number: number): SegmentScanResult {
   const header = parseRecordHeader(segment, offset);
   if (header) return scanRecord(segment, offset, number, header);
   const headerEnd = Math.min(offset + RECORD_HEADER_BYTES, segment.length);
@@ -51,11 +51,11 @@ export function lookAt(segment: Buffer, offset: number, number: number): Found {
   return { kind: "torn", bytes: end - offset };
 }
 
-function scanRecord(segment: Buffer, offset: number, number: number, header: RecordHeader): Found {
+function scanRecord(segment: Buffer, offset: number, number: number, header: RecordHeader): SegmentScanResult {
   if (header.number !== number && !isContinuation(header)) {
     return { kind: "damage", reason: `record ${header.number} stands where record ${number} belongs` };
   }
-  if (isWhole(segment, offset, header)) return { kind: "record", header };
+  if (isIntactRecord(segment, offset, header)) return { kind: "record", header };
   const end = offset + header.bytes;
   if (end > segment.length) return { kind: "damage", reason: "the file ends within a record" };
   if (!hasBlankSector(segment, offset, end)) return { kind: "damage", reason: "a record fails its checksum" };
@@ -70,7 +70,7 @@ export function nextRecord(segment: Buffer, from: number): number | undefined {
   const last = lastNonZero(segment, from);
   for (let offset = Math.ceil(from / ALIGNMENT) * ALIGNMENT; offset <= last; offset += ALIGNMENT) {
     const header = parseRecordHeader(segment, offset);
-    if (header && isWhole(segment, offset, header)) return offset;
+    if (header && isIntactRecord(segment, offset, header)) return offset;
   }
   return undefined;
 }

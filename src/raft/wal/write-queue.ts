@@ -1,6 +1,6 @@
 /** The queue of records to write, which decides how many are combined into one write. */
 import type { Entry, HardState } from "../../api/generated/raftpb/raft.js";
-import { laterKept, type RecordContent } from "./record-content.js";
+import { laterCompactionPoint, type RecordContent } from "./record-content.js";
 
 /** The most bytes that may wait. It is far more than a member accepts, so exceeding it means that the disk has stalled. */
 const MAX_WAITING_BYTES = 1 << 30;
@@ -142,7 +142,7 @@ function join(a: RecordContent, b: RecordContent): RecordContent {
     entries: b.entries.length === 0 ? a.entries : a.entries.length === 0 ? b.entries : a.entries.concat(b.entries),
     hardState: b.hardState ?? a.hardState,
     identity: b.identity ?? a.identity,
-    kept: a.kept && b.kept ? laterKept(a.kept, b.kept) : (b.kept ?? a.kept),
+    kept: a.kept && b.kept ? laterCompactionPoint(a.kept, b.kept) : (b.kept ?? a.kept),
     mark: b.mark,
   };
 }

@@ -10,8 +10,8 @@
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { DATA_KEY_BYTES, type DataKey, dataKey } from "./key-ring.js";
-import { LogLockedError } from "./locked-error.js";
 import { counterNonce, deriveKey, SALT_BYTES, seal, unseal } from "./sealing.js";
+import { LogLockedError } from "./unlock-key.js";
 
 const VERSION = 1;
 /** The length of the key check value. With 128 bits, the chance that a wrong KEK passes is negligible. */

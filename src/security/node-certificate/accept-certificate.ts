@@ -1,6 +1,6 @@
 import { CertificateError } from "../pki/certificate-error.js";
 import { checkChain, type ExpectedSubject } from "../pki/chain.js";
-import { keyFits, readPrivateKey } from "../pki/private-key.js";
+import { matchesPublicKey, readPrivateKey } from "../pki/private-key.js";
 import type { NodeCertificate } from "./node-certificate.js";
 
 /** A manager's answer to a certificate request. */
@@ -24,7 +24,7 @@ export interface AcceptOptions {
 export function acceptCertificate({ keyPem, answer, expected, nowMs }: AcceptOptions): NodeCertificate {
   const { certificate: certificatePem, rootCa: rootPem } = answer;
   const [leaf] = checkChain({ certificatePem, rootPem, nowMs, expected });
-  if (!keyFits(readPrivateKey(keyPem), leaf!.publicKeyDer)) {
+  if (!matchesPublicKey(readPrivateKey(keyPem), leaf!.publicKeyDer)) {
     throw new CertificateError("key-mismatch", "the certificate is not for the key that was asked for");
   }
   return { certificatePem, keyPem, rootPem };

@@ -1,9 +1,9 @@
 /** Keeps a node's certificate valid. */
 import { DeadlineTimer, type TimerClock } from "../../api/timers/deadline-timer.js";
-import { certificateFacts } from "../pki/certificate-facts.js";
 import { checkChain } from "../pki/chain.js";
 import { makeCsr } from "../pki/csr.js";
-import { roleOfOrganizationalUnit } from "../pki/organizational-unit.js";
+import { roleOfOrganizationalUnit } from "../pki/distinguished-name.js";
+import { parseCertificatePem } from "../pki/parse-certificate.js";
 import { acceptCertificate, type CertificateAnswer } from "./accept-certificate.js";
 import type { CertificateStore } from "./certificate-store.js";
 import type { NodeCertificate } from "./node-certificate.js";
@@ -126,7 +126,7 @@ export class CertificateRenewer {
 
   #plan(): void {
     const { clock, random } = this.#options;
-    const { notBeforeMs, notAfterMs } = certificateFacts(this.#current.certificatePem);
+    const { notBeforeMs, notAfterMs } = parseCertificatePem(this.#current.certificatePem);
     const nowMs = clock.now();
     this.#dueMs = nowMs + nextRenewal({ notBeforeMs, notAfterMs, nowMs, random: random() });
   }
@@ -176,7 +176,7 @@ export class CertificateRenewer {
   }
 
   async #renewed(signal: AbortSignal): Promise<NodeCertificate> {
-    const { organization, organizationalUnit, commonName } = certificateFacts(this.#current.certificatePem).subject;
+    const { organization, organizationalUnit, commonName } = parseCertificatePem(this.#current.certificatePem).subject;
     const expected = {
       clusterId: organization,
       nodeId: commonName,

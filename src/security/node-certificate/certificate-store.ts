@@ -10,13 +10,12 @@
  */
 import { join } from "node:path";
 import { CertificateError } from "../pki/certificate-error.js";
-import { certificateFacts } from "../pki/certificate-facts.js";
 import { checkChain, readRoots } from "../pki/chain.js";
-import { keyFits, readPrivateKey } from "../pki/private-key.js";
-import { CertificateFilesError, type CertificateFilesFault } from "./certificate-files-error.js";
+import { parseCertificatePem } from "../pki/parse-certificate.js";
+import { matchesPublicKey, readPrivateKey } from "../pki/private-key.js";
 import { type CertificateFolder, certificateFolderAt } from "./certificate-folder.js";
-import { decodeNextSet, encodeNextSet, type StoredCertificate } from "./next-set.js";
-import type { NodeCertificate } from "./node-certificate.js";
+import { CertificateFilesError, type CertificateFilesFault, type NodeCertificate } from "./node-certificate.js";
+import { decodePendingFiles, encodePendingFiles, type StoredCertificate } from "./pending-files.js";
 import { isSealedKey, sealKey, unsealKey } from "./sealed-key.js";
 
 export const ROOT_FILE = "swarm-root-ca.crt";
@@ -44,7 +43,7 @@ export class CertificateStore {
    * Reads the public parts of the certificate, for callers that do not own it. This needs no unlock key and changes nothing on the disk.
    * @returns undefined when there is no certificate
    */
-  async look(): Promise<(Omit<NodeCertificate, "keyPem"> & { readonly isSealed: boolean }) | undefined> {
+  async inspect(): Promise<(Omit<NodeCertificate, "keyPem"> & { readonly isSealed: boolean }) | undefined> {
     const stored = await this.#read();
     if (!stored) return undefined;
     const { certificatePem, rootPem, keyPem } = stored;
@@ -81,7 +80,7 @@ export class CertificateStore {
       await this.#finish();
       beforeWriting();
       const keyPem = this.#kek ? sealKey(certificate.keyPem, this.#kek) : certificate.keyPem;
-      await this.#folder.replace(NEXT_FILE, encodeNextSet({ ...certificate, keyPem }));
+      await this.#folder.replace(NEXT_FILE, encodePendingFiles({ ...certificate, keyPem }));
       await this.#finish();
     });
   }
@@ -117,7 +116,7 @@ export class CertificateStore {
   remove(): Promise<void> {
     return this.#enqueue(async () => {
       if ((await this.#next()) === undefined && (await this.#read()) === undefined) return;
-      await this.#folder.replace(NEXT_FILE, encodeNextSet("none"));
+      await this.#folder.replace(NEXT_FILE, encodePendingFiles("none"));
       await this.#finish();
     });
   }
@@ -152,13 +151,13 @@ export class CertificateStore {
 
   async #next(): Promise<StoredCertificate | "none" | undefined> {
     const text = await this.#folder.read(NEXT_FILE);
-    return text === undefined ? undefined : decodeNextSet(text, this.#pathOf(NEXT_FILE));
+    return text === undefined ? undefined : decodePendingFiles(text, this.#pathOf(NEXT_FILE));
   }
 
   #check(certificate: NodeCertificate): void {
     const { publicKeyDer } = this.#checkPublic(certificate);
     const key = this.#reading(KEY_FILE, () => readPrivateKey(certificate.keyPem));
-    if (!keyFits(key, publicKeyDer)) {
+    if (!matchesPublicKey(key, publicKeyDer)) {
       throw new CertificateFilesError(
         "key-mismatch",
         `${this.#pathOf(KEY_FILE)} is not the key of the certificate in ${this.#pathOf(CERTIFICATE_FILE)}`,
@@ -167,7 +166,7 @@ export class CertificateStore {
   }
 
   #checkPublic({ certificatePem, rootPem }: Omit<NodeCertificate, "keyPem">): { readonly publicKeyDer: Buffer } {
-    const facts = this.#reading(CERTIFICATE_FILE, () => certificateFacts(certificatePem));
+    const facts = this.#reading(CERTIFICATE_FILE, () => parseCertificatePem(certificatePem));
     this.#reading(ROOT_FILE, () => readRoots(rootPem));
     this.#reading(CERTIFICATE_FILE, () => checkChain({ certificatePem, rootPem }), "untrusted");
     return facts;
@@ -195,5 +194,10 @@ export class CertificateStore {
     const done = this.#changes.then(change, change);
     this.#changes = done.catch(() => undefined);
     return done;
+  }
+
+  /** @deprecated Use {@link inspect}. */
+  look(): Promise<(Omit<NodeCertificate, "keyPem"> & { readonly isSealed: boolean }) | undefined> {
+    return this.inspect();
   }
 }

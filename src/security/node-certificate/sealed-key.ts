@@ -1,8 +1,7 @@
 /** Seals a private key so that it opens with the cluster's unlock key alone: encrypted PKCS #8 (RFC 5958, PBES2 of RFC 8018). */
 import { createPrivateKey } from "node:crypto";
-import { LogLockedError } from "../at-rest/locked-error.js";
 import { deriveKey } from "../at-rest/sealing.js";
-import { KEK_BYTES } from "../at-rest/unlock-key.js";
+import { KEK_BYTES, LogLockedError } from "../at-rest/unlock-key.js";
 import { readPrivateKey } from "../pki/private-key.js";
 
 const LABEL = "-----BEGIN ENCRYPTED PRIVATE KEY-----";

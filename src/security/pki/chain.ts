@@ -2,9 +2,9 @@
 import type { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { utcText } from "../../api/time.js";
 import { CertificateError } from "./certificate-error.js";
-import { type CertificateFacts, readCertificates } from "./certificate-facts.js";
-import { OID } from "./object-identifiers.js";
-import { ORGANIZATIONAL_UNIT } from "./organizational-unit.js";
+import { OID } from "./der.js";
+import { ORGANIZATIONAL_UNIT } from "./distinguished-name.js";
+import { type ParsedCertificate, readCertificates } from "./parse-certificate.js";
 import { maySignCertificates } from "./read-extensions.js";
 import { AlgorithmError, isSignedBy, readPublicKey } from "./signature-algorithm.js";
 
@@ -43,8 +43,8 @@ const MAX_SIGNATURES = 64;
  * @returns the chain from it to a root, both included; the second certificate has signed the first
  * @throws CertificateError
  */
-export function checkChain({ certificatePem, rootPem, nowMs, expected }: ChainOptions): CertificateFacts[] {
-  const [leaf, ...intermediates] = readCertificates(certificatePem) as [CertificateFacts, ...CertificateFacts[]];
+export function checkChain({ certificatePem, rootPem, nowMs, expected }: ChainOptions): ParsedCertificate[] {
+  const [leaf, ...intermediates] = readCertificates(certificatePem) as [ParsedCertificate, ...ParsedCertificate[]];
   checkTime(leaf, nowMs);
   const path = new PathBuilder(intermediates, readRoots(rootPem), nowMs).from(leaf);
   checkPurpose(leaf);
@@ -53,7 +53,7 @@ export function checkChain({ certificatePem, rootPem, nowMs, expected }: ChainOp
 }
 
 /** Reads a bundle of at least one root, each of which has to be a CA. @throws CertificateError */
-export function readRoots(rootPem: string): CertificateFacts[] {
+export function readRoots(rootPem: string): ParsedCertificate[] {
   const roots = readCertificates(rootPem);
   for (const root of roots) {
     if (!maySignCertificates(root)) {
@@ -64,7 +64,7 @@ export function readRoots(rootPem: string): CertificateFacts[] {
 }
 
 /** Whether `issuer`'s key signed `certificate`. @throws CertificateError for an algorithm that a cluster does not accept */
-export function hasSigned(issuer: CertificateFacts, certificate: CertificateFacts): boolean {
+export function hasSigned(issuer: ParsedCertificate, certificate: ParsedCertificate): boolean {
   if (!certificate.algorithm) {
     throw new CertificateError("unsupported-algorithm", `${nameOf(certificate)}: unsupported signature algorithm`);
   }
@@ -78,25 +78,25 @@ export function hasSigned(issuer: CertificateFacts, certificate: CertificateFact
 }
 
 /** Describes a certificate in messages. */
-export function nameOf({ subject, serialNumber }: CertificateFacts): string {
+export function nameOf({ subject, serialNumber }: ParsedCertificate): string {
   return `"${(subject.commonName ?? "").slice(0, 64)}", serial number ${serialNumber.slice(0, 40)}`;
 }
 
 class PathBuilder {
-  readonly #intermediates: readonly CertificateFacts[];
-  readonly #roots: readonly CertificateFacts[];
+  readonly #intermediates: readonly ParsedCertificate[];
+  readonly #roots: readonly ParsedCertificate[];
   readonly #nowMs: number | undefined;
   #signatures = 0;
   /** Why the last certificate that could have signed was rejected. */
   #reason = "none of them has signed it";
 
-  constructor(intermediates: readonly CertificateFacts[], roots: readonly CertificateFacts[], nowMs?: number) {
+  constructor(intermediates: readonly ParsedCertificate[], roots: readonly ParsedCertificate[], nowMs?: number) {
     this.#intermediates = intermediates;
     this.#roots = roots;
     this.#nowMs = nowMs;
   }
 
-  from(leaf: CertificateFacts): CertificateFacts[] {
+  from(leaf: ParsedCertificate): ParsedCertificate[] {
     // The shortest chain comes first: a root before an intermediate with the same key.
     let paths = [[leaf]];
     for (let length = 1; length < MAX_PATH; length++) {
@@ -117,7 +117,7 @@ class PathBuilder {
     );
   }
 
-  #canExtend(issuer: CertificateFacts, path: readonly CertificateFacts[]): boolean {
+  #canExtend(issuer: ParsedCertificate, path: readonly ParsedCertificate[]): boolean {
     const last = path.at(-1)!;
     if (!issuer.subjectDer.equals(last.issuerDer) || !maySignCertificates(issuer)) return false;
     if (issuer.subjectKeyId && last.authorityKeyId && !issuer.subjectKeyId.equals(last.authorityKeyId)) return false;
@@ -135,7 +135,7 @@ class PathBuilder {
 }
 
 /** Returns why a certificate cannot be an intermediate or a root; undefined when it can. */
-function faultOf(certificate: CertificateFacts, nowMs: number | undefined): string | undefined {
+function faultOf(certificate: ParsedCertificate, nowMs: number | undefined): string | undefined {
   const { notBeforeMs, notAfterMs, unknownCritical } = certificate;
   if (unknownCritical.length > 0) return `has a critical extension that is not known (${unknownCritical[0]})`;
   if (nowMs !== undefined && nowMs > notAfterMs) return `expired at ${utcText(notAfterMs)}`;
@@ -143,7 +143,7 @@ function faultOf(certificate: CertificateFacts, nowMs: number | undefined): stri
   return undefined;
 }
 
-function checkTime(leaf: CertificateFacts, nowMs: number | undefined): void {
+function checkTime(leaf: ParsedCertificate, nowMs: number | undefined): void {
   const { notBeforeMs, notAfterMs, unknownCritical } = leaf;
   if (unknownCritical.length > 0) throw new CertificateError("malformed", `${nameOf(leaf)} ${faultOf(leaf, nowMs)}`);
   if (nowMs === undefined) return;
@@ -158,7 +158,7 @@ function checkTime(leaf: CertificateFacts, nowMs: number | undefined): void {
   }
 }
 
-function checkPurpose(leaf: CertificateFacts): void {
+function checkPurpose(leaf: ParsedCertificate): void {
   const { purposes } = leaf;
   if (!purposes || purposes.includes(OID.anyExtendedKeyUsage)) return;
   if (!purposes.includes(OID.serverAuth) || !purposes.includes(OID.clientAuth)) {
@@ -169,7 +169,7 @@ function checkPurpose(leaf: CertificateFacts): void {
   }
 }
 
-function checkSubject(leaf: CertificateFacts, { clusterId, role, nodeId }: ExpectedSubject): void {
+function checkSubject(leaf: ParsedCertificate, { clusterId, role, nodeId }: ExpectedSubject): void {
   const { organization, organizationalUnit, commonName } = leaf.subject;
   if (clusterId !== undefined && organization !== clusterId) {
     throw new CertificateError(

@@ -1,12 +1,12 @@
 /** Makes and reads requests for a certificate: PKCS #10 (RFC 2986). */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
-import { certificateFacts } from "./certificate-facts.js";
-import type { CertifiedKey } from "./certified-key.js";
 import { bitString, element, integer, sequence, TAG } from "./der.js";
 import { DerError, DerReader } from "./der-reader.js";
 import { encodeName, type NameParts, readName } from "./distinguished-name.js";
 import { newPrivateKey } from "./new-key.js";
+import { parseCertificatePem } from "./parse-certificate.js";
 import { decodePem, encodePem, PemError } from "./pem.js";
+import type { CertifiedKey } from "./private-key.js";
 import {
   AlgorithmError,
   algorithmOf,
@@ -42,7 +42,7 @@ export function makeCsr(subject: NameParts = {}): { readonly csrPem: string; rea
 
 /** Makes a request for another certificate of a root's own key and name. @returns the request as PEM */
 export function requestForRoot({ certificatePem, keyPem }: CertifiedKey): string {
-  return requestFor(certificateFacts(certificatePem).subjectDer, createPrivateKey(keyPem));
+  return requestFor(parseCertificatePem(certificatePem).subjectDer, createPrivateKey(keyPem));
 }
 
 function requestFor(subjectDer: Buffer, key: KeyObject): string {

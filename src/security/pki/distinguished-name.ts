@@ -1,7 +1,8 @@
 /** Encodes and reads the names of a certificate's subject and issuer (RFC 5280 section 4.1.2.4), and maps organizational units to roles. */
-import { oid, printableString, sequence, set, TAG, utf8String } from "./der.js";
+
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { OID, oid, printableString, sequence, set, TAG, utf8String } from "./der.js";
 import type { DerReader, DerValue } from "./der-reader.js";
-import { OID } from "./object-identifiers.js";
 
 /** The attributes of a name that a cluster uses; undefined where the name has none, or more than one, of a kind. */
 export interface NameParts {
@@ -65,4 +66,22 @@ function textOf({ tag, contents }: DerValue): string | undefined {
   if (tag !== TAG.utf8String) return undefined;
   const text = contents.toString("utf8");
   return Buffer.from(text, "utf8").equals(contents) ? text : undefined;
+}
+
+/** The organizational unit of a node's certificate, which says its role. It is a name of the node's server as well. */
+export const ORGANIZATIONAL_UNIT = {
+  [NodeRole.WORKER]: "swarm-worker",
+  [NodeRole.MANAGER]: "swarm-manager",
+} as const;
+
+/** The organizational units of people's certificates. They are not nodes; a manager lets them either read or also change the cluster. */
+export const CLIENT_UNIT = { full: "swarm-client", readOnly: "swarm-reader" } as const;
+
+/** The common name of a root, and a name of every manager's server. */
+export const CA_NAME = "swarm-ca";
+
+export function roleOfOrganizationalUnit(unit: string | undefined): NodeRole | undefined {
+  if (unit === ORGANIZATIONAL_UNIT[NodeRole.WORKER]) return NodeRole.WORKER;
+  if (unit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER]) return NodeRole.MANAGER;
+  return undefined;
 }

@@ -1,8 +1,7 @@
 /** Encodes the extensions of a cluster's certificates (RFC 5280 section 4.2). */
 import { createHash } from "node:crypto";
-import { bitString, implicit, octetString, oid, sequence, TAG, trueValue } from "./der.js";
+import { bitString, implicit, OID, octetString, oid, sequence, TAG, trueValue } from "./der.js";
 import { DerReader } from "./der-reader.js";
-import { OID } from "./object-identifiers.js";
 
 /** The tag numbers in GeneralName and AuthorityKeyIdentifier (RFC 5280 sections 4.2.1.6 and 4.2.1.1). */
 const DNS_NAME = 2;

@@ -1,10 +1,8 @@
 /** Signs the certificates of nodes and of clients. */
 import { createPrivateKey, type KeyObject } from "node:crypto";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { certificateFacts } from "./certificate-facts.js";
-import type { CertificateAuthority } from "./certified-key.js";
 import { type CertificateRequest, readCsr } from "./csr.js";
-import { encodeName, type NameParts } from "./distinguished-name.js";
+import { CA_NAME, CLIENT_UNIT, encodeName, type NameParts, ORGANIZATIONAL_UNIT } from "./distinguished-name.js";
 import {
   authorityKeyIdentifier,
   basicConstraints,
@@ -16,7 +14,8 @@ import {
   subjectAltNames,
   subjectKeyIdentifier,
 } from "./extensions.js";
-import { CA_NAME, CLIENT_UNIT, ORGANIZATIONAL_UNIT } from "./organizational-unit.js";
+import { parseCertificatePem } from "./parse-certificate.js";
+import type { CertificateAuthority } from "./private-key.js";
 import { signCertificate } from "./sign-certificate.js";
 
 export interface IssueOptions {
@@ -119,7 +118,7 @@ const signers = new WeakMap<CertificateAuthority, Signer>();
 function signerOf(ca: CertificateAuthority): Signer {
   const known = signers.get(ca);
   if (known) return known;
-  const { subjectDer, subjectKeyId, notAfterMs } = certificateFacts(ca.certificatePem);
+  const { subjectDer, subjectKeyId, notAfterMs } = parseCertificatePem(ca.certificatePem);
   const signer = { key: createPrivateKey(ca.keyPem), subject: subjectDer, keyId: subjectKeyId, notAfterMs };
   signers.set(ca, signer);
   return signer;

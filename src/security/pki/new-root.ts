@@ -3,10 +3,10 @@
  * `manager/controlapi/ca_rotation.go`.
  */
 import { CertificateError } from "./certificate-error.js";
-import { certificateFacts, readCertificates } from "./certificate-facts.js";
 import { hasSigned } from "./chain.js";
+import { parseCertificatePem, readCertificates } from "./parse-certificate.js";
 import { encodePem } from "./pem.js";
-import { keyFits, readPrivateKey } from "./private-key.js";
+import { matchesPublicKey, readPrivateKey } from "./private-key.js";
 import { maySignCertificates } from "./read-extensions.js";
 import { AlgorithmError, readPublicKey } from "./signature-algorithm.js";
 
@@ -64,12 +64,12 @@ export function checkNewRoot(certificatePem: string, keyPem: string | undefined,
 
 /** Whether two certificates have the same key. A root with the key of the present one replaces nothing. @throws CertificateError */
 export function haveSameKey(onePem: string, otherPem: string): boolean {
-  return certificateFacts(onePem).publicKeyDer.equals(certificateFacts(otherPem).publicKeyDer);
+  return parseCertificatePem(onePem).publicKeyDer.equals(parseCertificatePem(otherPem).publicKeyDer);
 }
 
 function checkedKey(keyPem: string, publicKeyDer: Buffer): string {
   const key = readPrivateKey(keyPem);
-  if (!keyFits(key, publicKeyDer)) {
+  if (!matchesPublicKey(key, publicKeyDer)) {
     throw new CertificateError("key-mismatch", "certificate key mismatch: the key is not that of the CA certificate");
   }
   return key.export({ type: "pkcs8", format: "pem" }).toString();

@@ -3,6 +3,22 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { CertificateError } from "./certificate-error.js";
 import { AlgorithmError, algorithmOf } from "./signature-algorithm.js";
 
+/** A private key with its certificate, which says whose key it is. */
+export interface CertifiedKey {
+  readonly certificatePem: string;
+  /** The private key in PKCS #8. */
+  readonly keyPem: string;
+}
+
+/** A private key that signs certificates, with its own certificate. */
+export interface CertificateAuthority extends CertifiedKey {
+  /**
+   * The certificates that follow each one that this key signs. During a root rotation this is the new root's key, signed by the old root,
+   * so that a peer that trusts either of them finds a chain.
+   */
+  readonly intermediatesPem?: string | undefined;
+}
+
 const ENCRYPTED = /ENCRYPTED/;
 
 /**
@@ -30,6 +46,6 @@ export function readPrivateKey(keyPem: string): KeyObject {
 }
 
 /** Whether a certificate is that of a key. @param publicKeyDer the DER of the certificate's SubjectPublicKeyInfo */
-export function keyFits(key: KeyObject, publicKeyDer: Buffer): boolean {
+export function matchesPublicKey(key: KeyObject, publicKeyDer: Buffer): boolean {
   return createPublicKey(key).equals(createPublicKey({ key: publicKeyDer, format: "der", type: "spki" }));
 }

@@ -1,8 +1,7 @@
 /** Reads what a certificate permits, and how it identifies keys (RFC 5280 section 4.2). */
-import { TAG } from "./der.js";
+import { OID, TAG } from "./der.js";
 import { DerError, type DerReader, DerReader as Reader } from "./der-reader.js";
 import { KEY_USAGE } from "./extensions.js";
-import { OID } from "./object-identifiers.js";
 
 export interface Extensions {
   readonly isCa: boolean;

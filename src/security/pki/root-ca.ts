@@ -1,9 +1,8 @@
 /** Makes the root of a cluster, and signs a new root with the old one for a root rotation. */
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { CertificateError } from "./certificate-error.js";
-import { certificateFacts, readCertificates } from "./certificate-facts.js";
-import type { CertifiedKey } from "./certified-key.js";
-import { encodeName, type NameParts } from "./distinguished-name.js";
+import { OID } from "./der.js";
+import { CA_NAME, encodeName, type NameParts } from "./distinguished-name.js";
 import {
   authorityKeyIdentifier,
   basicConstraints,
@@ -13,8 +12,8 @@ import {
   subjectKeyIdentifier,
 } from "./extensions.js";
 import { newPrivateKey } from "./new-key.js";
-import { OID } from "./object-identifiers.js";
-import { CA_NAME } from "./organizational-unit.js";
+import { parseCertificatePem, readCertificates } from "./parse-certificate.js";
+import type { CertifiedKey } from "./private-key.js";
 import { maySignCertificates } from "./read-extensions.js";
 import { BACKDATE_MS, signCertificate } from "./sign-certificate.js";
 
@@ -53,7 +52,7 @@ export function makeRootCa(nowMs: number, subject: NameParts = { commonName: CA_
 export function crossSign(newRootPem: string, oldCa: CertifiedKey): string {
   const [root, ...more] = readCertificates(newRootPem);
   if (!root || more.length > 0) throw new CertificateError("too-many", "one new root is cross-signed at a time");
-  const old = certificateFacts(oldCa.certificatePem);
+  const old = parseCertificatePem(oldCa.certificatePem);
   for (const [which, { isCa }] of [["new", root] as const, ["present", old] as const]) {
     if (!isCa) throw new CertificateError("no-ca", `the ${which} root is no CA certificate`);
   }

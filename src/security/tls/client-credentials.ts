@@ -10,7 +10,7 @@ export const MANAGER_NAME = "swarm-manager";
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 /** The TLS settings with which a client establishes a connection. */
-export interface ClientSide {
+export interface ClientTlsSettings {
   readonly context: SecureContext;
   readonly tickets: TicketCache;
   /** The cluster's id. A manager of another cluster is rejected even when its root is trusted. */
@@ -18,13 +18,13 @@ export interface ClientSide {
 }
 
 export class VerifyingCredentials extends ConnectingCredentials {
-  readonly #settings: () => ClientSide | undefined;
+  readonly #settings: () => ClientTlsSettings | undefined;
 
   /**
    * Creates credentials that look up their TLS settings anew for each connection.
    * @param settings called for each connection; returns undefined while there is nothing to verify managers with
    */
-  constructor(settings: () => ClientSide | undefined) {
+  constructor(settings: () => ClientTlsSettings | undefined) {
     super();
     this.#settings = settings;
   }
@@ -40,7 +40,11 @@ export class VerifyingCredentials extends ConnectingCredentials {
  * Performs the client's TLS handshake and verifies the manager.
  * @param target the server that the socket is connected to; a ticket is used only for the server that issued it
  */
-function secure(socket: Socket, { context, tickets, organization }: ClientSide, target: string): Promise<TLSSocket> {
+function secure(
+  socket: Socket,
+  { context, tickets, organization }: ClientTlsSettings,
+  target: string,
+): Promise<TLSSocket> {
   const session = tickets.take(target);
   const secured = connect({
     socket,

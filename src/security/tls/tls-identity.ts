@@ -10,7 +10,7 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { type CertificateSubject, subjectOf } from "../../api/peer-certificate.js";
 import type { NodeCertificate } from "../node-certificate/node-certificate.js";
-import { type ClientSide, VerifyingCredentials } from "./client-credentials.js";
+import { type ClientTlsSettings, VerifyingCredentials } from "./client-credentials.js";
 import { TicketCache } from "./ticket-cache.js";
 
 /** TLS 1.2 is what SwarmKit's nodes may still offer. */
@@ -20,7 +20,7 @@ interface Version {
   readonly certificate: NodeCertificate;
   readonly subject: CertificateSubject;
   readonly server: SecureContextOptions;
-  readonly client: ClientSide;
+  readonly client: ClientTlsSettings;
 }
 
 export class TlsIdentity {

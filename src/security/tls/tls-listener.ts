@@ -15,15 +15,15 @@ import type { Log } from "../../api/log/log.js";
 import { type CertificateSubject, subjectOf } from "../../api/peer-certificate.js";
 import { AdmissionQueue } from "../admission-queue.js";
 import {
-  type Admitted,
-  ConnectionGate,
+  type AdmittedConnection,
   type ConnectionLimits,
   DEFAULT_CONNECTION_LIMITS,
   type Limit,
-} from "./connection-gate.js";
+  TlsConnectionLimiter,
+} from "./tls-connection-limiter.js";
 import type { TlsIdentity } from "./tls-identity.js";
 
-export interface ListenerTimes {
+export interface ListenerTimeouts {
   /** The time limit of a handshake, from its first byte to its last, however slowly they arrive. */
   readonly handshakeMs: number;
   /** How long a connection without a certificate may last, whatever it does. */
@@ -36,7 +36,11 @@ export interface ListenerTimes {
  * A handshake has time to wait in the admission queue, and an anonymous client to join, while idle clients soon release their quota. The lifetime
  * of tickets trades cheap reconnects against how long a verified chain is relied on.
  */
-export const DEFAULT_LISTENER_TIMES: ListenerTimes = { handshakeMs: 10_000, anonymousMs: 60_000, ticketMs: 3_600_000 };
+export const DEFAULT_LISTENER_TIMES: ListenerTimeouts = {
+  handshakeMs: 10_000,
+  anonymousMs: 60_000,
+  ticketMs: 3_600_000,
+};
 
 /** The reason why a connection was rejected. */
 export type Refusal = Limit | "handshake" | "handshakeTimeout" | "certificate" | "protocol" | "noIdentity";
@@ -46,13 +50,13 @@ export interface TlsListenerOptions {
   /** Called with each connection that was admitted. @param certificate the subject of a verified peer */
   readonly enter: (socket: TLSSocket, certificate: CertificateSubject | undefined) => void;
   readonly limits?: Partial<ConnectionLimits>;
-  readonly times?: Partial<ListenerTimes>;
+  readonly times?: Partial<ListenerTimeouts>;
   /** Returns the current time in milliseconds since 1970. */
   readonly now?: () => number;
   readonly log: Log;
 }
 
-interface Connection extends Admitted {
+interface Connection extends AdmittedConnection {
   readonly raw: Socket;
   readonly stopTimer: () => void;
   certificate?: CertificateSubject;
@@ -68,8 +72,8 @@ const HANDSHAKES_PER_TURN = 2;
 
 export class TlsListener {
   readonly #options: TlsListenerOptions;
-  readonly #times: ListenerTimes;
-  readonly #limiter: ConnectionGate;
+  readonly #times: ListenerTimeouts;
+  readonly #limiter: TlsConnectionLimiter;
   readonly #listener: Server;
   readonly #tls: TlsServer;
   readonly #connections = new Map<string, Connection>();
@@ -85,7 +89,7 @@ export class TlsListener {
     this.#options = options;
     this.#now = options.now ?? Date.now;
     this.#times = { ...DEFAULT_LISTENER_TIMES, ...options.times };
-    this.#limiter = new ConnectionGate({ ...DEFAULT_CONNECTION_LIMITS, ...options.limits });
+    this.#limiter = new TlsConnectionLimiter({ ...DEFAULT_CONNECTION_LIMITS, ...options.limits });
     this.#listener = createServer({ noDelay: true, pauseOnConnect: false }, (raw) => this.#accept(raw));
     const { identity } = options;
     this.#tls = createTlsServer({

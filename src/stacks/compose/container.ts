@@ -5,16 +5,34 @@ import {
   ContainerSpec_Isolation as Isolation,
   type ContainerSpec_Ulimit as Ulimit,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type ConfigReference, Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type ConfigReference, type HealthConfig, Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { capabilityName } from "../../api/process-rules.js";
-import { compareBytes } from "./compare-bytes.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
 import { readRightsLabels } from "./extra-rights.js";
 import type { Field } from "./field.js";
-import { readHealth } from "./health.js";
-import { CREDENTIAL_SPEC, checkKeys } from "./keys.js";
+import { CREDENTIAL_SPEC, checkKeys, HEALTH } from "./keys.js";
 import { readMounts } from "./mounts.js";
-import type { StackContext } from "./stack-context.js";
+import { compareBytes, type StackNames } from "./names.js";
+import type { Networks } from "./networks.js";
+import type { Payloads } from "./payloads.js";
+import type { PublishedPorts } from "./ports.js";
+import type { ProjectReader } from "./project.js";
+import type { ComposeWarnings } from "./warnings.js";
+
+/** The definitions of a stack that its services refer to. */
+export interface StackContext {
+  readonly names: StackNames;
+  readonly notes: ComposeWarnings;
+  readonly reader: ProjectReader;
+  readonly networks: Networks;
+  readonly secrets: Payloads;
+  readonly configs: Payloads;
+  readonly publishedPorts: PublishedPorts;
+  /** The volumes that the files describe. */
+  readonly volumes: Field | undefined;
+  /** The home folder for `~`; undefined when there is none. */
+  readonly home: string | undefined;
+}
 
 const ISOLATIONS = {
   default: Isolation.ISOLATION_DEFAULT,
@@ -143,4 +161,31 @@ function readCredentialSpec(field: Field | undefined, service: string, { notes, 
   if (config) return { source: { $case: "config", value: configs.nameOfUsed(config.text(), config) } } as const;
   if (file) return { source: { $case: "file", value: file.text() } } as const;
   return { source: { $case: "registry", value: registry!.text() } } as const;
+}
+
+/** The largest number of health check retries, which is an int32 on the wire. */
+const MAX_RETRIES = 2 ** 31 - 1;
+
+/** Reads the health check of a service. */
+export function readHealth(
+  field: Field | undefined,
+  service: string,
+  notes: ComposeWarnings,
+): HealthConfig | undefined {
+  if (!field) return undefined;
+  checkKeys(field, HEALTH, notes, service, "healthcheck.");
+  const test = field.get("test");
+  const words = test === undefined ? [] : test.isList ? test.texts() : ["CMD-SHELL", test.text()];
+  const isDisabled = field.get("disable")?.flag() ?? false;
+  if (test?.isList && words.length > 0 && !["NONE", "CMD", "CMD-SHELL"].includes(words[0]!)) {
+    throw test.error("a list begins with CMD, CMD-SHELL or NONE: write [CMD, curl, …]");
+  }
+  return {
+    test: isDisabled ? ["NONE"] : words,
+    interval: field.get("interval")?.duration(),
+    timeout: field.get("timeout")?.duration(),
+    retries: field.get("retries")?.whole(0, MAX_RETRIES) ?? 0,
+    startPeriod: field.get("start_period")?.duration(),
+    startInterval: field.get("start_interval")?.duration(),
+  };
 }

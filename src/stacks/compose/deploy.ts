@@ -11,7 +11,7 @@ import {
 import { readPlatform } from "../../model/text/platform.js";
 import type { Field } from "./field.js";
 import { checkKeys, LIMITS, PLACEMENT, RESERVATIONS, RESOURCES, RESTART, UPDATE } from "./keys.js";
-import type { Notes } from "./notes.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 const MODES = {
   replicated: "replicated",
@@ -44,7 +44,11 @@ export function readMode(service: Field): { readonly mode: ServiceSpec["mode"]; 
 }
 
 /** Reads `update_config` or `rollback_config`. */
-export function readUpdate(field: Field | undefined, service: string, notes: Notes): UpdateConfig | undefined {
+export function readUpdate(
+  field: Field | undefined,
+  service: string,
+  notes: ComposeWarnings,
+): UpdateConfig | undefined {
   if (!field) return undefined;
   checkKeys(field, UPDATE, notes, service, "deploy.update_config.");
   return {
@@ -58,7 +62,7 @@ export function readUpdate(field: Field | undefined, service: string, notes: Not
 }
 
 /** Reads `deploy.restart_policy`, or else `restart`, which Compose has for one host. */
-export function readRestart(service: Field, name: string, notes: Notes): TaskSpec["restart"] {
+export function readRestart(service: Field, name: string, notes: ComposeWarnings): TaskSpec["restart"] {
   const policy = service.get("deploy")?.get("restart_policy");
   if (policy) {
     checkKeys(policy, RESTART, notes, name, "deploy.restart_policy.");
@@ -90,7 +94,7 @@ export function readRestart(service: Field, name: string, notes: Notes): TaskSpe
 }
 
 /** Reads `deploy.resources`, and the older keys of a service for the same. */
-export function readResources(service: Field, name: string, notes: Notes): TaskSpec["resources"] {
+export function readResources(service: Field, name: string, notes: ComposeWarnings): TaskSpec["resources"] {
   const resources = service.get("deploy")?.get("resources");
   const [limits, reservations] = [resources?.get("limits"), resources?.get("reservations")];
   if (resources) checkKeys(resources, RESOURCES, notes, name, "deploy.resources.");
@@ -133,7 +137,7 @@ function readGeneric(field: Field): GenericResource {
 }
 
 /** Reads `deploy.placement` and `platform`. */
-export function readPlacement(service: Field, name: string, notes: Notes): TaskSpec["placement"] {
+export function readPlacement(service: Field, name: string, notes: ComposeWarnings): TaskSpec["placement"] {
   const field = service.get("deploy")?.get("placement");
   if (field) checkKeys(field, PLACEMENT, notes, name, "deploy.placement.");
   const text = service.get("platform");

@@ -1,8 +1,8 @@
 /** Reads files with a variable in each line. Messages name lines and variables, never values, which may be secrets. */
 import { decodeText } from "../../model/text/decode.js";
 import { StackFileError } from "./node.js";
-import { shortList } from "./notes.js";
 import { VariableError, type Variables } from "./variables.js";
+import { shortList } from "./warnings.js";
 
 interface Line {
   readonly number: number;

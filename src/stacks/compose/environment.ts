@@ -1,17 +1,17 @@
 /** Reads the environment of a service, from the Compose file and from its files with variables. */
 
-import { compareBytes } from "./compare-bytes.js";
 import { readServiceEnv } from "./env-file.js";
 import type { Field } from "./field.js";
+import { compareBytes } from "./names.js";
 import { StackFileError } from "./node.js";
-import type { Notes } from "./notes.js";
 import type { ProjectReader } from "./project.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 /**
  * Reads `environment` and `env_file`, sorted as Docker sends them.
  * @returns NAME=VALUE, or a bare NAME for a variable that has no value here: the container then has none either
  */
-export function readEnvironment(service: Field, reader: ProjectReader, notes: Notes): string[] {
+export function readEnvironment(service: Field, reader: ProjectReader, notes: ComposeWarnings): string[] {
   const env = new Map<string, string | undefined>();
   for (const field of service.get("env_file")?.list("orOne") ?? []) {
     for (const [name, value] of readVariableFile(field, reader, notes)) env.set(name, value);
@@ -24,7 +24,11 @@ export function readEnvironment(service: Field, reader: ProjectReader, notes: No
 }
 
 /** Reads a file with variables or labels, given by its path or as an object with `path`, `required` and `format`. */
-export function readVariableFile(field: Field, reader: ProjectReader, notes: Notes): ReadonlyMap<string, string> {
+export function readVariableFile(
+  field: Field,
+  reader: ProjectReader,
+  notes: ComposeWarnings,
+): ReadonlyMap<string, string> {
   const path = field.isMapping ? field.get("path") : field;
   if (!path) throw field.error("no file is named: write path: FILE");
   const isRequired = field.isMapping ? (field.get("required")?.flag() ?? true) : true;

@@ -1,8 +1,8 @@
 /** Reads GPUs and pull policies. SwarmKit has no fields for them, so they become labels of the container. */
-import { GPUS_LABEL, PULL_LABEL } from "../../api/container-labels.js";
-import { readExtraRights } from "../../model/extra-rights.js";
+import { GPUS_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
+import { readHostPrivileges } from "../../model/host-privileges.js";
 import type { Field } from "./field.js";
-import type { Notes } from "./notes.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 const PULL_POLICIES: Readonly<Record<string, string>> = {
   always: "always",
@@ -11,7 +11,7 @@ const PULL_POLICIES: Readonly<Record<string, string>> = {
   never: "never",
 };
 
-export function readRightsLabels(service: Field, name: string, notes: Notes): Record<string, string> {
+export function readRightsLabels(service: Field, name: string, notes: ComposeWarnings): Record<string, string> {
   const reserved = service.get("deploy")?.get("resources")?.get("reservations")?.get("devices");
   const gpus = service.get("gpus") ?? reserved;
   const request = gpus && readGpus(gpus);
@@ -26,7 +26,7 @@ function readGpus(field: Field): string {
   const [first, ...more] = field.isList ? field.list() : [field];
   if (!first || more.length > 0) throw field.error("one kind of device can be reserved: write one entry");
   const request = first.isMapping ? ofDevices(first) : first.text();
-  if (readExtraRights({ [GPUS_LABEL]: request }).problem !== undefined) {
+  if (readHostPrivileges({ [GPUS_LABEL]: request }).problem !== undefined) {
     throw first.error("these are no GPUs: write gpus: all, or a list of one entry with count: 1 or device_ids");
   }
   return request;

@@ -1,6 +1,6 @@
 /** The keys of the Compose specification, and of Docker's own Compose files: which have an effect in a cluster, and which only elsewhere. */
 import type { Field } from "./field.js";
-import type { Notes } from "./notes.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 export interface Keys {
   /** The keys that are read. */
@@ -64,7 +64,13 @@ export const CONFIG = keys("file environment content name labels external templa
  * @param owner whose keys they are, for the note
  * @throws StackFileError when a key does not exist
  */
-export function checkKeys(field: Field, { read, ignored }: Keys, notes: Notes, owner: string, prefix = ""): void {
+export function checkKeys(
+  field: Field,
+  { read, ignored }: Keys,
+  notes: ComposeWarnings,
+  owner: string,
+  prefix = "",
+): void {
   for (const key of field.keys()) {
     if (read.has(key) || key.startsWith("x-")) continue;
     if (ignored.has(key)) {

@@ -1,22 +1,22 @@
 /** Turns Compose files into a stack, in the terms of the cluster. */
 import type { Stack, StackService } from "../stack.js";
+import type { StackContext } from "./container.js";
 import type { Field } from "./field.js";
 import { checkKeys, ROOT } from "./keys.js";
 import { StackNames } from "./names.js";
 import { Networks } from "./networks.js";
 import { StackFileError } from "./node.js";
-import { Notes } from "./notes.js";
 import { Payloads } from "./payloads.js";
 import { PublishedPorts } from "./ports.js";
 import { readStackFiles, type StackRequest } from "./request.js";
 import { readService } from "./service.js";
-import type { StackContext } from "./stack-context.js";
+import { ComposeWarnings } from "./warnings.js";
 
 export type { StackRequest };
 
 /** Loads a stack. @throws StackFileError with one line that says where the error is, and what to write */
 export function loadStack(request: StackRequest): Stack {
-  const notes = new Notes();
+  const notes = new ComposeWarnings();
   const { root, variables, reader } = readStackFiles(request, notes);
   const [first] = request.files;
   for (const [key, field] of root.entries()) {
@@ -66,7 +66,7 @@ function isWanted(service: Field, profiles: readonly string[]): boolean {
 }
 
 /** Leaves out dependencies on services that are not part of the stack, such as those of another profile. Docker ignores all of them. */
-function withKnownDependencies(services: readonly StackService[], notes: Notes): StackService[] {
+function withKnownDependencies(services: readonly StackService[], notes: ComposeWarnings): StackService[] {
   const names = new Set(services.map(({ name }) => name));
   return services.map((service) => {
     const [known, unknown] = [true, false].map((is) =>

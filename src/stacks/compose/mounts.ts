@@ -1,6 +1,5 @@
 /** Reads what is mounted into the containers of a service. */
 import { posix } from "node:path";
-import { IMAGE_VOLUME_DRIVER } from "../../api/container-labels.js";
 import {
   Mount_Consistency as Consistency,
   type Mount,
@@ -8,19 +7,19 @@ import {
   Mount_BindOptions_Propagation as Propagation,
   Mount_Type as Type,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { IMAGE_VOLUME_DRIVER } from "../../api/spec-labels.js";
 import { readSize } from "../../model/text/amount.js";
-import { externalName } from "./external.js";
 import type { Field } from "./field.js";
 import { BIND, checkKeys, MOUNT, TMPFS_OPTIONS, VOLUME, VOLUME_OPTIONS } from "./keys.js";
-import type { StackNames } from "./names.js";
-import type { Notes } from "./notes.js";
+import { externalName, type StackNames } from "./names.js";
 import { absolutePath } from "./project.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 /** What a service's mounts depend on. */
 export interface MountContext {
   readonly service: string;
   readonly names: StackNames;
-  readonly notes: Notes;
+  readonly notes: ComposeWarnings;
   /** The volumes that the files describe. */
   readonly volumes: Field | undefined;
   /** The home folder for `~`; undefined when there is none. */

@@ -5,12 +5,10 @@ import {
   type NetworkAttachmentConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { encryptionProblem } from "../../model/network-encryption.js";
-import { compareBytes } from "./compare-bytes.js";
-import { externalName } from "./external.js";
 import type { Field } from "./field.js";
 import { ATTACHMENT, checkKeys, IPAM, NETWORK, SUBNET } from "./keys.js";
-import type { StackNames } from "./names.js";
-import type { Notes } from "./notes.js";
+import { compareBytes, externalName, type StackNames } from "./names.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 const DEFAULT = "default";
 const OVERLAY = "overlay";
@@ -21,13 +19,13 @@ const NODE_LOCAL_NETWORKS = ["host", "bridge", "none"];
 export class Networks {
   readonly #section: Field | undefined;
   readonly #names: StackNames;
-  readonly #notes: Notes;
+  readonly #notes: ComposeWarnings;
   /** The keys of the stack's own networks that services use. */
   readonly #used = new Set<string>();
   /** The names of those that services use and that exist already. */
   readonly external = new Set<string>();
 
-  constructor(section: Field | undefined, names: StackNames, notes: Notes) {
+  constructor(section: Field | undefined, names: StackNames, notes: ComposeWarnings) {
     this.#section = section;
     this.#names = names;
     this.#notes = notes;

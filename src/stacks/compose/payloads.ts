@@ -1,13 +1,11 @@
 /** Reads secrets and configs: the objects themselves, and the files that services have of them. */
 import { type SecretSpec, SecretSpec as SecretSpecCodec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { compareBytes } from "./compare-bytes.js";
-import { externalName } from "./external.js";
 import type { Field } from "./field.js";
 import { CONFIG, checkKeys, FILE_REFERENCE, SECRET } from "./keys.js";
-import type { StackNames } from "./names.js";
-import type { Notes } from "./notes.js";
+import { compareBytes, externalName, type StackNames } from "./names.js";
 import type { ProjectReader } from "./project.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 export type PayloadKind = "secret" | "config";
 
@@ -30,11 +28,11 @@ export class Payloads {
   readonly #kind: PayloadKind;
   readonly #section: Field | undefined;
   readonly #names: StackNames;
-  readonly #notes: Notes;
+  readonly #notes: ComposeWarnings;
   /** The names of those that services use and that exist already. */
   readonly external = new Set<string>();
 
-  constructor(kind: PayloadKind, section: Field | undefined, names: StackNames, notes: Notes) {
+  constructor(kind: PayloadKind, section: Field | undefined, names: StackNames, notes: ComposeWarnings) {
     this.#kind = kind;
     this.#section = section;
     this.#names = names;

@@ -4,10 +4,10 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { compareBytes } from "./compare-bytes.js";
 import type { Field } from "./field.js";
 import { checkKeys, PORT } from "./keys.js";
-import type { Notes } from "./notes.js";
+import { compareBytes } from "./names.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 const PROTOCOLS = { tcp: Protocol.TCP, udp: Protocol.UDP, sctp: Protocol.SCTP } as const;
 const MODES = { ingress: PublishMode.INGRESS, host: PublishMode.HOST } as const;
@@ -42,7 +42,7 @@ export class PublishedPorts {
 export function readPorts(
   field: Field | undefined,
   { service, hasAddress }: { readonly service: string; readonly hasAddress: boolean },
-  { notes, publishedPorts }: { readonly notes: Notes; readonly publishedPorts: PublishedPorts },
+  { notes, publishedPorts }: { readonly notes: ComposeWarnings; readonly publishedPorts: PublishedPorts },
 ): PortConfig[] {
   const ports = new Map<string, PortConfig>();
   for (const one of field?.list("orOne") ?? []) {
@@ -73,7 +73,7 @@ function inDockersOrder(a: PortConfig, b: PortConfig): number {
   );
 }
 
-function readShort(field: Field, service: string, notes: Notes): PortConfig[] {
+function readShort(field: Field, service: string, notes: ComposeWarnings): PortConfig[] {
   const text = field.text().trim();
   const [, ipv6, ipv4, published, target = "", protocolName = "tcp"] = SHORT.exec(text) ?? [];
   const targets = rangeOf(target);
@@ -98,7 +98,7 @@ function readShort(field: Field, service: string, notes: Notes): PortConfig[] {
   }));
 }
 
-function readLong(field: Field, service: string, notes: Notes): PortConfig[] {
+function readLong(field: Field, service: string, notes: ComposeWarnings): PortConfig[] {
   checkKeys(field, PORT, notes, service, "ports.");
   const target = field.get("target");
   if (!target) throw field.error("the port has no target: write target: 80");
@@ -125,7 +125,7 @@ function rangeOf(text: string, min = 1): number[] | undefined {
   return Array.from({ length: to - from + 1 }, (_, offset) => from + offset);
 }
 
-function warnOfAddress(address: string | undefined, text: string, service: string, notes: Notes): void {
+function warnOfAddress(address: string | undefined, text: string, service: string, notes: ComposeWarnings): void {
   if (address === undefined || address === "" || address === "0.0.0.0" || address === "::") return;
   notes.warn(`service ${service}: port ${text} is open at every address of every node, not at ${address} alone`);
 }

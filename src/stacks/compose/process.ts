@@ -3,7 +3,7 @@ import type { ContainerSpec, TaskSpec } from "../../api/generated/docker/swarmki
 import { ProcessSpec } from "../../api/generated/tswarm/v1/process.js";
 import { processRuntime } from "../../model/workload.js";
 import type { Field } from "./field.js";
-import type { Notes } from "./notes.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 /** The keys without effect on a process, which uses the files of its node. */
 const CONTAINERS_ONLY =
@@ -14,7 +14,7 @@ export function readProcess(
   service: Field,
   name: string,
   container: ContainerSpec,
-  notes: Notes,
+  notes: ComposeWarnings,
 ): NonNullable<TaskSpec["runtime"]> {
   for (const key of CONTAINERS_ONLY.split(" ")) if (service.get(key)) notes.ignore(`${key} of a process`, name);
   const command = [...container.command, ...container.args];

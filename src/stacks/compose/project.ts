@@ -5,9 +5,9 @@ import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
 import { mergeFiles, mergeServices } from "./merge.js";
 import { errorAt, type Mapping, type Node, StackFileError } from "./node.js";
-import { Notes } from "./notes.js";
 import { type Origin, parseYaml } from "./parse-yaml.js";
 import { LiteralVariables, type Variables } from "./variables.js";
+import { ComposeWarnings } from "./warnings.js";
 
 /** Reads a file by its absolute path, or by `-` for standard input. Throws as `fs.readFileSync` does. */
 export type ReadFile = (path: string) => Uint8Array;
@@ -32,10 +32,10 @@ const SECTIONS = ["services", "networks", "volumes", "secrets", "configs"];
 
 export class ProjectReader {
   readonly #readFile: ReadFile;
-  readonly #notes: Notes;
+  readonly #notes: ComposeWarnings;
   readonly #parsed = new Map<string, Mapping>();
 
-  constructor(readFile: ReadFile, notes = new Notes()) {
+  constructor(readFile: ReadFile, notes = new ComposeWarnings()) {
     this.#readFile = readFile;
     this.#notes = notes;
   }

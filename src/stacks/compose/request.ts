@@ -3,9 +3,9 @@ import { posix } from "node:path";
 import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
 import { StackFileError } from "./node.js";
-import type { Notes } from "./notes.js";
 import { absolutePath, ProjectReader, type ReadFile } from "./project.js";
 import { Variables } from "./variables.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 export interface StackRequest {
   /** The name of the stack; undefined for the one in the files. */
@@ -32,7 +32,7 @@ export interface StackFiles {
 }
 
 /** Reads and merges the files. @throws StackFileError */
-export function readStackFiles(request: StackRequest, notes: Notes): StackFiles {
+export function readStackFiles(request: StackRequest, notes: ComposeWarnings): StackFiles {
   const { files, directory } = request;
   const [first] = files;
   if (first === undefined) throw new StackFileError("no file is given: name a Compose file");
@@ -48,7 +48,7 @@ function readVariables(
   { env, envFile, directory, name }: StackRequest,
   folder: string,
   reader: ProjectReader,
-  notes: Notes,
+  notes: ComposeWarnings,
 ): Variables {
   const own = new Variables(env, notes.unset);
   let found: Readonly<Record<string, string>> = {};

@@ -4,17 +4,16 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { PLATFORMS_LABEL } from "../../api/service-labels.js";
+import { PLATFORMS_LABEL } from "../../api/spec-labels.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/image-reference.js";
 import { type Dependency, IMAGE_LABEL, type StackService } from "../stack.js";
-import { readContainer } from "./container.js";
+import { readContainer, type StackContext } from "./container.js";
 import { readMode, readPlacement, readResources, readRestart, readUpdate } from "./deploy.js";
 import type { Field } from "./field.js";
 import { checkKeys, DEPLOY, LOGGING, SERVICE } from "./keys.js";
-import type { Notes } from "./notes.js";
 import { readPorts } from "./ports.js";
 import { readProcess } from "./process.js";
-import type { StackContext } from "./stack-context.js";
+import type { ComposeWarnings } from "./warnings.js";
 
 const ENDPOINT_MODES = { vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR } as const;
 const CONDITIONS = {
@@ -78,7 +77,7 @@ function warnOfProxyLabels(
   name: string,
   labels: Readonly<Record<string, string>>,
   deploy: Field | undefined,
-  notes: Notes,
+  notes: ComposeWarnings,
 ): void {
   const isForProxy = (label: string) => label.startsWith("traefik.");
   if (!Object.keys(labels).some(isForProxy)) return;

@@ -4,9 +4,10 @@ import type { ConfigSpec, SecretSpec } from "../../api/generated/docker/swarmkit
 import type { Connection } from "../../client/connection.js";
 import { type PollOptions, pollOrFail } from "../../client/poll.js";
 import { retryOnConflict } from "../../client/retry-on-conflict.js";
+import { findUnused, remove } from "./clean-up.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Payload, PayloadPlan } from "./payload-versions.js";
-import type { Plan } from "./plan.js";
+import type { Plan, StackObject } from "./plan.js";
 import { namingOf, referencesOf } from "./references.js";
 import { Rollout, type RolloutOptions } from "./rollout.js";
 import { readStackView } from "./stack-view.js";
@@ -35,7 +36,7 @@ export async function deploy(
   options: DeployOptions,
 ): Promise<void> {
   const hasNew = plan.networks.length > 0 || plan.services.some(({ action }) => action === "create");
-  if (hasNew) await untilGone(connection, plan.stack, options);
+  if (hasNew) await untilRemovedTasksStop(connection, plan.stack, options);
   const made = new Map<string, string>();
   const report = (change: Change) => {
     made.set(`${change.kind} ${change.name}`, change.id);
@@ -90,7 +91,7 @@ async function labelPayload(connection: Connection, { kind, name, spec }: Payloa
 }
 
 /** Waits until nothing runs any more of the stack's services that were removed, since their networks, ports and volumes are in use until then. */
-export async function untilGone(
+export async function untilRemovedTasksStop(
   connection: Connection,
   stack: string,
   options: PollOptions & { tell(text: string): void },
@@ -111,4 +112,26 @@ export async function untilGone(
     },
     (time) => `${left === 1 ? "a task" : `${left} tasks`} of removed services of ${stack} did not stop within ${time}`,
   );
+}
+
+/**
+ * Removes secrets and configs with an earlier content that nothing uses any more.
+ * @param isAll whether to remove everything that is not in the file any more, beginning with the services
+ * @throws ClientError
+ */
+export async function prune(
+  connection: Connection,
+  plan: Plan,
+  isAll: boolean,
+  options: Pick<DeployOptions, "now" | "signal" | "waitTimeoutMs" | "tell" | "did" | "detach">,
+): Promise<void> {
+  const removeAll = async (objects: readonly StackObject[]) => {
+    for (const one of objects) if (await remove(connection, one)) options.did({ ...one, action: "removed" });
+  };
+  if (isAll) {
+    const services = plan.orphans.filter(({ kind }) => kind === "service");
+    await removeAll(services);
+    if (services.length > 0 && !options.detach) await untilRemovedTasksStop(connection, plan.stack, options);
+  }
+  await removeAll(await findUnused(connection, plan, isAll));
 }

@@ -2,7 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasChosenPlatforms } from "../../api/service-labels.js";
+import { hasChosenPlatforms } from "../../api/spec-labels.js";
 import { ClientError } from "../../client/failure.js";
 import { credentialsFor, type RegistryCredentials, registryAuth } from "../../client/image/credentials.js";
 import type { ImageFacts } from "../../client/image/image-facts.js";

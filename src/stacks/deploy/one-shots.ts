@@ -10,7 +10,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ClientError } from "../../client/failure.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { isJob } from "../../model/service-mode.js";
+import { isJob } from "../../model/service-spec.js";
 import type { StackService } from "../stack.js";
 
 /** Updates of a service treat a task that ends soon as a failure, and would pause. */

@@ -1,7 +1,8 @@
 /** Compares a stack with the cluster and plans what a deployment does. The module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { isJob } from "../../model/service-mode.js";
+import { ClientError } from "../../client/failure.js";
+import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
 import type { Stack, StackService } from "../stack.js";
 import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
@@ -18,7 +19,6 @@ import {
 } from "./payload-versions.js";
 import { namingOf, referencesOf, withIds } from "./references.js";
 import { changesBetween, type FieldChange, mergedSpec } from "./service-change.js";
-import { inStartOrder } from "./start-order.js";
 
 export interface Plan {
   readonly stack: string;
@@ -129,4 +129,25 @@ function planPayloads(stack: Stack, live: LiveObjects): readonly PayloadPlan[] {
     return planPayload("config", spec, versionsOf(spec, live.configs, stack.name), isCurrent, inUse);
   });
   return [...secrets, ...configs];
+}
+
+/** Returns the services, each after those that it depends on, and otherwise as they were. @throws ClientError when they depend on each other */
+export function inStartOrder(services: readonly StackService[]): readonly StackService[] {
+  const byName = new Map(services.map((service) => [service.name, service]));
+  const ordered = new Set<StackService>();
+  const visit = (service: StackService, path: readonly string[]): void => {
+    if (ordered.has(service)) return;
+    const at = path.indexOf(service.name);
+    if (at >= 0) {
+      const cycle = [...path.slice(at), service.name].join(" → ");
+      throw new ClientError(`depends_on leads in a circle, so that none of these services can start first: ${cycle}`);
+    }
+    for (const { service: name } of service.dependsOn) {
+      const first = byName.get(name);
+      if (first) visit(first, [...path, service.name]);
+    }
+    ordered.add(service);
+  };
+  for (const service of services) visit(service, []);
+  return [...ordered];
 }

@@ -3,7 +3,7 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { pollOrFail } from "../../client/poll.js";
 import { findStack, remove } from "./clean-up.js";
-import { type DeployOptions, untilGone } from "./deploy.js";
+import { type DeployOptions, untilRemovedTasksStop } from "./deploy.js";
 import type { StackObject } from "./plan.js";
 
 /**
@@ -14,7 +14,7 @@ import type { StackObject } from "./plan.js";
 export async function removeStack(
   connection: Connection,
   stack: string,
-  options: Pick<DeployOptions, "now" | "signal" | "patienceMs" | "did" | "detach" | "tell">,
+  options: Pick<DeployOptions, "now" | "signal" | "waitTimeoutMs" | "did" | "detach" | "tell">,
 ): Promise<readonly StackObject[]> {
   const objects = await findStack(connection, stack);
   if (objects.length === 0) throw new ClientError(`no such stack: ${stack}`);
@@ -27,7 +27,7 @@ export async function removeStack(
     return left;
   };
   await removeAll(objects.filter(({ kind }) => kind === "service"));
-  if (!options.detach) await untilGone(connection, stack, options);
+  if (!options.detach) await untilRemovedTasksStop(connection, stack, options);
   let left = await removeAll(objects.filter(({ kind }) => kind !== "service"));
   if (options.detach || left.length === 0) return left;
   // A manager may take a moment to see that the last task has stopped.

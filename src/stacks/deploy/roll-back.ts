@@ -4,7 +4,7 @@ import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import { pollOrFail } from "../../client/poll.js";
 import { remove } from "./clean-up.js";
-import { type Change, untilGone } from "./deploy.js";
+import { type Change, untilRemovedTasksStop } from "./deploy.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { RolloutOptions } from "./rollout.js";
 import { progressOf } from "./service-progress.js";
@@ -21,7 +21,7 @@ export async function rollBack(
   stack: string,
   live: LiveObjects,
   changes: readonly Change[],
-  options: Pick<RolloutOptions, "now" | "signal" | "patienceMs" | "tell">,
+  options: Pick<RolloutOptions, "now" | "signal" | "waitTimeoutMs" | "tell">,
 ): Promise<void> {
   const created = changes.filter(({ action }) => action === "created");
   for (const change of created.filter(({ kind }) => kind === "service")) await remove(connection, change);
@@ -29,7 +29,7 @@ export async function rollBack(
     changes.some((change) => change.kind === "service" && change.action === "updated" && change.id === id),
   );
   for (const service of before) await changeService(connection, service, () => service.spec!);
-  if (created.length > 0) await untilGone(connection, stack, options);
+  if (created.length > 0) await untilRemovedTasksStop(connection, stack, options);
   await untilAsBefore(connection, stack, before, options);
   for (const change of created.filter(({ kind }) => kind !== "service")) await remove(connection, change);
 }
@@ -38,7 +38,7 @@ async function untilAsBefore(
   connection: Connection,
   stack: string,
   services: readonly Service[],
-  options: Pick<RolloutOptions, "now" | "signal" | "patienceMs">,
+  options: Pick<RolloutOptions, "now" | "signal" | "waitTimeoutMs">,
 ): Promise<void> {
   await pollOrFail(
     options,

@@ -14,7 +14,7 @@ import type { ServicePlan } from "./plan.js";
 import { type References, withIds } from "./references.js";
 import { mergedSpec } from "./service-change.js";
 import type { Naming } from "./service-fields.js";
-import { isReached, progressOf } from "./service-progress.js";
+import { isConditionMet, progressOf } from "./service-progress.js";
 import { readStackView, type StackView } from "./stack-view.js";
 import { type TaskFailure, taskFailure } from "./task-failure.js";
 
@@ -197,7 +197,7 @@ export class Rollout {
       const first = assessed.get(service);
       if (!first) return this.#plans.some(({ wanted }) => wanted.name === service);
       const { view, progress } = first;
-      return !this.#givenUp.has(service) && !isReached(condition, view.service, progress);
+      return !this.#givenUp.has(service) && !isConditionMet(condition, view.service, progress);
     };
     return dependsOn.filter(isUnmet).map(({ service, condition }) => `${service} to ${GOALS[condition]}`);
   }

@@ -18,7 +18,7 @@ import {
 } from "../../api/generated-json/docker/swarmkit/v1/types.js";
 import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/process.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { isJob } from "../../model/service-mode.js";
+import { isJob } from "../../model/service-spec.js";
 import { readWorkload } from "../../model/workload.js";
 import { freeText, type Json, lines, listText, text } from "./field-text.js";
 

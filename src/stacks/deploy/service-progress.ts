@@ -4,7 +4,7 @@ import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/
 import { assess } from "../../client/convergence/assess.js";
 import { type Progress, type ServiceView, slotKey } from "../../client/convergence/view.js";
 import { createdMs } from "../../client/objects.js";
-import { isJob } from "../../model/service-mode.js";
+import { isJob } from "../../model/service-spec.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Dependency } from "../stack.js";
 
@@ -48,7 +48,7 @@ function withFewer(service: Service, done: number): Service {
 }
 
 /** Returns whether a service meets a `depends_on` condition. */
-export function isReached(condition: Dependency["condition"], service: Service, progress: Progress): boolean {
+export function isConditionMet(condition: Dependency["condition"], service: Service, progress: Progress): boolean {
   const { wanted, running, completed = 0, slots } = progress;
   if (wanted === undefined) return false;
   if (condition === "completed") return completed >= wanted;

@@ -2,10 +2,10 @@
 import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { tailOf } from "../../api/logs/tail.js";
+import { tailOf } from "../../api/logs/log-protocol.js";
 import type { Connection } from "../../client/connection.js";
 import type { ServiceView } from "../../client/convergence/view.js";
-import { LogReading } from "../../client/logs/log-reading.js";
+import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { createdMs, taskName } from "../../client/objects.js";
 
 export interface TaskFailure {
@@ -36,7 +36,7 @@ export async function lastLines(
   const messages: LogMessage[] = [];
   const selector = { serviceIds: [], nodeIds: [], taskIds: [taskId] };
   const options = { follow: false, tail: tailOf(count), since: undefined };
-  const reading = new LogReading(connection, selector, options, {
+  const reading = new ClusterLogReader(connection, selector, options, {
     show: async (more) => void messages.push(...more),
     warn: () => undefined,
     now,

@@ -3,7 +3,7 @@
  * Equal bytes become one object, which is decoded once and frozen. Such an object is encoded once, and its bytes are copied from then on.
  */
 import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { Recent } from "./recent.js";
+import { GenerationalCache } from "./generational-cache.js";
 
 /** The functions that the generated code has for each message. */
 export interface MessageFns<T> {
@@ -63,12 +63,12 @@ class Slabs {
 export class SharedMessages {
   readonly #slabs = new Slabs();
   /** The decoded messages by a hash of their type and bytes. When two messages have the same hash, the newer one replaces the older one. */
-  readonly #decoded = new Recent<number, Shared>(MAX_KEPT_BYTES, weigh);
+  readonly #decoded = new GenerationalCache<number, Shared>(MAX_KEPT_BYTES, weigh);
   /** A salt for the hash of each type. With it, equal bytes of two types, such as empty ones, do not replace each other. */
   readonly #salts = new Map<unknown, number>();
-  readonly #encoded = new Recent<object, { readonly bytes: Buffer }>(MAX_KEPT_BYTES, weigh);
-  readonly #lists = new Recent<string, readonly string[]>(MAX_STRINGS);
-  readonly #strings = new Recent<string, string>(MAX_STRINGS);
+  readonly #encoded = new GenerationalCache<object, { readonly bytes: Buffer }>(MAX_KEPT_BYTES, weigh);
+  readonly #lists = new GenerationalCache<string, readonly string[]>(MAX_STRINGS);
+  readonly #strings = new GenerationalCache<string, string>(MAX_STRINGS);
 
   /** Decodes a message. @returns the message in the bytes [start, end), frozen */
   decode<T extends object>(source: Buffer, start: number, end: number, fns: MessageFns<T>): T {

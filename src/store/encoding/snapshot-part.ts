@@ -9,7 +9,7 @@ import { kindOfSnapshotField, readObject, WIRE_KINDS, writeObject } from "./obje
 import type { SharedMessages } from "./shared-messages.js";
 
 /** The kinds in the order of a snapshot, with all their objects. */
-export type HeldObjects = readonly (readonly [Kind, readonly ObjectTypes[Kind][]])[];
+export type CapturedObjects = readonly (readonly [Kind, readonly ObjectTypes[Kind][]])[];
 
 export interface SnapshotObject {
   readonly kind: Kind;
@@ -24,7 +24,7 @@ const OBJECT_LENGTH_BYTES = 2;
 const STORE_TAG = 3 * 8 + 2;
 
 /** Encodes the objects. Each part is encoded only when it is requested. */
-export function* writeSnapshot(held: HeldObjects, shared: SharedMessages): Generator<Uint8Array> {
+export function* writeSnapshot(held: CapturedObjects, shared: SharedMessages): Generator<Uint8Array> {
   const writer = new MessageWriter(shared);
   writer.uint32(STORE_TAG).fork(LENGTH_BYTES);
   const emptyLength = writer.length;

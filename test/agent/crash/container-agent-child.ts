@@ -21,7 +21,7 @@ const executor = new DockerExecutor({
   runDir: join(folder, "run"),
   allowed: [],
   volumes: new NodeVolumes({ stateDir: folder, nodeId, engineSocket: socketPath }),
-  patienceMs: 1000,
+  engineTimeoutMs: 1000,
   log,
 });
 executor.start();

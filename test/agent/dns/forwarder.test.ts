@@ -3,7 +3,7 @@ import { Forwarder, type ForwarderOptions } from "../../../src/agent/dns/forward
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { isBadQuery, type Query, readQuery } from "../../../src/agent/dns/query.js";
-import type { Exchange, NoAnswer } from "../../../src/agent/dns/upstream-exchange.js";
+import type { NoAnswer, UpstreamExchange } from "../../../src/agent/dns/upstream-exchange.js";
 import { readUpstreamAnswer, type UpstreamAnswer, upstreamQuery } from "../../../src/agent/dns/upstream-message.js";
 import { query } from "./sandbox.js";
 
@@ -34,7 +34,7 @@ function answerWith(asked: Query, rcode: number, records = 0): UpstreamAnswer {
   return read;
 }
 
-function forwarder(exchange: Exchange, over: Partial<ForwarderOptions> = {}) {
+function forwarder(exchange: UpstreamExchange, over: Partial<ForwarderOptions> = {}) {
   const lines: string[] = [];
   const made = new Forwarder({ servers: () => SERVERS, exchange, log: (line) => lines.push(line), ...over });
   return { made, lines };

@@ -17,8 +17,8 @@ import {
 } from "../../../netns/index.js";
 import { choosePacketFilter } from "../../../netns/packet-filter/choose.js";
 import type { Endpoint, ServiceRow } from "../../../src/agent/cluster-view.js";
+import { DNS_PORT } from "../../../src/agent/dns/constants.js";
 import type { NameServerOptions } from "../../../src/agent/dns/name-server.js";
-import { DNS_PORT } from "../../../src/agent/dns/port.js";
 import { RowUpdate } from "../../../src/api/generated-json/tswarm/v1/link.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
 import { update } from "../network/rows.js";

@@ -5,7 +5,7 @@ import { CLASS_IN, TYPE } from "../../../src/agent/dns/constants.js";
 import type { DnsMessage } from "../../../src/agent/dns/message.js";
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
-import { decide, type Transport } from "../../../src/agent/dns/resolver.js";
+import { type DnsTransport, decide } from "../../../src/agent/dns/resolver.js";
 import { SandboxNames } from "../../../src/agent/dns/sandbox-names.js";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
 import { EndpointKind, EndpointState, ServiceResolution } from "../../../src/api/generated/tswarm/v1/link.js";
@@ -119,7 +119,7 @@ export function query(name: string, options: QueryOptions = {}): Buffer {
 export function ask(
   names: SandboxNames,
   bytes: Buffer,
-  transport: Transport = "udp",
+  transport: DnsTransport = "udp",
 ): DnsMessage | "forward" | "ignore" {
   const decision = decide(bytes, transport, names, firstOf);
   return decision.kind === "forward" || decision.kind === "ignore" ? decision.kind : parseMessage(decision.response);

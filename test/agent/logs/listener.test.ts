@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, credentials, Server, ServerCredentials, type ServerReadableStream } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { FileLogs } from "../../../src/agent/logs/file-logs.js";
 import { LogListener } from "../../../src/agent/logs/log-listener.js";
 import { OutputRecorder } from "../../../src/agent/logs/output-recorder.js";

@@ -19,7 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { OutputReader, type ReadFrom } from "../../../src/agent/logs/output-reader.js";
 import { OutputRecorder } from "../../../src/agent/logs/output-recorder.js";
 
@@ -109,7 +109,7 @@ test("a restarted agent keeps earlier timestamps; output written in between gets
   const world = await bed(t);
   for (const second of [1000, 2000]) {
     writeAt(world.path, `at ${second}\n`, second);
-    await world.recorder.file("task1", "stdout")!.look();
+    await world.recorder.file("task1", "stdout")!.refresh();
   }
   await world.recorder.stop();
   writeAt(world.path, "unseen\n", 3000);
@@ -136,7 +136,7 @@ test("marks in memory and on disk give the same timestamps, before and after a r
   for (let second = 1; second <= count; second++) {
     writeAt(world.path, `${second}\n`, second);
     text += `${second}\n`;
-    await world.recorder.file("task1", "stdout")!.look();
+    await world.recorder.file("task1", "stdout")!.refresh();
   }
   const times = async () => {
     const reader = (await OutputReader.open(world.recorder.file("task1", "stdout")!, ALL))!;
@@ -156,7 +156,7 @@ test("tail and since select the expected lines", async (t) => {
   const world = await bed(t);
   for (const second of [1000, 2000, 3000]) {
     writeAt(world.path, `a${second}\nb${second}\n`, second);
-    await world.recorder.file("task1", "stdout")!.look();
+    await world.recorder.file("task1", "stdout")!.refresh();
   }
   const since = (second: number) => ({ lines: undefined, sinceNanos: BigInt(second) * 1_000_000_000n });
   t.deepEqual(await read(world, { lines: 0, sinceNanos: 0n }), []);
@@ -168,7 +168,7 @@ test("tail and since select the expected lines", async (t) => {
   t.deepEqual(await read(world, since(3001)), []);
   t.deepEqual(await read(world, { ...since(2000), lines: 1 }), ["b3000\n"]);
   appendFileSync(world.path, "no end");
-  await world.recorder.file("task1", "stdout")!.look();
+  await world.recorder.file("task1", "stdout")!.refresh();
   t.deepEqual(await read(world, { lines: 2, sinceNanos: 0n }), ["b3000\n", "no end"]);
 });
 
@@ -176,9 +176,9 @@ test("a line that is marked in the middle is whole, and has the time of its end"
   const world = await bed(t);
   const file = world.recorder.file("task1", "stdout")!;
   writeAt(world.path, "first\nhalf", 1000);
-  await file.look();
+  await file.refresh();
   writeAt(world.path, " and half\n", 2000);
-  await file.look();
+  await file.refresh();
   t.deepEqual(await read(world, { lines: undefined, sinceNanos: 1500n * 1_000_000_000n }), ["half and half\n"]);
 });
 
@@ -186,7 +186,7 @@ test("a long line is split into pieces, wherever reading starts", async (t) => {
   const world = await bed(t);
   const long = "x".repeat(40_000);
   appendFileSync(world.path, `short\n${long}\nlast\n`);
-  await world.recorder.file("task1", "stdout")!.look();
+  await world.recorder.file("task1", "stdout")!.refresh();
   const lines = await read(world);
   t.deepEqual(
     lines.map(({ length }) => length),
@@ -203,7 +203,7 @@ test("of a file whose oldest part was punched out the rest is read, from the beg
   for (let at = 0; at < total; at += 1000) {
     appendFileSync(world.path, Array.from({ length: 1000 }, (_, more) => text(at + more)).join(""));
   }
-  await world.recorder.file("task1", "stdout")!.look();
+  await world.recorder.file("task1", "stdout")!.refresh();
   const { size } = statSync(world.path);
   const punched = Math.floor((size - KEPT_BYTES) / 4096) * 4096;
   execFileSync("fallocate", ["--punch-hole", "--offset", "0", "--length", String(punched), world.path]);
@@ -222,12 +222,12 @@ test("a reader that falls behind the trimming learns how many bytes were dropped
   const file = world.recorder.file("task1", "stdout")!;
   const line = `${"y".repeat(99)}\n`;
   appendFileSync(world.path, line.repeat(600));
-  await file.look();
+  await file.refresh();
   const reader = (await OutputReader.open(file, ALL))!;
   let bytes = 0;
   for (const { data } of await reader.next()) bytes += data.length;
   appendFileSync(world.path, line.repeat(3000));
-  await file.look();
+  await file.refresh();
   const { size } = statSync(world.path);
   const punched = Math.floor((size - KEPT_BYTES) / 4096) * 4096;
   execFileSync("fallocate", ["--punch-hole", "--offset", "0", "--length", String(punched), world.path]);
@@ -246,12 +246,12 @@ test("a file that was emptied begins anew, and so do its times", async (t) => {
   const world = await bed(t);
   const file = world.recorder.file("task1", "stdout")!;
   appendFileSync(world.path, "a long first life\n");
-  await file.look();
+  await file.refresh();
   const reader = (await OutputReader.open(file, ALL))!;
   t.is((await reader.next()).length, 1);
   truncateSync(world.path, 0);
   appendFileSync(world.path, "anew\n");
-  await file.look();
+  await file.refresh();
   t.true(reader.hasMore());
   const [line] = await reader.next();
   await reader.close();
@@ -262,18 +262,18 @@ test("an open reader finishes an unlinked file, and its folder is not recreated"
   const world = await bed(t);
   const file = world.recorder.file("task1", "stdout")!;
   appendFileSync(world.path, "one\n");
-  await file.look();
+  await file.refresh();
   const reader = (await OutputReader.open(file, ALL))!;
   appendFileSync(world.path, "two\n");
   unlinkSync(world.path);
   rmSync(join(world.folder, "task1"), { recursive: true });
-  await reader.look();
+  await reader.refresh();
   t.deepEqual(
     (await reader.next()).map(({ data }) => data.toString()),
     ["one\n", "two\n"],
   );
   await reader.close();
-  await world.recorder.look();
+  await world.recorder.resync();
   t.is(world.recorder.file("task1", "stdout"), undefined);
   t.deepEqual(readdirSync(world.folder), []);
 });
@@ -285,7 +285,7 @@ test("a task that writes all the time costs few marks", async (t) => {
     appendFileSync(world.path, `${number}\n`);
     if (number % 10 === 0) await new Promise((resolve) => setImmediate(resolve));
   }
-  await file.look();
+  await file.refresh();
   await file.close();
   const bytes = statSync(join(world.folder, "task1", "times", "stdout")).size;
   t.true(bytes > 0 && bytes <= 301 * 16, `${bytes} bytes`);

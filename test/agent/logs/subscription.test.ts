@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, utimesSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { FileLogs } from "../../../src/agent/logs/file-logs.js";
 import type { LogPublisher } from "../../../src/agent/logs/log-publisher.js";
 import { LogSubscription } from "../../../src/agent/logs/log-subscription.js";
@@ -16,7 +16,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { tailOf } from "../../../src/api/logs/tail.js";
+import { tailOf } from "../../../src/api/logs/log-protocol.js";
 
 const NODE = "node1";
 
@@ -87,8 +87,8 @@ async function bed(t: ExecutionContext): Promise<Bed> {
         utimesSync(`${path}.new`, second, second);
         renameSync(`${path}.new`, path);
       }
-      await outputs.look();
-      await outputs.file(taskId, stream)!.look();
+      await outputs.resync();
+      await outputs.file(taskId, stream)!.refresh();
     },
     subscribe(message) {
       const published = new Published();

@@ -2,16 +2,16 @@ import test from "ava";
 import fc from "fast-check";
 import { newestOf } from "../../../src/agent/logs/tail-split.js";
 import {
+  compactMarks,
   decodeMarks,
   encodeMarks,
   MARK_BYTES,
-  type Mark,
   offsetSince,
-  thinMarks,
+  type TimeMark,
   timeOf,
 } from "../../../src/agent/logs/time-marks.js";
 
-const MARKS: readonly Mark[] = [
+const MARKS: readonly TimeMark[] = [
   { offset: 10, nanos: 100n },
   { offset: 20, nanos: 200n },
   { offset: 35, nanos: 200n },
@@ -69,7 +69,7 @@ test("compaction drops the marks of trimmed output and only lowers the precision
       fc.integer({ min: 4, max: 100 }),
       (count, from, most) => {
         const marks = Array.from({ length: count }, (_, at) => ({ offset: at * 2 + 1, nanos: BigInt(at) }));
-        const thin = thinMarks(marks, from, most);
+        const thin = compactMarks(marks, from, most);
         t.deepEqual(thin.at(-1), marks.at(-1));
         for (let end = from + 1; end < count * 2; end++) {
           const [exact, coarse] = [timeOf(marks, end), timeOf(thin, end)];

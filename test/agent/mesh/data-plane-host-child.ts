@@ -4,7 +4,7 @@
  */
 import { createInterface } from "node:readline";
 import { DataPlaneClient } from "../../../src/agent/network/data-plane-client.js";
-import type { DataPlaneChange, PacketFilterChoice } from "../../../src/agent/network/data-plane-protocol.js";
+import type { DataPlaneChange, PacketFilterSetting } from "../../../src/agent/network/data-plane-protocol.js";
 
 const [nodeId = "", stateDir = "", packetFilter = "auto", tunnelAddress, lookIntervalMs] = process.argv.slice(2);
 const { client, facts } = await DataPlaneClient.start(
@@ -16,7 +16,7 @@ const { client, facts } = await DataPlaneClient.start(
     underlayMtu: 1500,
     bridgeName: "tswarm0",
     loadBalancer: "auto",
-    packetFilter: packetFilter as PacketFilterChoice,
+    packetFilter: packetFilter as PacketFilterSetting,
     lookIntervalMs: Number(lookIntervalMs),
   },
   (line) => process.stderr.write(`${nodeId}: ${line}\n`),

@@ -9,7 +9,7 @@ import test, { type ExecutionContext } from "ava";
 import { Engine } from "../../../scripts/fabric/engine.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
-import { Patience } from "../../../scripts/fabric/patience.js";
+import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
 import { ItemState, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import { SOURCE, startWeb } from "./web-mesh.js";
@@ -46,9 +46,9 @@ async function drifted(host: MeshHost): Promise<readonly ObservedItem[]> {
 
 async function untilHealed(t: ExecutionContext, hosts: readonly MeshHost[]): Promise<void> {
   for (const host of hosts) {
-    const patience = new Patience(60_000);
+    const deadline = new LoadAwareDeadline(60_000);
     for (let left = await drifted(host); left.length > 0; left = await drifted(host)) {
-      if (patience.isOver) t.fail(`${host.host.name}: ${JSON.stringify(left, undefined, 2)}`);
+      if (deadline.isOver) t.fail(`${host.host.name}: ${JSON.stringify(left, undefined, 2)}`);
       await wait(100);
     }
   }

@@ -1,5 +1,5 @@
 /** Tests the path of packets through networks that IPsec encrypts: published ports, virtual addresses, and what the node reports about them. */
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { ask } from "./ask.js";

@@ -11,7 +11,7 @@ import type {
   DataPlaneChange,
   DataPlaneFacts,
   DataPlaneProblem,
-  PacketFilterChoice,
+  PacketFilterSetting,
 } from "../../../src/agent/network/data-plane-protocol.js";
 import type { ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
 import { probe } from "../../kernel/probes.js";
@@ -31,7 +31,7 @@ export class MeshHost {
     readonly host: FabricHost,
     nodeId: string,
     stateDir: string,
-    packetFilter: PacketFilterChoice,
+    packetFilter: PacketFilterSetting,
   ) {
     this.nodeId = nodeId;
     const [program, ...args] = inNamespaceCommand(host.namespace, [
@@ -104,7 +104,7 @@ export class MeshHosts {
   readonly #directory: string;
   readonly #children: ChildProcess[] = [];
 
-  private constructor(tag: string, count: number, packetFilters: readonly PacketFilterChoice[]) {
+  private constructor(tag: string, count: number, packetFilters: readonly PacketFilterSetting[]) {
     const names = Array.from({ length: count }, (_, index) => `host${index + 1}`);
     this.fabric = HostFabric.create({ tag, hosts: [...names, "client"] });
     this.#directory = mkdtempSync(join(tmpdir(), `tswarm-${tag}-`));
@@ -117,7 +117,7 @@ export class MeshHosts {
   static async start(
     tag: string,
     count: number,
-    packetFilters: readonly PacketFilterChoice[] = [],
+    packetFilters: readonly PacketFilterSetting[] = [],
   ): Promise<MeshHosts> {
     const hosts = new MeshHosts(tag, count, packetFilters);
     await Promise.all(hosts.hosts.map((host) => host.ready()));
@@ -169,7 +169,7 @@ export async function withMeshHosts(
   tag: string,
   count: number,
   work: (hosts: MeshHosts) => Promise<void>,
-  packetFilters: readonly PacketFilterChoice[] = [],
+  packetFilters: readonly PacketFilterSetting[] = [],
 ): Promise<void> {
   // Every question has a limit of its own.
   t.timeout(900_000);

@@ -91,18 +91,18 @@ function planeOver(t: ExecutionContext) {
 
 test("a resync before the state is restored removes no task of the earlier run", (t) => {
   const { plane, held } = planeOver(t);
-  plane.lookAtNode();
+  plane.resyncNode();
   plane.flush();
   t.deepEqual([...held], ["earlier"]);
   plane.take({ kind: "task", task: { ...TASK, id: "earlier" } });
   plane.take({ kind: "task", task: TASK });
-  plane.lookAtNode();
+  plane.resyncNode();
   t.deepEqual([...held], ["earlier"]);
   plane.take({ kind: "restored" });
   plane.flush();
   t.deepEqual([...held].sort(), ["earlier", "one"]);
   plane.take({ kind: "task-gone", taskId: "earlier" });
-  plane.lookAtNode();
+  plane.resyncNode();
   t.deepEqual([...held], ["one"]);
 });
 
@@ -117,7 +117,7 @@ test("neither a change nor a resync recreates anything after a teardown", (t) =>
   plane.take({ kind: "restored" });
   t.false(plane.isDirty);
   plane.flush();
-  plane.lookAtNode();
+  plane.resyncNode();
   t.deepEqual([...held], []);
 });
 

@@ -2,7 +2,7 @@
  * A simulation of the keys of encrypted networks: nodes with a task each, managers that turn the keys and relay the nodes' rows, and everything that
  * delays, reorders or loses what they tell each other. The rules and the relay are the product's own; kernels and links are simulated.
  */
-import { AgentRelayMachine } from "../../../src/agent/link/relay-machine.js";
+import { AgentRelayMachine } from "../../../src/agent/link/agent-relay-machine.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../../../src/agent/network/ipsec-wanted.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import {

@@ -5,9 +5,8 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
 import { ipsecWanted, keyAnnouncements } from "../../../src/agent/network/ipsec-wanted.js";
-import { networkMtu } from "../../../src/agent/network/ipv6-carriage.js";
-import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
-import { encryptionBlocker } from "../../../src/agent/network/network-facts.js";
+import { networkMtu } from "../../../src/agent/network/ipv6-support.js";
+import { encryptionBlocker, type NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import {
   type NetworkKey,
   NO_KEYS,

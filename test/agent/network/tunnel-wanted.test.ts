@@ -2,7 +2,7 @@
 import test from "ava";
 import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { Endpoint } from "../../../src/agent/cluster-view.js";
-import { networkMtu } from "../../../src/agent/network/ipv6-carriage.js";
+import { networkMtu } from "../../../src/agent/network/ipv6-support.js";
 import { RowTable } from "../../../src/agent/network/row-table.js";
 import { tunnelNeeds } from "../../../src/agent/network/tunnel-wanted.js";
 import { endpoint, update } from "./rows.js";

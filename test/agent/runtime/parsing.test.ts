@@ -2,12 +2,11 @@ import { execFileSync } from "node:child_process";
 import test from "ava";
 import fc from "fast-check";
 import { findAccount } from "../../../src/agent/runtime/process/accounts.js";
-import { describeExit } from "../../../src/agent/runtime/process/exit-status.js";
+import { describeExit, parseSignal } from "../../../src/agent/runtime/process/exit-status.js";
+import { quote } from "../../../src/agent/runtime/process/launch-scripts.js";
 import { planTrim } from "../../../src/agent/runtime/process/output-trimmer.js";
 import { isAlive, parseStat, readStat, signalProcess } from "../../../src/agent/runtime/process/process-identity.js";
 import { namespaceMounts, sandboxFstab } from "../../../src/agent/runtime/process/sandbox-mounts.js";
-import { quote } from "../../../src/agent/runtime/process/shell-words.js";
-import { parseSignal } from "../../../src/agent/runtime/process/signals.js";
 
 test("stat lines are read whatever the program calls itself", (t) => {
   const line = `42 (a) (b c) S 7 ${Array.from({ length: 48 }, (_, index) => index + 5).join(" ")}`;

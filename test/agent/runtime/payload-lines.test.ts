@@ -5,8 +5,12 @@ import { mkdtempSync, readlinkSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { PayloadFeed } from "../../../src/agent/runtime/process/payload-feed.js";
-import { PAYLOADS, payloadLines, readPayloadFiles } from "../../../src/agent/runtime/process/payload-files.js";
+import {
+  PAYLOADS,
+  PayloadFeed,
+  payloadLines,
+  readPayloadFiles,
+} from "../../../src/agent/runtime/process/payload-files.js";
 import { until } from "./task-bed.js";
 
 const fail = (reason: string): never => {

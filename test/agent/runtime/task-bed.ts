@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/patience.js";
+import { until as untilSo } from "../../../scripts/fabric/poll.js";
 import type { Payloads, TaskExit, TaskSandbox } from "../../../src/agent/runtime/contract.js";
 import type { ProcessController } from "../../../src/agent/runtime/process/process-controller.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
@@ -153,7 +153,7 @@ export function runs(pid: number): boolean {
 
 /** Resolves once the condition holds. @throws when it never does, with its text */
 export function until(condition: () => boolean): Promise<void> {
-  return untilSo(String(condition), condition, { lookMs: 5 });
+  return untilSo(String(condition), condition, { intervalMs: 5 });
 }
 
 function linesOf(file: string): readonly string[] {

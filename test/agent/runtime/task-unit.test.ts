@@ -1,8 +1,8 @@
 import test from "ava";
-import { isUnitProcess } from "../../../src/agent/own-unit.js";
+import { isUnitProcess } from "../../../src/agent/daemon-unit.js";
 import { placementChooser } from "../../../src/agent/runtime/process/cgroup-placement.js";
 import { planCgroups } from "../../../src/agent/runtime/process/cgroup-plan.js";
-import { repairScript } from "../../../src/agent/runtime/process/mount-repair-script.js";
+import { repairScript } from "../../../src/agent/runtime/process/mount-repair.js";
 import { TaskFiles } from "../../../src/agent/runtime/process/task-files.js";
 import { cgroupLines, unitCgroup, unitOptions, unitScript } from "../../../src/agent/runtime/process/task-unit.js";
 import type { CgroupHierarchy } from "../../../src/host/cgroup-hierarchies.js";

@@ -1,12 +1,11 @@
 /** What tasks use, and which processes they have. */
 import { join } from "node:path";
 import test from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
-import { parseProcess } from "../../../src/agent/runtime/process/process-files.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { processRow } from "../../../src/agent/runtime/process/process-list.js";
-import { addUp } from "../../../src/agent/runtime/process/process-usage.js";
+import { parseProcess } from "../../../src/agent/runtime/process/procfs.js";
 import { readHierarchies } from "../../../src/agent/runtime/process/task-cgroup.js";
-import { cpuNanos, droppableBytes, ioBytes } from "../../../src/agent/runtime/process/task-usage.js";
+import { cpuNanos, droppableBytes, ioBytes, sumProcessUsage } from "../../../src/agent/runtime/process/task-usage.js";
 import { makeTaskBed } from "./task-bed.js";
 
 test("usage counters are parsed from cgroup files", (t) => {
@@ -51,7 +50,7 @@ test("usage and the process list include exec commands and exclude the agent's h
   t.is(usage.memoryLimitBytes, isLimited ? 400_000_000 : 0);
   t.is(usage.pids, 2);
   t.true(usage.writtenBytes >= 30e6 && usage.writtenBytes < 90e6, `${usage.writtenBytes}`);
-  const sums = addUp(bed.pids(task.id));
+  const sums = sumProcessUsage(bed.pids(task.id));
   t.true(sums.memoryBytes > 20e6);
   t.true(Math.abs(sums.cpuNanos - usage.cpuNanos) < 0.5 * usage.cpuNanos, `${sums.cpuNanos} by the processes`);
 

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Channel, credentials, Server, ServerCredentials, type ServerWritableStream, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/patience.js";
-import { connectionTrouble, DispatcherSession } from "../../../src/agent/session/dispatcher-session.js";
+import { until as untilSo } from "../../../scripts/fabric/poll.js";
+import { DispatcherSession, describeConnectionError } from "../../../src/agent/session/dispatcher-session.js";
 import {
   DISPATCHER_CHANNEL_OPTIONS,
   dispatcherClientOn,
@@ -140,7 +140,7 @@ async function makeBed(t: ExecutionContext) {
 }
 
 function until(condition: () => boolean): Promise<void> {
-  return untilSo(String(condition), condition, { lookMs: 2 });
+  return untilSo(String(condition), condition, { intervalMs: 2 });
 }
 
 test("a session registers the node with its description, sends heartbeats and receives assignments", async (t) => {
@@ -258,12 +258,12 @@ const wrapped = (reason: string) =>
 
 test("connection errors lose the grpc-js wrapping, and certificate validity errors show the host's time", (t) => {
   t.is(
-    connectionTrouble(wrapped("connect ECONNREFUSED 10.0.0.1:2377"), NOW),
+    describeConnectionError(wrapped("connect ECONNREFUSED 10.0.0.1:2377"), NOW),
     "stream: UNAVAILABLE: connect ECONNREFUSED 10.0.0.1:2377",
   );
   t.is(
-    connectionTrouble(wrapped("certificate is not yet valid"), NOW),
+    describeConnectionError(wrapped("certificate is not yet valid"), NOW),
     "stream: UNAVAILABLE: certificate is not yet valid: this host's clock says 2021-03-01T10:20Z",
   );
-  t.is(connectionTrouble("the manager is stopping", NOW), "the manager is stopping");
+  t.is(describeConnectionError("the manager is stopping", NOW), "the manager is stopping");
 });

@@ -1,6 +1,6 @@
 /** Tests which store has a volume, and how a container mounts one that its engine does not have. */
 import test from "ava";
-import { volumePlace } from "../../../src/agent/volumes/choose-store.js";
+import { chooseVolumeStore } from "../../../src/agent/volumes/choose-store.js";
 import { VolumeError } from "../../../src/agent/volumes/contract.js";
 import { withOwnVolumes } from "../../../src/agent/volumes/mounted-volume.js";
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -30,7 +30,8 @@ const TABLE: readonly (readonly [
 ];
 for (const [what, volume, place, { engine = true, isForTask = false } = {}] of TABLE) {
   test(`place of ${what}`, (t) => {
-    const find = () => volumePlace(volume, { hasEngine: engine, isInFolder: (name) => name === "old" }, isForTask);
+    const find = () =>
+      chooseVolumeStore(volume, { hasEngine: engine, isInFolder: (name) => name === "old" }, isForTask);
     if (place instanceof RegExp) t.throws(find, { instanceOf: VolumeError, message: place });
     else t.is(find(), place);
   });

@@ -9,7 +9,7 @@ import {
   type TaskSandbox,
 } from "../../../src/agent/runtime/contract.js";
 import type { Clock } from "../../../src/agent/worker/clock.js";
-import type { TaskNetwork } from "../../../src/agent/worker/task-network.js";
+import type { TaskNetwork } from "../../../src/agent/worker/sandbox-lifecycle.js";
 import {
   AssignmentChange_AssignmentAction,
   AssignmentsMessage,

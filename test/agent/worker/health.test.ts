@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { CheckResult } from "../../../src/agent/health/health-text.js";
 import { Worker } from "../../../src/agent/worker/worker.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { makeTaskBed, processTask, runs } from "../runtime/task-bed.js";

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { Worker } from "../../../src/agent/worker/worker.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";

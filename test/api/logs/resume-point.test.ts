@@ -1,10 +1,9 @@
 import test from "ava";
 import fc from "fast-check";
 import { LogMessage, LogStream } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
-import { nanosOf, timestampOfNanos } from "../../../src/api/logs/log-time.js";
-import { notice } from "../../../src/api/logs/notice.js";
+import { linesOfTail, notice, tailOf } from "../../../src/api/logs/log-protocol.js";
 import { ResumePoint } from "../../../src/api/logs/resume-point.js";
-import { linesOfTail, tailOf } from "../../../src/api/logs/tail.js";
+import { nanosOf, timestampOfNanos } from "../../../src/api/time.js";
 
 const line = (taskId: string, nanos: number, text = "", stream = LogStream.LOG_STREAM_STDOUT) =>
   LogMessage.fromPartial({

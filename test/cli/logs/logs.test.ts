@@ -4,7 +4,7 @@ import test, { type ExecutionContext } from "ava";
 import { LogMessage, LogStream } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { notice } from "../../../src/api/logs/notice.js";
+import { notice } from "../../../src/api/logs/log-protocol.js";
 import { StatusError, unavailable } from "../../../src/api/status-error.js";
 import { HOST1, HOST2, id } from "../fixtures.js";
 import { execute, type Outcome } from "../run.js";

@@ -8,7 +8,7 @@ import { HostFabric } from "../../../scripts/fabric/host-fabric.js";
 import type { RegistryCredentials } from "../../../src/client/image/credentials.js";
 import { engineSocket, lookUpImage } from "../../../src/client/image/look-up.js";
 import { parseImage } from "../../../src/model/image-reference.js";
-import { type Door, PASSWORD, RegistryBed, USER } from "./registry-bed.js";
+import { PASSWORD, type RegistryAuthMode, RegistryBed, USER } from "./registry-bed.js";
 
 const AMD64 = { os: "linux", architecture: "amd64" };
 const ARM64 = { os: "linux", architecture: "arm64" };
@@ -36,9 +36,9 @@ test("an image of one platform, an index of several, and a digest", async (t) =>
   await t.throwsAsync(lookUp(`${bed.address}/app:9`), { message: `${bed.address}: manifest unknown` });
 });
 
-for (const door of ["password", "token"] satisfies Door[]) {
-  test(`a registry that wants a ${door}`, async (t) => {
-    const bed = await RegistryBed.start(door);
+for (const listener of ["password", "token"] satisfies RegistryAuthMode[]) {
+  test(`a registry that wants a ${listener}`, async (t) => {
+    const bed = await RegistryBed.start(listener);
     t.teardown(() => bed.stop());
     const digest = await bed.push("app", "1", [AMD64]);
     t.deepEqual(await lookUp(`${bed.address}/app:1`, ANN), { digest, platforms: [AMD64] });

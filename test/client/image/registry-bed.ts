@@ -19,7 +19,7 @@ const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG = "application/vnd.oci.image.config.v1+json";
 
 /** Who is let in: everybody, whoever knows the password, or whoever has a token that is given out for it. */
-export type Door = "open" | "password" | "token";
+export type RegistryAuthMode = "open" | "password" | "token";
 
 interface Content {
   readonly mediaType: string;
@@ -41,14 +41,14 @@ export class RegistryBed {
     private readonly ends: (() => void)[],
   ) {}
 
-  static async start(door: Door = "open"): Promise<RegistryBed> {
+  static async start(listener: RegistryAuthMode = "open"): Promise<RegistryBed> {
     const folder = mkdtempSync(join(tmpdir(), "tswarm-registry-"));
     const ends = [() => rmSync(folder, { recursive: true, force: true })];
-    const tokens = door === "token" ? await TokenServer.start(folder) : undefined;
+    const tokens = listener === "token" ? await TokenServer.start(folder) : undefined;
     if (tokens) ends.push(() => tokens.stop());
     writeFileSync(join(folder, "htpasswd"), HTPASSWD);
     const auth =
-      door === "password"
+      listener === "password"
         ? { htpasswd: { realm: "test", path: join(folder, "htpasswd") } }
         : tokens && { token: tokens.settings };
     writeFileSync(
@@ -64,7 +64,7 @@ export class RegistryBed {
     const address = await serve(["docker-registry", "serve", join(folder, "config.yml")], ends);
     const headers = (path: string): Record<string, string> => {
       if (tokens) return { authorization: `Bearer ${tokens.token(`repository:${path}:push,pull`)}` };
-      return door === "password" ? { authorization: `Basic ${btoa(`${USER}:${PASSWORD}`)}` } : {};
+      return listener === "password" ? { authorization: `Basic ${btoa(`${USER}:${PASSWORD}`)}` } : {};
     };
     return new RegistryBed(address, folder, headers, ends);
   }

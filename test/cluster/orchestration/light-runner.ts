@@ -22,7 +22,7 @@ import { durationMs, timestampOf } from "../../../src/api/time.js";
 import { joinCluster } from "../../../src/daemon/identity/join-cluster.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { grpcTarget } from "../../../src/security/transport.js";
-import type { LifeEvent } from "./lives.js";
+import type { TaskLifecycleEvent } from "./lifecycle-events.js";
 
 /** What has come meanwhile is done together, so often. */
 const ROUND_MS = 20;
@@ -42,7 +42,7 @@ export class LightRunner {
   readonly #name: string;
   readonly #identity: TlsIdentity;
   readonly #addresses: readonly string[];
-  readonly #events: LifeEvent[];
+  readonly #events: TaskLifecycleEvent[];
   readonly #entries = new Map<string, Entry>();
   #client: Client | undefined;
   #stream: ClientDuplexStream<NodeReport, NodeOrder> | undefined;
@@ -56,7 +56,7 @@ export class LightRunner {
   sessions = 0;
 
   /** @param events what happens to its tasks is added here */
-  static async join(name: string, token: string, addresses: readonly string[], events: LifeEvent[]) {
+  static async join(name: string, token: string, addresses: readonly string[], events: TaskLifecycleEvent[]) {
     const joined = await joinCluster({ token, addresses, availability: 0, random: Math.random, log: () => {} });
     return new LightRunner(name, joined.nodeId, new TlsIdentity(joined.certificate), addresses, events);
   }
@@ -66,7 +66,7 @@ export class LightRunner {
     nodeId: string,
     identity: TlsIdentity,
     addresses: readonly string[],
-    events: LifeEvent[],
+    events: TaskLifecycleEvent[],
   ) {
     this.#name = name;
     this.nodeId = nodeId;
@@ -103,13 +103,13 @@ export class LightRunner {
       const stream = this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
       this.#stream = stream;
       const over = () => {
-        clearTimeout(patience);
+        clearTimeout(deadline);
         if (stream === this.#stream) this.#end();
         resolve();
       };
-      const patience = setTimeout(over, FIRST_ANSWER_MS);
+      const deadline = setTimeout(over, FIRST_ANSWER_MS);
       stream.once("data", () => {
-        clearTimeout(patience);
+        clearTimeout(deadline);
         if (stream !== this.#stream) return;
         this.#stands = true;
         this.sessions++;
@@ -222,7 +222,7 @@ export class LightRunner {
     this.#say({ $case: "tasks", value: { number: ++this.#number, updates } });
   }
 
-  #note(kind: LifeEvent["kind"], { task, beganAt }: Entry): void {
+  #note(kind: TaskLifecycleEvent["kind"], { task, beganAt }: Entry): void {
     const { id, slot, spec } = task;
     const release = String(spec?.forceUpdate ?? "");
     const writtenAt = performance.now();

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Server, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { until as untilTrue } from "../../../scripts/fabric/patience.js";
+import { until as untilTrue } from "../../../scripts/fabric/poll.js";
 import { localAdmission } from "../../../src/api/authorization/admission.js";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";

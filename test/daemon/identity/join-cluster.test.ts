@@ -8,9 +8,9 @@ import { partialService } from "../../../src/api/partial-service.js";
 import { unary } from "../../../src/api/server-call.js";
 import { StatusError, unavailable } from "../../../src/api/status-error.js";
 import { type JoinOptions, joinCluster } from "../../../src/daemon/identity/join-cluster.js";
-import { certificateFacts } from "../../../src/security/pki/certificate-facts.js";
 import { issueCertificate } from "../../../src/security/pki/issue.js";
 import { joinToken } from "../../../src/security/pki/join-token.js";
+import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
 import type { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { Authority, CLUSTER } from "../../security/authority.js";
 
@@ -104,7 +104,7 @@ test("a node that has a token gets an id, a certificate of its own key, roots an
   const { address, tokens } = await manager(t, honest(authority));
   const joined = await joinCluster(options(t, token, "127.0.0.1:1", address));
   t.like(joined, { nodeId: NODE, role: NodeRole.MANAGER, managers: [{ nodeId: MANAGER, address: "10.0.0.1:2377" }] });
-  t.like(certificateFacts(joined.certificate.certificatePem).subject, { commonName: NODE, organization: CLUSTER });
+  t.like(parseCertificatePem(joined.certificate.certificatePem).subject, { commonName: NODE, organization: CLUSTER });
   t.regex(joined.certificate.keyPem, /^-----BEGIN PRIVATE KEY-----/);
   t.deepEqual(tokens, [token]);
 });

@@ -3,9 +3,9 @@ import test from "ava";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { tlsInfoOfNode } from "../../../src/daemon/identity/manager-certificate.js";
 import { tlsInfoOf } from "../../../src/security/node-certificate/node-certificate.js";
-import type { CertificateAuthority } from "../../../src/security/pki/certified-key.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { issueCertificate } from "../../../src/security/pki/issue.js";
+import type { CertificateAuthority } from "../../../src/security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../src/security/pki/root-ca.js";
 
 const NOW_MS = 1_800_000_000_000;

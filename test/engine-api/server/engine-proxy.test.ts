@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { serve } from "./served.js";
 
 test("requests go to the engine as they are, bodies of any length included, and its answers come back", async (t) => {

@@ -10,7 +10,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { localSockets } from "../../../src/api/local-sockets.js";
 
 const PORT = 2376;
@@ -74,10 +74,10 @@ check("docker steers the swarm at the same address, and shows its tasks as conta
   const create = ["service", "create", "--detach", "--no-resolve-image", "--name", "web", "--network", "shop"];
   t.regex(docker(...create, IMAGE, ...command), /^\w{25}$/);
   const label = "label=com.docker.swarm.service.name=web";
-  await until("the container runs", () => docker("ps", "--quiet", "--filter", label) !== "", { lookMs: 100 });
+  await until("the container runs", () => docker("ps", "--quiet", "--filter", label) !== "", { intervalMs: 100 });
   t.regex(docker("ps", "--filter", label, "--format", "{{.Names}}"), /^web\.1\.\w{25}$/);
   await until("its output is logged", () => docker("service", "logs", "--raw", "web").includes("it runs"), {
-    lookMs: 100,
+    intervalMs: 100,
   });
   t.regex(docker("service", "ps", "web"), /web\.1 .*host1 +Running/);
 
@@ -107,7 +107,7 @@ check("/info and /version have both halves, and events of both come in one strea
   // docker cuts the present time to whole seconds.
   const past = ["events", "--since", String(begunS), "--until", "0s", "--filter", "type=container"];
   await until("the container's exit is among past events", () => docker(...past).includes("container die"), {
-    lookMs: 200,
+    intervalMs: 200,
   });
   t.pass();
 });

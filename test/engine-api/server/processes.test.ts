@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { localSockets } from "../../../src/api/local-sockets.js";
 import { withCluster } from "../../cluster/with-cluster.js";
 
@@ -29,12 +29,12 @@ test("without an engine processes are listed as containers, inspected, read and 
       ...["sh", "-c", "echo it ticks; exec sleep 1000000"],
     ]);
     const docker = on("host2");
-    await until("the process is listed", () => docker("ps").includes("clock."), { lookMs: 100 });
+    await until("the process is listed", () => docker("ps").includes("clock."), { intervalMs: 100 });
     const name = docker("ps", "--format", "{{.Names}}");
     t.regex(name, new RegExp(`^clock\\.${cluster.nodeId("host2")}\\.\\w{25}$`));
     const form = '{{index .Config.Labels "com.docker.swarm.service.name"}} {{.State.Running}}';
     t.is(docker("inspect", "--type", "container", "--format", form, name), "clock true");
-    await until("its output is logged", () => docker("logs", name).includes("it ticks"), { lookMs: 100 });
+    await until("its output is logged", () => docker("logs", name).includes("it ticks"), { intervalMs: 100 });
     t.is(docker("stop", name), name);
     t.regex(docker("run", "any"), /this node has no Docker Engine/);
     t.is(docker("info", "--format", "{{.Swarm.LocalNodeState}} {{.Name}}"), "active host2");

@@ -9,7 +9,7 @@ import { NodeInfoResponse } from "../../../src/api/generated/tswarm/v1/node.js";
 import type { Connection } from "../../../src/client/connection.js";
 import { ApiServer } from "../../../src/engine-api/server/api-server.js";
 import { EngineProxy } from "../../../src/engine-api/server/engine-proxy.js";
-import { NodeFacts } from "../../../src/engine-api/server/node-facts.js";
+import { NodeInfoCache } from "../../../src/engine-api/server/node-info-cache.js";
 import { Ping } from "../../../src/engine-api/server/ping.js";
 import type { ServerRoute } from "../../../src/engine-api/server/server-call.js";
 
@@ -44,7 +44,7 @@ export async function serve(
   const api = new ApiServer({
     routes,
     engine: link,
-    ping: new Ping(link, new NodeFacts(() => node)),
+    ping: new Ping(link, new NodeInfoCache(() => node)),
     log: (line) => t.log(line),
   });
   await listen(

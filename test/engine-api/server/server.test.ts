@@ -2,7 +2,7 @@
 import { PassThrough } from "node:stream";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { ApiError } from "../../../src/engine-api/route.js";
 import { ByteBudget } from "../../../src/engine-api/server/byte-budget.js";
 import { merged, wholeLines } from "../../../src/engine-api/server/event-routes.js";

@@ -4,7 +4,7 @@ import type { Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { connectTcp, openUdpSocket } from "../../../netns/index.js";
-import { Patience } from "../../../scripts/fabric/patience.js";
+import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
 import { anyAddress } from "./servers.js";
 import type { TestHost } from "./test-network.js";
 
@@ -149,9 +149,9 @@ export function codeOf(error: unknown): string {
 
 /** Waits until the condition holds, looking again and again. */
 export async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const patience = new Patience(ANSWER_TIMEOUT_MS);
+  const deadline = new LoadAwareDeadline(ANSWER_TIMEOUT_MS);
   while (!(await condition())) {
-    if (patience.isOver) throw new Error(`${what}: not within ${ANSWER_TIMEOUT_MS} ms`);
+    if (deadline.isOver) throw new Error(`${what}: not within ${ANSWER_TIMEOUT_MS} ms`);
   }
 }
 

@@ -2,16 +2,16 @@
 import type { ExecutionContext } from "ava";
 import fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
-import { CASTS, type Cast } from "./cast.js";
 import { Conversation, codeOf, outcome } from "./clients.js";
 import { type Declare, type DriverUnderTest, drifted } from "./driver.js";
+import { FAMILY_FIXTURES, type FamilyFixture } from "./family-fixture.js";
 import { wantedLists } from "./random-services.js";
 import { type TestHost, TestNetwork } from "./test-network.js";
 
-const { ip, ip6 } = CASTS;
+const { ip, ip6 } = FAMILY_FIXTURES;
 /** How a TCP connection ends that was cut. */
 const ENDED = ["ECONNRESET", "EPIPE", "END"];
-const prefixOf = ({ prefixLength }: Cast, address: string) => `${address}/${prefixLength}`;
+const prefixOf = ({ prefixLength }: FamilyFixture, address: string) => `${address}/${prefixLength}`;
 
 interface Town extends AsyncDisposable {
   /** With an address of each family. */

@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
-import type { Cast } from "./cast.js";
+import type { FamilyFixture } from "./family-fixture.js";
 
 /** Up to four services, of the casts in turn, that may share marks and ports from one list to the next. */
-export function wantedLists(casts: readonly Cast[]): fc.Arbitrary<readonly VirtualService[]> {
+export function wantedLists(casts: readonly FamilyFixture[]): fc.Arbitrary<readonly VirtualService[]> {
   const one = (index: number) => oneService(casts[index % casts.length]!, index);
   return fc.tuple(one(0), one(1), one(2), one(3)).chain((services) => fc.shuffledSubarray(services));
 }
 
-function oneService({ family, web, virtual }: Cast, index: number): fc.Arbitrary<VirtualService> {
+function oneService({ family, web, virtual }: FamilyFixture, index: number): fc.Arbitrary<VirtualService> {
   const isIpv4 = family === "ip";
   const ports = [
     { protocol: "tcp" as const, port: 8000 + index },

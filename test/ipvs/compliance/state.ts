@@ -3,14 +3,14 @@ import type { ExecutionContext } from "ava";
 import fc from "fast-check";
 import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.js";
 import { inNamespace } from "../../../netns/index.js";
-import { CASTS, type Cast } from "./cast.js";
 import { outcome, spread } from "./clients.js";
 import { type Declare, type DriverUnderTest, drifted, TAMPERED } from "./driver.js";
+import { FAMILY_FIXTURES, type FamilyFixture } from "./family-fixture.js";
 import { wantedLists } from "./random-services.js";
 import { TestNetwork } from "./test-network.js";
-import { openShop } from "./traffic.js";
+import { openTrafficBed } from "./traffic.js";
 
-export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Cast): void {
+export function stateTests(declare: Declare, driver: DriverUnderTest, cast: FamilyFixture): void {
   const { service, virtual, WEB, VIP, OTHER_VIP, CLIENT, PUBLISHED } = cast;
   const { mark, otherMark } = TAMPERED;
   const check = (
@@ -40,7 +40,7 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Cast
   });
 
   declare("heals after every change by somebody's hand", async (t) => {
-    await using shop = await openShop(driver, cast);
+    await using shop = await openTrafficBed(driver, cast);
     const wanted = [
       service(WEB, { mark, published: PUBLISHED }),
       service([WEB[0]], {
@@ -148,7 +148,9 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Cast
       "mark-out-of-range": [service(WEB, { mark: 255 })],
       "bad-address": [service(["10.77.0"])],
       "bad-weight": [service({ [WEB[0]]: 65536 })],
-      ...(cast.family === "ip" ? badPorts : { "published-ipv6": [service(WEB, { published: CASTS.ip.PUBLISHED })] }),
+      ...(cast.family === "ip"
+        ? badPorts
+        : { "published-ipv6": [service(WEB, { published: FAMILY_FIXTURES.ip.PUBLISHED })] }),
     };
     for (const [code, wanted] of Object.entries(bad)) {
       const error = t.throws(() => inside(() => balancer.apply(wanted)), { name: "WantedServiceError" });
@@ -161,7 +163,7 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Cast
   });
 
   declare("many services of three backends: the first and the last answer, one changes", async (t) => {
-    await using shop = await openShop(driver, cast);
+    await using shop = await openTrafficBed(driver, cast);
     const wanted = Array.from({ length: driver.many }, (_, index) =>
       service(WEB, { id: `s${index}/shop`, mark: 256 + index, virtual: virtual(index) }),
     );

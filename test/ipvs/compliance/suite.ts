@@ -1,8 +1,8 @@
 /** The compliance suite of the load-balancer interface, for any driver. */
 import type { kernelTest as KernelTest } from "../../kernel/kernel-test.js";
-import { CASTS } from "./cast.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
 import { familyTests } from "./families.js";
+import { FAMILY_FIXTURES } from "./family-fixture.js";
 import { publishedTests } from "./published.js";
 import { stateTests } from "./state.js";
 import { trafficTests } from "./traffic.js";
@@ -10,7 +10,7 @@ import { trafficTests } from "./traffic.js";
 /** @param kernelTest imported by the test file itself, by which the test bed knows that it runs on every kernel */
 export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnderTest): void {
   // One after the other: each has its own namespaces, but the machine's two cores are shared.
-  for (const cast of Object.values(CASTS)) {
+  for (const cast of Object.values(FAMILY_FIXTURES)) {
     const declare: Declare = (title, run) =>
       kernelTest.serial(
         `${driver.name}: ${cast.title}${title}`,

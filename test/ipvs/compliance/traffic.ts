@@ -3,12 +3,12 @@ import type { ExecutionContext } from "ava";
 import { execa } from "execa";
 import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.js";
 import { namespaceArguments } from "../../../netns/index.js";
-import type { Cast } from "./cast.js";
 import { ask, Conversation, codeOf, outcome, spread, UdpCaller, until } from "./clients.js";
 import { type Declare, type DriverUnderTest, drifted } from "./driver.js";
+import type { FamilyFixture } from "./family-fixture.js";
 import { type TestHost, TestNetwork } from "./test-network.js";
 
-export interface Shop extends AsyncDisposable {
+export interface TrafficBed extends AsyncDisposable {
   readonly network: TestNetwork;
   readonly client: TestHost;
   readonly webs: readonly TestHost[];
@@ -18,7 +18,10 @@ export interface Shop extends AsyncDisposable {
 }
 
 /** A client with a driver, and three web servers on TCP and UDP port 80. */
-export async function openShop(driver: DriverUnderTest, { CLIENT, WEB, prefixLength }: Cast): Promise<Shop> {
+export async function openTrafficBed(
+  driver: DriverUnderTest,
+  { CLIENT, WEB, prefixLength }: FamilyFixture,
+): Promise<TrafficBed> {
   const network = new TestNetwork();
   const client = network.host("client", `${CLIENT}/${prefixLength}`);
   const webs = await Promise.all(
@@ -41,11 +44,11 @@ export async function openShop(driver: DriverUnderTest, { CLIENT, WEB, prefixLen
 /** More than one frame holds. */
 const LONG = "x".repeat(5000);
 
-export function trafficTests(declare: Declare, driver: DriverUnderTest, cast: Cast): void {
+export function trafficTests(declare: Declare, driver: DriverUnderTest, cast: FamilyFixture): void {
   const { service, WEB, VIP, CLIENT, NOBODY, STRANGER, NEAR_VIPS } = cast;
-  const check = (title: string, run: (t: ExecutionContext, shop: Shop) => Promise<void>) =>
+  const check = (title: string, run: (t: ExecutionContext, shop: TrafficBed) => Promise<void>) =>
     declare(title, async (t) => {
-      await using shop = await openShop(driver, cast);
+      await using shop = await openTrafficBed(driver, cast);
       await run(t, shop);
     });
 

@@ -4,8 +4,8 @@ import { FwmarkLoadBalancer } from "../../../ipvs/fwmark/driver.js";
 import { findIptables } from "../../../netns/packet-filter/iptables-command.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { probe } from "../../kernel/probes.js";
-import { CASTS, type Cast } from "../compliance/cast.js";
 import { TAMPERED } from "../compliance/driver.js";
+import { FAMILY_FIXTURES, type FamilyFixture } from "../compliance/family-fixture.js";
 import { complianceSuite } from "../compliance/suite.js";
 
 const run =
@@ -53,16 +53,16 @@ complianceSuite(kernelTest, {
     ip: {
       "interfaces answer for every address": () => writeFileSync("/proc/sys/net/ipv4/conf/all/arp_ignore", "0"),
       "IPVS no longer works with connection tracking": () => writeFileSync("/proc/sys/net/ipv4/vs/conntrack", "0"),
-      ...tampering(CASTS.ip),
+      ...tampering(FAMILY_FIXTURES.ip),
     },
     ip6: {
       "the loopback interface has no IPv6": () => writeFileSync("/proc/sys/net/ipv6/conf/lo/disable_ipv6", "1"),
-      ...tampering(CASTS.ip6),
+      ...tampering(FAMILY_FIXTURES.ip6),
     },
   },
 });
 
-function tampering({ family, VIP, web }: Cast): Readonly<Record<string, () => void>> {
+function tampering({ family, VIP, web }: FamilyFixture): Readonly<Record<string, () => void>> {
   const six = family === "ip6" ? ["-6"] : [];
   const service = ["-f", `${TAMPERED.mark}`, ...six];
   const real = (address: string) => ["-r", family === "ip6" ? `[${address}]:0` : address];

@@ -1,8 +1,9 @@
 import test from "ava";
+import { NO_FRONTENDS, wantedFrontends } from "../../../ipvs/frontends.js";
 import { ruleChanges, rulesAreAsWanted, rulesRebuilt } from "../../../ipvs/fwmark/family-rules.js";
 import { planIpvs } from "../../../ipvs/fwmark/ipvs-plan.js";
 import { type IpvsState, wantedIpvs } from "../../../ipvs/fwmark/ipvs-state.js";
-import { chainRules, waysOfRules } from "../../../ipvs/fwmark/mark-rules.js";
+import { chainRules, frontendsOfRules } from "../../../ipvs/fwmark/mark-rules.js";
 import {
   changeInput,
   clearInput,
@@ -15,7 +16,6 @@ import {
 import { ipvsSettings } from "../../../ipvs/fwmark/settings.js";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { serviceChanges } from "../../../ipvs/service-changes.js";
-import { NO_WAYS, wantedWays } from "../../../ipvs/ways.js";
 import { describeOperation } from "../../../native-bindings/ipvs/socket.js";
 import { parseIptablesSave } from "../../../netns/packet-filter/iptables-save.js";
 import { A, A6, B, TCP80, web, web6 } from "../services.js";
@@ -149,11 +149,11 @@ function saved(input: string) {
 }
 
 test("the initial rules are one iptables-restore input, with reject rules before mark rules", (t) => {
-  t.is(rebuildInput(NO_RULES, wantedWays(services), "ip"), FULL);
+  t.is(rebuildInput(NO_RULES, wantedFrontends(services), "ip"), FULL);
 });
 
 test("rules in place are left alone, in any order; every damage is seen and mended", (t) => {
-  const wanted = wantedWays(services);
+  const wanted = wantedFrontends(services);
   t.true(isAsWanted(saved(FULL), wanted, "ip"));
   const lines = FULL.split("\n").filter((line) => line.startsWith("-"));
   for (const line of lines) {
@@ -170,8 +170,8 @@ test("rules in place are left alone, in any order; every damage is seen and mend
 
 test("a change names only the lines that come or go", (t) => {
   const [before, after] = [
-    wantedWays([web(300, { [A]: 1 }), web(301, {})]),
-    wantedWays([web(300, { [A]: 0 }), web(301, { [B]: 1 })]),
+    wantedFrontends([web(300, { [A]: 1 }), web(301, {})]),
+    wantedFrontends([web(300, { [A]: 0 }), web(301, { [B]: 1 })]),
   ];
   t.is(
     changeInput(before, after, "ip"),
@@ -248,12 +248,12 @@ test("rules of IPv6 that nobody wants are seen, and taken away", (t) => {
 });
 
 test("frontends can be read back from their iptables rules", (t) => {
-  const ways = wantedWays(services);
-  t.deepEqual(waysOfRules(chainRules(ways, "ip")), ways);
-  const ways6 = wantedWays([web6(300, { [A6]: 1 }), web6(301, {})]);
+  const ways = wantedFrontends(services);
+  t.deepEqual(frontendsOfRules(chainRules(ways, "ip")), ways);
+  const ways6 = wantedFrontends([web6(300, { [A6]: 1 }), web6(301, {})]);
   t.is(ways6.virtualServices.size, 1);
-  t.deepEqual(waysOfRules(chainRules(ways6, "ip6")), ways6);
-  t.deepEqual(waysOfRules(new Map()), NO_WAYS);
+  t.deepEqual(frontendsOfRules(chainRules(ways6, "ip6")), ways6);
+  t.deepEqual(frontendsOfRules(new Map()), NO_FRONTENDS);
 });
 
 test("settings follow the kernel: a reused port is scheduled anew where that loses no packet", (t) => {

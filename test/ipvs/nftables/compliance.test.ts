@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { NftablesLoadBalancer } from "../../../ipvs/nftables/driver.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
-import { CASTS, type Cast } from "../compliance/cast.js";
 import { TAMPERED } from "../compliance/driver.js";
+import { FAMILY_FIXTURES, type FamilyFixture } from "../compliance/family-fixture.js";
 import { complianceSuite } from "../compliance/suite.js";
 
 /** By its path: a package of the same name puts another program in front when tests run by npx. */
@@ -35,19 +35,19 @@ complianceSuite(kernelTest, {
       "interfaces answer for every address": () => writeFileSync("/proc/sys/net/ipv4/conf/all/arp_ignore", "0"),
       "a published port was taken out": () =>
         nft("delete", "element", "ip", "tswarm-lb", "published-services", `{ tcp . ${TAMPERED.port} }`),
-      ...tampering(CASTS.ip),
+      ...tampering(FAMILY_FIXTURES.ip),
     },
     ip6: {
       "the loopback interface has no IPv6": () => writeFileSync("/proc/sys/net/ipv6/conf/lo/disable_ipv6", "1"),
       "a source address went and came, and its routes forgot it": () => {
-        const prefix = `${CASTS.ip6.CLIENT}/64`;
+        const prefix = `${FAMILY_FIXTURES.ip6.CLIENT}/64`;
         ip("addr", "del", prefix, "dev", "eth0");
         ip("addr", "add", prefix, "dev", "eth0", "nodad");
         // Linux 6.1 does not forget it by itself.
-        ip("-6", "route", "replace", ...localRoute(CASTS.ip6.VIP));
+        ip("-6", "route", "replace", ...localRoute(FAMILY_FIXTURES.ip6.VIP));
       },
       "the family's table was deleted": () => nft("delete", "table", "ip6", "tswarm-lb"),
-      ...tampering(CASTS.ip6),
+      ...tampering(FAMILY_FIXTURES.ip6),
     },
   },
 });
@@ -56,7 +56,7 @@ function localRoute(address: string): readonly string[] {
   return ["local", address, "dev", "lo", "table", "local", "proto", "84"];
 }
 
-function tampering({ family, VIP, web }: Cast): Readonly<Record<string, () => void>> {
+function tampering({ family, VIP, web }: FamilyFixture): Readonly<Record<string, () => void>> {
   const table = [family, "tswarm-lb"] as const;
   const route = [family === "ip6" ? "-6" : "-4", "route"] as const;
   const local = localRoute(VIP);

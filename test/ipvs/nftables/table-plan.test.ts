@@ -1,7 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
-import { planChange, planLook, shardsAfter } from "../../../ipvs/nftables/family-tables.js";
+import { planChange, planResync, shardsAfter } from "../../../ipvs/nftables/family-tables.js";
 import { firstSlotOf, shardOf, slotOfKey } from "../../../ipvs/nftables/layout.js";
 import { countObjects, planNewTable, planTable, type TableOperation } from "../../../ipvs/nftables/table-plan.js";
 import { EMPTY_TABLE, type TableState, wantedTable } from "../../../ipvs/nftables/table-state.js";
@@ -163,7 +163,7 @@ for (const { title, before, after, ip6 } of families) {
 test("an unwanted IPv6 table is deleted, and a missing one is created", (t) => {
   const table = (exists: boolean) => ({ exists, intact: exists, shards: new Set<number>(), state: EMPTY_TABLE });
   const look = (exists: boolean, wanted: readonly VirtualService[]) =>
-    planLook({ ip: table(true), ip6: table(exists) }, wanted)[1]!.operations.map(text);
+    planResync({ ip: table(true), ip6: table(exists) }, wanted)[1]!.operations.map(text);
   t.deepEqual(look(true, [ONE]), ["delete-table"]);
   t.deepEqual(look(false, [ONE]), []);
   t.is(look(false, [SEVEN])[0], "add-table");

@@ -15,7 +15,7 @@ import {
   TaskAccessService,
 } from "../../../src/api/generated/tswarm/v1/access.js";
 import { AgentLinkService, type AgentMessage, type ManagerMessage } from "../../../src/api/generated/tswarm/v1/link.js";
-import { grpcTarget, trustingCredentials } from "../../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup, type ManagerHost } from "../manager-group.js";
 import { nodeId } from "../test-cluster.js";
@@ -108,7 +108,7 @@ interface Exec {
 }
 
 function exec(t: ExecutionContext, by: ManagerHost, to: string, command: readonly string[], taskId = "task"): Exec {
-  const client = openChannel(grpcTarget(by.socket), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(by.socket), skipVerifyCredentials(), true);
   t.teardown(() => client.close());
   const { path, requestSerialize, responseDeserialize } = TaskAccessService.exec;
   const stream = client.makeBidiStreamRequest<ExecInput, ExecOutput>(path, requestSerialize, responseDeserialize);

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isOver } from "../../../src/manager/task-life.js";
-import type { StoreReader } from "../../../src/store/reader.js";
+import type { StoreReader } from "../../../src/store/tables.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { Ledger } from "./ledger.js";
 import { attachmentTask, DOCKER, end, network, ports, service, TSWARM, task, World } from "./world.js";

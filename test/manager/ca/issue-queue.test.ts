@@ -1,7 +1,7 @@
 /** Tests issuing many certificates at once: few log entries, an answer for each request, and a limit on waiting ones. */
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { until } from "../../../scripts/fabric/patience.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { permissionDenied, StatusError, unavailable } from "../../../src/api/status-error.js";

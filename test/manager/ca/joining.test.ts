@@ -8,10 +8,10 @@ import {
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../../src/api/generated/tswarm/v1/identity.js";
 import { withRemoved } from "../../../src/manager/ca/removed-nodes.js";
-import { certificateFacts } from "../../../src/security/pki/certificate-facts.js";
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { parseJoinToken, rootDigest } from "../../../src/security/pki/join-token.js";
+import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { OpenSsl } from "../../security/pki/openssl.js";
@@ -52,7 +52,7 @@ test("the worker's token makes a worker, the manager's a node that is to manage;
     t.is(joined.rootCa.toString(), bed.rootPem);
     t.like(node.certificate, { role: WORKER, cn: joined.nodeId, status: { state: Issuance.ISSUED } });
     t.is(node.certificate?.certificate.toString(), certificatePem);
-    const { notBeforeMs, notAfterMs } = certificateFacts(certificatePem);
+    const { notBeforeMs, notAfterMs } = parseCertificatePem(certificatePem);
     t.true(Math.abs(notAfterMs - bed.clock.now() - 90 * DAY_MS) < 1000);
     t.true(Math.abs(bed.clock.now() - notBeforeMs - 3_600_000) < 1000);
   }
@@ -82,7 +82,7 @@ test("a node begins with the availability that it asks for, and certificates las
   };
   const { nodeId, certificate } = await bed.call(bed.nobody, NodeIdentityService.join, request);
   t.is(bed.node(nodeId)?.spec?.availability, Availability.DRAIN);
-  const { notAfterMs } = certificateFacts(certificate.toString());
+  const { notAfterMs } = parseCertificatePem(certificate.toString());
   t.true(Math.abs(notAfterMs - bed.clock.now() - 7_200_000) < 1000);
 });
 
@@ -134,9 +134,9 @@ test("a node gets another certificate of its role, and the old key is not needed
   const bed = await AuthorityBed.start(t);
   const { nodeId, identity } = await bed.join(bed.tokens.worker);
   const renewed = await bed.renew(identity, WORKER);
-  const { subject, publicKeyDer } = certificateFacts(renewed.certificate.toString());
+  const { subject, publicKeyDer } = parseCertificatePem(renewed.certificate.toString());
   t.is(subject.commonName, nodeId);
-  t.notDeepEqual(publicKeyDer, certificateFacts(identity.current!.certificatePem).publicKeyDer);
+  t.notDeepEqual(publicKeyDer, parseCertificatePem(identity.current!.certificatePem).publicKeyDer);
   t.is(bed.node(nodeId)?.certificate?.certificate.toString(), renewed.certificate.toString());
   t.is(await outcomeOf(bed.renew(renewed.identity, WORKER)), "OK");
 });

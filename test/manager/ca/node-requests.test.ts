@@ -1,11 +1,11 @@
 /** How SwarmKit's nodes get their certificates: a request that is written down, and a call that waits for it. */
 
 import test from "ava";
-import { until as untilSo } from "../../../scripts/fabric/patience.js";
+import { until as untilSo } from "../../../scripts/fabric/poll.js";
 import { NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import type { SigningResult } from "../../../src/manager/ca/cluster-root.js";
 import type { ExternalSigner } from "../../../src/manager/ca/cluster-signer.js";
-import type { Signed } from "../../../src/manager/ca/signing.js";
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
@@ -140,7 +140,7 @@ test("failed signing is retried after ten seconds and logged once", async (t) =>
   const external: ExternalSigner = {
     sign: async (cluster, requests) =>
       isDown
-        ? requests.map((): Signed => ({ kind: "failed", reason: "nobody is there" }))
+        ? requests.map((): SigningResult => ({ kind: "failed", reason: "nobody is there" }))
         : inner.sign!(cluster, requests),
   };
   const bed = await AuthorityBed.start(t, { external });
@@ -167,5 +167,5 @@ test("failed signing is retried after ten seconds and logged once", async (t) =>
 });
 
 function until(holds: () => boolean): Promise<void> {
-  return untilSo(String(holds), holds, { lookMs: 1 });
+  return untilSo(String(holds), holds, { intervalMs: 1 });
 }

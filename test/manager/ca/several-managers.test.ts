@@ -10,8 +10,8 @@ import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js
 import { NodeIdentityService } from "../../../src/api/generated/tswarm/v1/identity.js";
 import { tlsInfoOfNode } from "../../../src/daemon/identity/manager-certificate.js";
 import { tlsInfoOf } from "../../../src/security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../../src/security/pki/certificate-facts.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
+import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
 import { TlsIdentity, verifyingCredentials } from "../../../src/security/tls/tls-identity.js";
 import { ManagerGroup, type ManagerHost } from "../manager-group.js";
 import { RotatingAgent } from "./rotation/rotating-agent.js";
@@ -70,12 +70,12 @@ test("any manager forwards certificate requests to the leader with the caller's 
   const { nodeId } = joined;
   const renew = (role: NodeRole, host = other!, by = identity) =>
     ask(host, by, NodeIdentityService.renew, { role, csr: Buffer.from(makeCsr().csrPem) });
-  const subject = certificateFacts((await renew(WORKER)).certificate.toString()).subject;
+  const subject = parseCertificatePem((await renew(WORKER)).certificate.toString()).subject;
   t.is(subject.commonName, nodeId);
   const early = await t.throwsAsync<ServiceError>(renew(MANAGER));
   t.is(early?.code, status.PERMISSION_DENIED);
   await group.updateNode(follower!, nodeId, (spec) => ({ ...spec, desiredRole: MANAGER }));
-  const promoted = certificateFacts((await renew(MANAGER)).certificate.toString());
+  const promoted = parseCertificatePem((await renew(MANAGER)).certificate.toString());
   t.like(promoted.subject, { commonName: nodeId, organizationalUnit: "swarm-manager" });
 
   const wrong = await t.throwsAsync<ServiceError>(
@@ -111,7 +111,7 @@ test("three managers and their nodes complete a root rotation across a leader ch
     rotation: undefined,
   });
   const next = leader.cluster!.rootCa!.rootRotation!.caCert;
-  const { publicKeyDer } = certificateFacts(next.toString());
+  const { publicKeyDer } = parseCertificatePem(next.toString());
   const hasTurned = (shown: { readonly certificatePem: string; readonly rootPem: string }) =>
     tlsInfoOf(shown).certIssuerPublicKey.equals(publicKeyDer);
   await group.until("all managers have turned", () => group.hosts.every((host) => hasTurned(shownBy(host))));

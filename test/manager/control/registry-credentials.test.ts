@@ -3,7 +3,7 @@ import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { ContainerSpec, ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
-import { showService, showTask, withKnownCredentials } from "../../../src/manager/registry-credentials.js";
+import { redactService, redactTask, withKnownCredentials } from "../../../src/manager/registry-credentials.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
 const SECRET = "c2VjcmV0";
@@ -58,7 +58,7 @@ test("an object without credentials is returned without a copy", async (t) => {
   const { id } = await cluster.createService(image("nginx"));
   await cluster.manager.idle();
   const service = cluster.service(id)!;
-  t.is(showService(service), service);
+  t.is(redactService(service), service);
   const [task] = cluster.tasks(id);
-  t.is(showTask(task!), task!);
+  t.is(redactTask(task!), task!);
 });

@@ -1,7 +1,7 @@
 /** The agent's own session against real managers, over changes of who is there. */
 import test from "ava";
 import { DispatcherSession } from "../../../src/agent/session/dispatcher-session.js";
-import { ManagerList } from "../../../src/agent/session/manager-choice.js";
+import { ManagerList } from "../../../src/agent/session/manager-picker.js";
 import { Managers } from "../../../src/agent/session/managers.js";
 import { describeNode } from "../../../src/agent/session/node-description.js";
 import { AssignmentSet } from "../../../src/agent/worker/assignment-set.js";

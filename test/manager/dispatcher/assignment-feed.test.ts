@@ -9,7 +9,7 @@ import { ResourceType, TaskState } from "../../../src/api/generated/docker/swarm
 import { NodeOrder } from "../../../src/api/generated/tswarm/v1/dispatcher.js";
 import { AssignmentFeed, type FeedMessage } from "../../../src/manager/dispatcher/assignment-feed.js";
 import { AssignmentWriter } from "../../../src/manager/dispatcher/assignment-writer.js";
-import type { StoreReader } from "../../../src/store/reader.js";
+import type { StoreReader } from "../../../src/store/tables.js";
 
 const task = (id: string, state = TaskState.ASSIGNED) =>
   Task.fromPartial({ id, nodeId: "n1", status: { state }, desiredState: TaskState.RUNNING });

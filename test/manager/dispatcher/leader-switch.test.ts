@@ -3,8 +3,8 @@ import type { RefusedReport } from "../../../src/api/generated/tswarm/v1/dispatc
 import { unavailable } from "../../../src/api/status-error.js";
 import { type LeaderLink, LinkLostError } from "../../../src/manager/dispatcher/leader-link.js";
 import { LeaderSwitch } from "../../../src/manager/dispatcher/leader-switch.js";
-import type { Arrival } from "../../../src/manager/dispatcher/node-registry.js";
-import type { HeldNode } from "../../../src/manager/dispatcher/session-origin.js";
+import type { NodeRegistration } from "../../../src/manager/dispatcher/node-registry.js";
+import type { HeldNode } from "../../../src/manager/dispatcher/node-sessions.js";
 import { ManualClock } from "../manual-clock.js";
 
 const PATIENCE_MS = 3000;
@@ -20,7 +20,7 @@ class Leader implements LeaderLink {
     this.heard.push(`claim ${nodes.map(({ nodeId }) => nodeId).join(" ")}`);
   }
 
-  arrive({ nodeId }: Arrival): Promise<void> {
+  arrive({ nodeId }: NodeRegistration): Promise<void> {
     return this.#ask(`arrive ${nodeId}`);
   }
 

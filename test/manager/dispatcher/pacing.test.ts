@@ -1,8 +1,8 @@
 import test from "ava";
 import fc from "fast-check";
-import { Debounce, FlushRounds } from "../../../src/manager/dispatcher/flush-rounds.js";
+import { Debounce, DebouncedFlusher } from "../../../src/manager/dispatcher/debounced-flusher.js";
 import { RegistrationLimit } from "../../../src/manager/dispatcher/registration-limit.js";
-import { Turns } from "../../../src/store/turns.js";
+import { SliceScheduler } from "../../../src/store/slice-scheduler.js";
 
 test("changes are flushed after the debounce interval, and never later than the maximum delay", (t) => {
   const debounce = new Debounce<string>();
@@ -57,7 +57,7 @@ test("the flusher sends each pending key once, independently of the others", asy
   const all = new Promise<void>((resolve) => {
     done = resolve;
   });
-  const rounds = new FlushRounds<string>(new Turns(), (key) => {
+  const rounds = new DebouncedFlusher<string>(new SliceScheduler(), (key) => {
     sent.push(key);
     if (sent.length === 199) done();
   });

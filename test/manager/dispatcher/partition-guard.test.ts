@@ -1,12 +1,12 @@
 import test from "ava";
 import fc from "fast-check";
 import {
-  askAgainMs,
   countLosses,
   type KnownNode,
   LOSS_WINDOW_MS,
   maxLosses,
   mayDeclareDown,
+  nextLossCheckMs,
 } from "../../../src/manager/dispatcher/partition-guard.js";
 
 test("how many nodes may be lost at once: half, and two in any case", (t) => {
@@ -37,7 +37,7 @@ test("old losses do not count, and losses leave the window one by one", (t) => {
   const now = 10 * LOSS_WINDOW_MS;
   const nodes = [lostAt("a", 5), lostAt("b", now - LOSS_WINDOW_MS), lostAt("c", now - 1000), there("d"), there("e")];
   t.deepEqual(countLosses(nodes, now), { nodes: 3, lost: 1 });
-  t.is(askAgainMs(nodes, now), now - 1000 + LOSS_WINDOW_MS);
+  t.is(nextLossCheckMs(nodes, now), now - 1000 + LOSS_WINDOW_MS);
 });
 
 test("silent nodes are all declared down eventually, but never more than the allowed share per window", (t) => {
@@ -55,7 +55,7 @@ test("silent nodes are all declared down eventually, but never more than the all
           if (at < 0) break;
           const counts = countLosses(nodes, now);
           if (!mayDeclareDown(counts)) {
-            if (!(askAgainMs(nodes, now) > now)) return false;
+            if (!(nextLossCheckMs(nodes, now) > now)) return false;
             continue;
           }
           nodes[at] = lostAt(nodes[at]!.id, now);

@@ -5,14 +5,14 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { AgentSession, type Outlet } from "../../../src/manager/dispatcher/agent-session.js";
+import { AgentSession, type AgentSink } from "../../../src/manager/dispatcher/agent-session.js";
 import { AssignmentWriter } from "../../../src/manager/dispatcher/assignment-writer.js";
 import { SessionUpdates } from "../../../src/manager/dispatcher/session-updates.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";
 
-class SlowOutlet implements Outlet {
+class SlowOutlet implements AgentSink {
   readonly wrapping = "plain";
   blocked = false;
   readonly sent: Buffer[] = [];

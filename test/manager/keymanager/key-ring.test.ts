@@ -2,8 +2,14 @@ import { randomBytes } from "node:crypto";
 import test from "ava";
 import fc from "fast-check";
 import { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { hasAllKeys, SUBSYSTEMS, turned, turnedAtMs, withAllKeys } from "../../../src/manager/keymanager/key-ring.js";
-import { ROTATION_MS } from "../../../src/model/network-keys.js";
+import {
+  hasAllKeys,
+  lastRotationMs,
+  SUBSYSTEMS,
+  withAllKeys,
+  withRotatedKeys,
+} from "../../../src/manager/keymanager/key-ring.js";
+import { ROTATION_MS } from "../../../src/model/network-encryption.js";
 
 const NOW_MS = Date.UTC(2026, 0, 1);
 const fresh = () => withAllKeys(Cluster.fromPartial({ id: "c" }), randomBytes, NOW_MS);
@@ -30,11 +36,11 @@ test("a new cluster has three keys for each subsystem, all different, each newer
 test("a rotation keeps the newest two keys, drops the oldest and records its time", (t) => {
   const before = fresh();
   const laterMs = NOW_MS + ROTATION_MS;
-  const after = turned(before, randomBytes, laterMs);
+  const after = withRotatedKeys(before, randomBytes, laterMs);
   for (const subsystem of SUBSYSTEMS) {
     t.deepEqual(ring(after, subsystem).slice(0, 2), ring(before, subsystem).slice(1));
   }
-  t.is(turnedAtMs(after, laterMs), laterMs);
+  t.is(lastRotationMs(after, laterMs), laterMs);
 });
 
 test("keys of other subsystems are kept, and an incomplete ring is filled", (t) => {
@@ -52,7 +58,7 @@ test("Lamport times increase regardless of the clock; SwarmKit's do not encode t
     fc.property(fc.array(fc.integer({ min: 0, max: 4_000_000_000_000 }), { maxLength: 8 }), (times) => {
       let cluster = fresh();
       for (const nowMs of times) {
-        const next = turned(cluster, randomBytes, nowMs);
+        const next = withRotatedKeys(cluster, randomBytes, nowMs);
         t.true(next.encryptionKeyLamportClock > cluster.encryptionKeyLamportClock);
         for (const subsystem of SUBSYSTEMS) t.is(ring(next, subsystem).length, 3);
         cluster = next;
@@ -62,5 +68,5 @@ test("Lamport times increase regardless of the clock; SwarmKit's do not encode t
   const swarmkit = Cluster.fromPartial({
     networkBootstrapKeys: [{ subsystem: SUBSYSTEMS[0], key: Buffer.alloc(16), lamportTime: 40_000 }],
   });
-  t.is(turnedAtMs(swarmkit, NOW_MS), undefined);
+  t.is(lastRotationMs(swarmkit, NOW_MS), undefined);
 });

@@ -4,7 +4,7 @@ import { macFromAddress } from "../../../overlay/mac-address.js";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Endpoint, EndpointKind, ServiceRow } from "../../../src/api/generated/tswarm/v1/link.js";
-import { LinkGate, MAX_NETWORKS, MAX_ROWS } from "../../../src/manager/link/link-gate.js";
+import { LinkAuthorizer, MAX_NETWORKS, MAX_ROWS } from "../../../src/manager/link/link-authorizer.js";
 import { isOwnRow, nodeScope } from "../../../src/manager/link/node-scope.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
@@ -17,7 +17,7 @@ const INGRESS = "ingress";
 class Bed {
   readonly store = new Store(new MemoryProposer(), new ManualClock());
   readonly machine = new ManagerRelayMachine();
-  readonly gate = new LinkGate(this.machine);
+  readonly gate = new LinkAuthorizer(this.machine);
   readonly heard = new Map<string, Set<string>>();
 
   static async start(): Promise<Bed> {

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from "ava";
 import { openChannel } from "../../../src/api/client-call.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { grpcTarget, trustingCredentials } from "../../../src/security/transport.js";
+import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup, type ManagerHost } from "../manager-group.js";
 import { nodeId, processService } from "../test-cluster.js";
@@ -11,7 +11,7 @@ import { LogAgent, line } from "./log-agent.js";
 import { Reading } from "./reading.js";
 
 function reader(t: ExecutionContext, host: ManagerHost, serviceId: string): Reading {
-  const client = openChannel(grpcTarget(host.socket), trustingCredentials(), true);
+  const client = openChannel(grpcTarget(host.socket), skipVerifyCredentials(), true);
   t.teardown(() => client.close());
   return new Reading(client, { selector: { serviceIds: [serviceId] }, options: { follow: true } });
 }
@@ -60,7 +60,7 @@ test("a worker cannot read logs, and nobody without a certificate can listen for
   const reading = new Reading(asWorker, { selector: { nodeIds: [nodeId(9)] } });
   await group.until("it is refused", () => reading.isOver);
   t.is(reading.error?.code, status.PERMISSION_DENIED);
-  const nobody = new LogAgent(leader.address, trustingCredentials()).listen();
+  const nobody = new LogAgent(leader.address, skipVerifyCredentials()).listen();
   t.teardown(() => nobody.stop());
   await group.until("it is refused", () => nobody.ended !== undefined);
   t.is(nobody.ended?.code, status.PERMISSION_DENIED);

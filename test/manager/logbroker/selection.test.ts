@@ -4,13 +4,15 @@ import { LogSelector } from "../../../src/api/generated/docker/swarmkit/v1/logbr
 import { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { taskLabel } from "../../../src/api/task-label.js";
-import { incomplete, missingText, unplacedText } from "../../../src/manager/logbroker/missing.js";
 import {
+  incomplete,
   isExhausted,
   isSelected,
   isUnplaced,
   mayHaveOutput,
+  missingText,
   selectedTasks,
+  unplacedText,
   validSelector,
 } from "../../../src/manager/logbroker/selection.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";

@@ -1,7 +1,7 @@
 import test from "ava";
 import type { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Condition } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { nextJobStatus } from "../../../src/manager/orchestrator/job-status.js";
+import { nextJobStatus } from "../../../src/manager/orchestrator/new-task.js";
 import { lines, type NodeRow, reconcile, replicated, type TaskRow, taskSpec } from "./service-model.js";
 
 const A = { a: "ready", b: "ready" } as const satisfies Record<string, NodeRow>;

@@ -1,6 +1,6 @@
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ENGINE_PATIENCE_MS } from "../../../src/manager/scheduler/constraint-enforcer.js";
+import { ENGINE_EVICTION_TIMEOUT_MS } from "../../../src/manager/scheduler/constraint-enforcer.js";
 import { evictionReason } from "../../../src/manager/scheduler/eviction.js";
 import { discrete, labelled, named, ready, reserves } from "./sample-cluster.js";
 import { World } from "./world.js";
@@ -103,7 +103,7 @@ test("a container that waits for an engine leaves its node when none comes back;
     tx.create("node", ready("b", engine("process", "container")));
   });
   await world.loop.idle();
-  world.clock.advance(ENGINE_PATIENCE_MS - 1);
+  world.clock.advance(ENGINE_EVICTION_TIMEOUT_MS - 1);
   await world.loop.idle();
   const reasonOf = ({ id }: { readonly id: string }) => evictionReason(world.tasks().find((one) => one.id === id)!);
   t.is(reasonOf(first!), undefined, "it may come back");

@@ -1,8 +1,8 @@
 /** Texts and results as Docker's own command line has them (`docker context inspect --format`). */
 import test from "ava";
 import { TITLE_FUNCTIONS } from "../../../src/model/template/functions.js";
+import { TemplateError } from "../../../src/model/template/syntax.js";
 import { Template } from "../../../src/model/template/template.js";
-import { TemplateError } from "../../../src/model/template/template-error.js";
 import type { Value } from "../../../src/model/template/values.js";
 
 const DATA: Value = {

@@ -2,10 +2,9 @@ import test from "ava";
 import { NftBatch } from "../../../native-bindings/nftables/batch.js";
 import { decodeComment, encodeComment } from "../../../native-bindings/nftables/comment.js";
 import * as nft from "../../../native-bindings/nftables/constants.js";
-import { NftTransactionError } from "../../../native-bindings/nftables/errors.js";
 import { type Expression, slot } from "../../../native-bindings/nftables/expression.js";
 import { concatenatedType } from "../../../native-bindings/nftables/objects.js";
-import { NftSocket } from "../../../native-bindings/nftables/socket.js";
+import { NftSocket, NftTransactionError } from "../../../native-bindings/nftables/socket.js";
 import { createNamespace, inNamespace, type Namespace, removeNamespace } from "../../../netns/namespace.js";
 
 const T = { family: "ip", table: "t" } as const;

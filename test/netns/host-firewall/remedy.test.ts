@@ -1,6 +1,6 @@
 import test from "ava";
 import { guestBridges } from "../../../netns/host-firewall/other-bridges.js";
-import { type Opening, remedy } from "../../../netns/host-firewall/remedy.js";
+import { type AllowedTraffic, remedy } from "../../../netns/host-firewall/remedy.js";
 
 const IN = { direction: "in", link: "tswarm0" } as const;
 const OUT = { direction: "out", link: "tswarm0" } as const;
@@ -15,7 +15,7 @@ const KEEPERS = {
   "firewalld on iptables": { program: "iptables", table: "filter", chains: new Map([["FORWARD_direct", []]]) },
 };
 
-const COMMANDS: readonly (readonly [keeper: keyof typeof KEEPERS, opening: Opening, command: string])[] = [
+const COMMANDS: readonly (readonly [keeper: keyof typeof KEEPERS, opening: AllowedTraffic, command: string])[] = [
   ["ufw", OUT, "ufw route allow out on tswarm0"],
   ["ufw", IN, "ufw route allow in on tswarm0"],
   ["ufw", VXLAN, "ufw allow 4789/udp"],

@@ -4,10 +4,9 @@ import { join } from "node:path";
 import test from "ava";
 import { createNamespace, inNamespace, type Namespace, removeNamespace } from "../../../netns/namespace.js";
 import { choosePacketFilter } from "../../../netns/packet-filter/choose.js";
-import { PacketFilterError } from "../../../netns/packet-filter/errors.js";
 import { findIptables } from "../../../netns/packet-filter/iptables-command.js";
 import { IptablesFilter } from "../../../netns/packet-filter/iptables-filter.js";
-import type { PacketRules } from "../../../netns/packet-filter/rules.js";
+import { PacketFilterError, type PacketRules } from "../../../netns/packet-filter/rules.js";
 import { shell } from "./network.js";
 
 const RULES: PacketRules = [

@@ -1,8 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { inNamespace, type Namespace } from "../../../netns/namespace.js";
-import { PacketRuleError } from "../../../netns/packet-filter/errors.js";
-import type { PacketRules } from "../../../netns/packet-filter/rules.js";
+import { PacketRuleError, type PacketRules } from "../../../netns/packet-filter/rules.js";
 import type { Bed, Declare } from "./bed.js";
 import { ADDRESS, HAS_IPV6, SERVER, shell } from "./network.js";
 import { askTcp, askUdp, serve } from "./traffic.js";

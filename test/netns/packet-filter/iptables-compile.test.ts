@@ -7,7 +7,7 @@ import {
   multiportChunks,
 } from "../../../netns/packet-filter/iptables-compile.js";
 import type { PacketRule } from "../../../netns/packet-filter/rules.js";
-import { STAGE_PLACES } from "../../../netns/packet-filter/stage.js";
+import { HOOK_STAGES } from "../../../netns/packet-filter/stage.js";
 
 const CASES: readonly [rule: Omit<PacketRule, "key">, lines: string[]][] = [
   [
@@ -115,7 +115,7 @@ test("chunks of ports hold every port once, and never more than multiport takes"
 });
 
 test("every chain's name fits, even with the longest prefix, and no two places of a table share one", (t) => {
-  const names = STAGE_PLACES.map((place) => `${place.iptablesTable} ${iptablesChain("TSWARM-XX", place)}`);
+  const names = HOOK_STAGES.map((place) => `${place.iptablesTable} ${iptablesChain("TSWARM-XX", place)}`);
   t.is(new Set(names).size, names.length);
   t.true(names.every((name) => name.split(" ")[1]!.length <= 28));
   t.is(builtInChain("postrouting"), "POSTROUTING");

@@ -1,6 +1,5 @@
 import test from "ava";
-import { PacketRuleError } from "../../../netns/packet-filter/errors.js";
-import type { PacketRule } from "../../../netns/packet-filter/rules.js";
+import { type PacketRule, PacketRuleError } from "../../../netns/packet-filter/rules.js";
 import { validateRules } from "../../../netns/packet-filter/validate.js";
 
 const GOOD: PacketRule = { key: "good", hook: "forward", match: {}, action: { kind: "drop" } };

@@ -8,8 +8,8 @@ import {
 import type { MembershipChange } from "../../../src/raft/core/machine.js";
 import type { MemberId } from "../../../src/raft/core/member-id.js";
 import type { Ready } from "../../../src/raft/core/ready.js";
+import { formatRaftEntry } from "./format.js";
 import { CONFIG, MemoryMember, NO_STATE, votersState } from "./memory-member.js";
-import { tellEntry } from "./telling.js";
 
 /** More messages than these are never on their way: the oldest are lost. */
 const MAX_ON_THE_WAY = 200;
@@ -176,7 +176,7 @@ export class Explorer {
         this.#chosen[entry.Index] = entry;
       } else if (before.Term !== entry.Term || !before.Data.equals(entry.Data)) {
         throw new Error(
-          `state machine safety: ${one.member.id} applies ${tellEntry(entry)}, another ${tellEntry(before)}`,
+          `state machine safety: ${one.member.id} applies ${formatRaftEntry(entry)}, another ${formatRaftEntry(before)}`,
         );
       }
     }
@@ -284,7 +284,7 @@ export class Explorer {
     for (let index = Math.max(first, snapshot.index + 1); index < this.#chosen.length; index++) {
       const entry = this.#chosen[index];
       if (entry !== undefined && entries[index - first]?.Term !== entry.Term) {
-        throw new Error(`leader completeness: ${member.id} leads in term ${term} without ${tellEntry(entry)}`);
+        throw new Error(`leader completeness: ${member.id} leads in term ${term} without ${formatRaftEntry(entry)}`);
       }
     }
   }
@@ -297,7 +297,7 @@ export class Explorer {
       return disk.snapshot.index >= entry.Index || disk.entries[entry.Index - first]?.Term === entry.Term;
     });
     if (2 * holders.length <= this.#running.length)
-      throw new Error(`${tellEntry(entry)} is applied, and lies on ${holders.length} disks`);
+      throw new Error(`${formatRaftEntry(entry)} is applied, and lies on ${holders.length} disks`);
   }
 
   /** Where two logs have an entry of the same index and term, they are the same up to there. */
@@ -313,7 +313,9 @@ export class Explorer {
           const theirs = other[index - other[0]!.Index]!;
           doMatch ||= mine.Term === theirs.Term;
           if (doMatch && (mine.Term !== theirs.Term || !mine.Data.equals(theirs.Data))) {
-            throw new Error(`log matching: ${tellEntry(mine)} and ${tellEntry(theirs)} before what is the same`);
+            throw new Error(
+              `log matching: ${formatRaftEntry(mine)} and ${formatRaftEntry(theirs)} before what is the same`,
+            );
           }
         }
       }

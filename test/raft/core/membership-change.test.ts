@@ -11,9 +11,9 @@ import {
   votersOf,
 } from "../../../src/raft/core/membership.js";
 import {
+  applyConfChange,
+  applySimpleChange,
   asV2,
-  changed,
-  changeSimply,
   decodeChange,
   encodeChange,
   enterJoint,
@@ -64,7 +64,8 @@ const SIMPLE: readonly (readonly [from: Membership, changes: string, to: string]
 ];
 
 for (const [from, changes, to] of SIMPLE) {
-  test(`one voter at a time: ${brief(from)} by ${changes}`, (t) => t.is(brief(changeSimply(from, parts(changes))), to));
+  test(`one voter at a time: ${brief(from)} by ${changes}`, (t) =>
+    t.is(brief(applySimpleChange(from, parts(changes))), to));
 }
 
 const JOINT: readonly (readonly [from: Membership, changes: string, joint: string, after: string])[] = [
@@ -88,14 +89,14 @@ for (const [from, changes, joint, after] of JOINT) {
 }
 
 const REFUSED: readonly (readonly [name: string, attempt: () => unknown, message: RegExp])[] = [
-  ["two voters at once", () => changeSimply(voters("1"), parts("v2 v3")), /2 voters change at once/],
-  ["one for another", () => changeSimply(voters("1", "2"), parts("r1 v3")), /2 voters change at once/],
-  ["the last voter goes", () => changeSimply(voters("1"), parts("r1")), /no voter would be left/],
-  ["the last voter learns", () => changeSimply(voters("1"), parts("l1")), /no voter would be left/],
+  ["two voters at once", () => applySimpleChange(voters("1"), parts("v2 v3")), /2 voters change at once/],
+  ["one for another", () => applySimpleChange(voters("1", "2"), parts("r1 v3")), /2 voters change at once/],
+  ["the last voter goes", () => applySimpleChange(voters("1"), parts("r1")), /no voter would be left/],
+  ["the last voter learns", () => applySimpleChange(voters("1"), parts("l1")), /no voter would be left/],
   ["all voters go jointly", () => enterJoint(voters("1", "2"), true, parts("r1 r2")), /no voter would be left/],
   [
     "simply while joint",
-    () => changeSimply(enterJoint(voters("1"), false, parts("v2")), parts("v3")),
+    () => applySimpleChange(enterJoint(voters("1"), false, parts("v2")), parts("v3")),
     /joint configuration, which must end first/,
   ],
   [
@@ -105,7 +106,7 @@ const REFUSED: readonly (readonly [name: string, attempt: () => unknown, message
   ],
   ["jointly from nothing", () => enterJoint(NO_MEMBERSHIP, true, parts("v1")), /without voters/],
   ["an end without a joint configuration", () => leaveJoint(voters("1")), /no joint configuration/],
-  ["an unknown kind", () => changeSimply(voters("1"), [{ type: 9 as ConfChangeType, nodeId: "2" }]), /kind 9/],
+  ["an unknown kind", () => applySimpleChange(voters("1"), [{ type: 9 as ConfChangeType, nodeId: "2" }]), /kind 9/],
   [
     "learner and voter",
     () => restoreMembership({ ...confStateOf(voters("1")), learners: ["1"] }),
@@ -138,7 +139,7 @@ test("the transition and the number of changes decide between a simple and a joi
   const { ConfChangeTransitionAuto, ConfChangeTransitionJointImplicit, ConfChangeTransitionJointExplicit } =
     ConfChangeTransition;
   const by = (transition: ConfChangeTransition, text: string) =>
-    brief(changed(voters("1"), { transition, changes: parts(text), context }));
+    brief(applyConfChange(voters("1"), { transition, changes: parts(text), context }));
   t.is(by(ConfChangeTransitionAuto, "v2"), "1 2|||");
   t.is(by(ConfChangeTransitionAuto, "v2 v3"), "1 2 3|1|||auto");
   t.is(by(ConfChangeTransitionJointImplicit, "v2"), "1 2|1|||auto");
@@ -156,7 +157,7 @@ const anyChanges = fc.array(anyChange, { maxLength: 8 });
 const anyMembership = anyChanges.map((changes) =>
   changes.reduce((membership, one) => {
     try {
-      return changeSimply(membership, [one]);
+      return applySimpleChange(membership, [one]);
     } catch (error) {
       if (error instanceof InvalidMembershipError) return membership;
       throw error;
@@ -210,7 +211,7 @@ test("a joint change has the result of applying its parts in order", (t) => {
 test("where a simple change is allowed, the joint one comes to the same", (t) => {
   fc.assert(
     fc.property(anyMembership, anyChanges, (from, changes) => {
-      const simple = attempt(() => changeSimply(from, changes));
+      const simple = attempt(() => applySimpleChange(from, changes));
       return simple === undefined || brief(simple) === brief(leaveJoint(enterJoint(from, false, changes)));
     }),
     { numRuns: 2000 },

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { PROJECT } from "../../sources.js";
-import { tell } from "./story.js";
+import { runStory } from "./story.js";
 
 const FOLDER = join(PROJECT, "test/data/raft");
 
@@ -13,7 +13,7 @@ for (const file of readdirSync(FOLDER)
   test(file.slice(0, -".txt".length).replaceAll("-", " "), (t) => {
     const path = join(FOLDER, file);
     const text = readFileSync(path, "utf8");
-    const told = tell(text);
+    const told = runStory(text);
     if (process.env.REWRITE_STORIES === "1") writeFileSync(path, told);
     t.deepEqual(told.split("\n"), (process.env.REWRITE_STORIES === "1" ? told : text).split("\n"));
   });
@@ -21,7 +21,7 @@ for (const file of readdirSync(FOLDER)
 
 test("a scenario that deviates from its expectations is detected", (t) => {
   const story = "members a\na campaigns\na works\n  nothing at all happens\n";
-  t.notDeepEqual(tell(story), story);
-  t.throws(() => tell("members a\nexpect a leads\n"), { message: /line 2, "expect a leads": it is "follower"/ });
-  t.throws(() => tell("members a\na dances\n"), { message: /nobody knows this command/ });
+  t.notDeepEqual(runStory(story), story);
+  t.throws(() => runStory("members a\nexpect a leads\n"), { message: /line 2, "expect a leads": it is "follower"/ });
+  t.throws(() => runStory("members a\na dances\n"), { message: /nobody knows this command/ });
 });

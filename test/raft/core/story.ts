@@ -13,14 +13,14 @@ import type { MembershipChange, ProposalResult } from "../../../src/raft/core/ma
 import type { MemberId } from "../../../src/raft/core/member-id.js";
 import { encodeChange } from "../../../src/raft/core/membership-change.js";
 import type { Ready } from "../../../src/raft/core/ready.js";
+import { formatFollower, formatMembership, formatRaftMessage, formatReady, idOf, nameOf } from "./format.js";
 import { CONFIG, MemoryMember, NO_STATE, votersState } from "./memory-member.js";
-import { idOf, nameOf, tellFollower, tellMembership, tellMessage, tellReady } from "./telling.js";
 
 /** A group that does not come to rest after so many rounds never does. */
 const MAX_ROUNDS = 100;
 
 /** @returns the story with what happens in it now @throws when a command is unknown, or an expectation fails */
-export function tell(text: string): string {
+export function runStory(text: string): string {
   const story = new Story();
   const lines: string[] = [];
   for (const [at, line] of text.split("\n").entries()) {
@@ -129,7 +129,7 @@ class Story {
         const member = this.#member(name!);
         const { index, term, confState } = member.compact(member.applied + 1 - Number(kept));
         this.#told.push(
-          `snapshot ${index}.${term}, ${tellMembership(confState ?? NO_STATE)}; log from ${member.core.status().firstIndex}`,
+          `snapshot ${index}.${term}, ${formatMembership(confState ?? NO_STATE)}; log from ${member.core.status().firstIndex}`,
         );
       },
     ],
@@ -177,7 +177,7 @@ class Story {
       (to) => {
         this.#way = this.#way.filter((message) => {
           if (to !== undefined && message.to !== idOf(to)) return true;
-          this.#told.push(`${tellMessage(message)} (lost)`);
+          this.#told.push(`${formatRaftMessage(message)} (lost)`);
           return false;
         });
       },
@@ -272,7 +272,7 @@ class Story {
   }
 
   #handle(member: MemoryMember, ready: Ready): void {
-    this.#told.push(...tellReady(nameOf(member.id), ready));
+    this.#told.push(...formatReady(nameOf(member.id), ready));
     this.#way.push(...ready.messages);
     member.apply(ready.committed);
   }
@@ -293,7 +293,7 @@ class Story {
       const receiver = this.#members.get(message.to);
       const isLost =
         receiver === undefined || this.#down.has(message.to) || this.#cut.has(`${message.from}>${message.to}`);
-      this.#told.push(`${tellMessage(message)}${isLost ? " (lost)" : ""}`);
+      this.#told.push(`${formatRaftMessage(message)}${isLost ? " (lost)" : ""}`);
       if (!isLost) receiver.core.step(message);
     }
   }
@@ -306,8 +306,8 @@ class Story {
     const { role, leader, hardState, firstIndex, lastIndex, lastTerm, membership, followers } = core.status();
     this.#told.push(
       `${role} of ${nameOf(leader)} in term ${hardState.term}; log ${firstIndex} to ${lastIndex}.${lastTerm}, commit ${hardState.commit}, applied ${applied}`,
-      tellMembership(membership),
-      ...followers.map(tellFollower),
+      formatMembership(membership),
+      ...followers.map(formatFollower),
     );
   }
 }

@@ -1,6 +1,6 @@
 import test from "ava";
 import type { LogStorage } from "../../../src/raft/storage/log-storage.js";
-import { storageAround } from "./storage-around.js";
+import { storageWithOverrides } from "./storage-overrides.js";
 import { TestCluster } from "./test-cluster.js";
 
 /** Disks that fail or hang when they are told to. */
@@ -10,7 +10,7 @@ class FaultyDisks {
   #release: (() => void)[] = [];
 
   readonly wrap = (name: string, storage: LogStorage): LogStorage =>
-    storageAround(storage, {
+    storageWithOverrides(storage, {
       append: async (batch) => {
         if (this.failing.has(name)) throw new Error("no space left on device");
         if (this.hanging.has(name)) await new Promise<void>((resolve) => this.#release.push(resolve));

@@ -2,7 +2,7 @@ import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { NOBODY } from "../../../src/raft/core/member-id.js";
 import { LOST_QUORUM_TEXT } from "../../../src/raft/node/errors.js";
-import { storageAround } from "./storage-around.js";
+import { storageWithOverrides } from "./storage-overrides.js";
 import { TestCluster } from "./test-cluster.js";
 
 test("a leader is announced once it has applied all that came before its term", async (t) => {
@@ -47,7 +47,7 @@ test("followers take no proposals, and say so at once", async (t) => {
 test("proposals of one turn are one write and are settled in their order", async (t) => {
   const appends: number[] = [];
   const cluster = new TestCluster({}, (_, storage) =>
-    storageAround(storage, {
+    storageWithOverrides(storage, {
       append: (batch) => {
         if (batch.entries.length > 0) appends.push(batch.entries.length);
         return storage.append(batch);

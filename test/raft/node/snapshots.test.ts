@@ -1,5 +1,5 @@
 import test from "ava";
-import { storageAround } from "./storage-around.js";
+import { storageWithOverrides } from "./storage-overrides.js";
 import { TestCluster } from "./test-cluster.js";
 
 const SMALL = { snapshotEntries: 20, keepEntries: 3, keepEntriesForFollowers: 10 };
@@ -100,7 +100,7 @@ test("a snapshot that breaks off leaves nothing, and is sent again", async (t) =
   const left: string[] = [];
   let breaks = 1;
   const cluster = new TestCluster(SMALL, (name, storage) =>
-    storageAround(storage, {
+    storageWithOverrides(storage, {
       readSnapshot: async function* (index) {
         for await (const chunk of storage.readSnapshot(index)) {
           yield chunk;

@@ -1,7 +1,7 @@
 /** Managers that are far from each other: what one sends takes its time to the other. */
 import { connect, createServer, type Socket } from "node:net";
 import test, { type ExecutionContext } from "ava";
-import { MANAGER_WINDOW_BYTES } from "../../../src/api/flow-control.js";
+import { MANAGER_WINDOW_BYTES } from "../../../src/api/transport-options.js";
 import { startMember, until } from "./members.js";
 import { app, heartbeat } from "./messages.js";
 

@@ -8,7 +8,7 @@ import {
   RaftTransportService,
 } from "../../../src/api/generated/tswarm/v1/raft.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
-import { serverCredentials, trustingCredentials } from "../../../src/security/transport.js";
+import { serverCredentials, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { isConnected, serve, startMember, until } from "./members.js";
 import { app, heartbeat } from "./messages.js";
 
@@ -21,7 +21,7 @@ test("messages arrive in order, over TLS, and say where their sender is", async 
   };
   const credentials = {
     server: serverCredentials(selfSignedCertificate(subject, Date.now())),
-    channel: trustingCredentials(),
+    channel: skipVerifyCredentials(),
   };
   const a = await startMember(t, "1", { credentials });
   const b = await startMember(t, "18446744073709551615", { credentials });
@@ -128,8 +128,8 @@ async function startReader(t: Parameters<typeof serve>[0]) {
 }
 
 test("a peer that does not read holds only its queue, and heartbeats do not wait behind it", async (t) => {
-  const patience = { receiptTimeoutMs: 1_000_000 };
-  const limits = { queueBytes: 4 << 20, batchBytes: 64 << 10, ...patience };
+  const deadline = { receiptTimeoutMs: 1_000_000 };
+  const limits = { queueBytes: 4 << 20, batchBytes: 64 << 10, ...deadline };
   const a = await startMember(t, "1", { limits });
   const { address, received, read } = await startReader(t);
   const other = await startMember(t, "3");

@@ -9,16 +9,15 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/patience.js";
-import { widenWindows } from "../../../src/api/flow-control.js";
+import { until as untilSo } from "../../../scripts/fabric/poll.js";
 import type { Message } from "../../../src/api/generated/raftpb/raft.js";
-import { SERVER_OPTIONS } from "../../../src/api/transport-options.js";
+import { SERVER_OPTIONS, widenWindows } from "../../../src/api/transport-options.js";
 import { GrpcTransport } from "../../../src/raft/transport/grpc-transport.js";
 import type { TransportLimits } from "../../../src/raft/transport/limits.js";
 import { RaftServices } from "../../../src/raft/transport/raft-services.js";
 import type { TransportHandler } from "../../../src/raft/transport/transport.js";
 
-export interface Told {
+export interface HandlerCalls {
   readonly received: Message[];
   readonly addresses: Set<string | undefined>;
   readonly unreachable: string[];
@@ -32,7 +31,7 @@ export interface TestMember {
   readonly transport: GrpcTransport;
   readonly services: RaftServices;
   readonly handler: TransportHandler;
-  readonly told: Told;
+  readonly told: HandlerCalls;
   readonly logged: string[];
   /** The other side of nothing: connections break. */
   stopServer(): void;
@@ -52,7 +51,7 @@ export interface MemberOptions {
 }
 
 export async function startMember(t: ExecutionContext, id: string, options: MemberOptions = {}): Promise<TestMember> {
-  const told: Told = { received: [], addresses: new Set(), unreachable: [], snapshots: [], removedBy: [] };
+  const told: HandlerCalls = { received: [], addresses: new Set(), unreachable: [], snapshots: [], removedBy: [] };
   const handler: TransportHandler = {
     receive(_from, address, messages) {
       told.addresses.add(address);

@@ -11,7 +11,7 @@ import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { RaftBatch, RaftSnapshotChunk, RaftTransportService } from "../../../src/api/generated/tswarm/v1/raft.js";
 import { permissionDenied } from "../../../src/api/status-error.js";
-import { membersOfTheirNodes, RaftServices } from "../../../src/raft/transport/raft-services.js";
+import { memberAuthorizer, RaftServices } from "../../../src/raft/transport/raft-services.js";
 import { openClient, serve, startMember } from "./members.js";
 import { app, heartbeat, message } from "./messages.js";
 
@@ -208,7 +208,7 @@ for (const [title, caller, from, expected] of [
 ] as const) {
   test(`a node speaks for ${title}: ${expected ? "refused" : "taken"}`, (t) => {
     const callers = { identify: () => ({ ...caller, peer: "" }), origin: () => t.fail() as never };
-    const authorize = membersOfTheirNodes(callers, () => MEMBERS);
+    const authorize = memberAuthorizer(callers, () => MEMBERS);
     const context = { path: "/x", metadata: new Metadata(), peer: "" };
     if (expected) t.throws(() => authorize(context, from), { message: expected });
     else t.notThrows(() => authorize(context, from));

@@ -1,6 +1,6 @@
 import test from "ava";
 import { type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
-import { snapshotPieces } from "../../../src/raft/transport/snapshot-pieces.js";
+import { snapshotPieces } from "../../../src/raft/transport/snapshot-upload.js";
 import { type MemberOptions, startMember, until } from "./members.js";
 import { heartbeat, message } from "./messages.js";
 

@@ -1,6 +1,11 @@
 import test from "ava";
 import fc from "fast-check";
-import { decodeContent, encodeContent, laterKept, type RecordContent } from "../../../src/raft/wal/record-content.js";
+import {
+  decodeContent,
+  encodeContent,
+  laterCompactionPoint,
+  type RecordContent,
+} from "../../../src/raft/wal/record-content.js";
 import { entry, hardState, snapshotAt } from "../storage/log-contents.js";
 
 const optional = <Value>(arbitrary: fc.Arbitrary<Value>) => fc.option(arbitrary, { nil: undefined });
@@ -34,6 +39,6 @@ test("malformed record content is rejected", (t) => {
 test("the compaction point never moves back", (t) => {
   const old = { snapshot: { index: 5, term: 1 }, firstSequence: 9 };
   const later = { snapshot: { index: 8, term: 2 }, firstSequence: 4 };
-  t.deepEqual(laterKept(old, later), { snapshot: { index: 8, term: 2 }, firstSequence: 9 });
-  t.deepEqual(laterKept(later, old), laterKept(old, later));
+  t.deepEqual(laterCompactionPoint(old, later), { snapshot: { index: 8, term: 2 }, firstSequence: 9 });
+  t.deepEqual(laterCompactionPoint(later, old), laterCompactionPoint(old, later));
 });

@@ -2,7 +2,7 @@
 import test from "ava";
 import { CONTINUATION_NUMBER, encodeRecord, recordBytes } from "../../../src/raft/wal/record.js";
 import { SECTOR_BYTES } from "../../../src/raft/wal/segment-header.js";
-import { type Found, lookAt, nextRecord } from "../../../src/raft/wal/segment-scan.js";
+import { nextRecord, type SegmentScanResult, scanAt } from "../../../src/raft/wal/segment-scan.js";
 
 const KEY = Buffer.alloc(32, 1);
 const START = 512;
@@ -23,7 +23,7 @@ function segment(...lengths: readonly number[]): { readonly bytes: Buffer; reado
 }
 
 function look(bytes: Buffer, offset: number, number: number): string {
-  const found: Found = lookAt(bytes, offset, number);
+  const found: SegmentScanResult = scanAt(bytes, offset, number);
   return found.kind === "damage"
     ? `damage: ${found.reason}`
     : found.kind === "torn"

@@ -3,10 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { KeyFile } from "../../../src/security/at-rest/key-file.js";
-import { LogLockedError } from "../../../src/security/at-rest/locked-error.js";
 import { KeyFileError } from "../../../src/security/at-rest/sealed-keys.js";
 import { type TextFile, textFileAt } from "../../../src/security/at-rest/text-file.js";
-import { makeKek } from "../../../src/security/at-rest/unlock-key.js";
+import { LogLockedError, makeKek } from "../../../src/security/at-rest/unlock-key.js";
 
 /** A file in memory, with what it held before. */
 function memoryFile(contents?: string): TextFile & { contents: string | undefined; isBroken: boolean } {

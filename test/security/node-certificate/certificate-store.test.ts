@@ -4,12 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import test, { type ExecutionContext } from "ava";
-import { LogLockedError } from "../../../src/security/at-rest/locked-error.js";
-import { makeKek } from "../../../src/security/at-rest/unlock-key.js";
-import {
-  CertificateFilesError,
-  type CertificateFilesFault,
-} from "../../../src/security/node-certificate/certificate-files-error.js";
+import { LogLockedError, makeKek } from "../../../src/security/at-rest/unlock-key.js";
 import { certificateFolderAt } from "../../../src/security/node-certificate/certificate-folder.js";
 import {
   CERTIFICATE_FILE,
@@ -17,7 +12,11 @@ import {
   KEY_FILE,
   ROOT_FILE,
 } from "../../../src/security/node-certificate/certificate-store.js";
-import type { NodeCertificate } from "../../../src/security/node-certificate/node-certificate.js";
+import {
+  CertificateFilesError,
+  type CertificateFilesFault,
+  type NodeCertificate,
+} from "../../../src/security/node-certificate/node-certificate.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { OpenSsl } from "../pki/openssl.js";
 import { DAY_MS, issued, START_MS } from "./issued.js";
@@ -38,14 +37,14 @@ const modeOf = async (path: string) => ((await stat(path)).mode & 0o777).toStrin
 test("nothing is there at first; what is saved comes back, and replaces what was", async (t) => {
   const folder = await emptyFolder(t);
   t.is(await CertificateStore.at(folder).load(), undefined);
-  t.is(await CertificateStore.at(folder).look(), undefined);
+  t.is(await CertificateStore.at(folder).inspect(), undefined);
   for (const certificate of [first, second, first]) {
     const store = CertificateStore.at(folder);
     await store.save(certificate);
     t.deepEqual(await store.load(), certificate);
     t.deepEqual(await CertificateStore.at(folder).load(), certificate);
     const { certificatePem, rootPem } = certificate;
-    t.deepEqual(await CertificateStore.at(folder).look(), { certificatePem, rootPem, isSealed: false });
+    t.deepEqual(await CertificateStore.at(folder).inspect(), { certificatePem, rootPem, isSealed: false });
   }
   t.deepEqual((await readdir(folder)).sort(), [CERTIFICATE_FILE, KEY_FILE, ROOT_FILE].sort());
 });
@@ -183,7 +182,7 @@ test("with an unlock key the key is sealed, at once and from then on; without it
   await t.throwsAsync(CertificateStore.at(folder).load(), { instanceOf: LogLockedError, message: /key is needed/ });
   const wrong = await t.throwsAsync(CertificateStore.at(folder).load(next), { instanceOf: LogLockedError });
   t.is(wrong?.reason, "unlock-key-wrong");
-  t.is((await CertificateStore.at(folder).look())?.isSealed, true);
+  t.is((await CertificateStore.at(folder).inspect())?.isSealed, true);
 
   const opened = CertificateStore.at(folder);
   t.deepEqual(await opened.load(kek), first);
@@ -203,13 +202,13 @@ test("an unlock key that came before the first certificate seals it; one for an 
   await store.reseal(kek);
   t.is(await store.load(kek), undefined);
   await store.save(first);
-  t.is((await store.look())?.isSealed, true);
+  t.is((await store.inspect())?.isSealed, true);
 
   await store.reseal(undefined);
   const other = CertificateStore.at(folder);
   t.deepEqual(await other.load(kek), first);
   await other.save(second);
-  t.is((await other.look())?.isSealed, false);
+  t.is((await other.inspect())?.isSealed, false);
 });
 
 test("a store that has not opened the key does not seal it anew", async (t) => {
@@ -237,7 +236,7 @@ test("changes that are asked for at the same time are made one after the other",
   const store = CertificateStore.at(await emptyFolder(t));
   const both = other.certificatePem + root.certificatePem;
   await Promise.all([store.save(first), store.save(second), store.saveRoots(both), store.reseal(makeKek())]);
-  t.deepEqual(await store.look(), { certificatePem: second.certificatePem, rootPem: both, isSealed: true });
+  t.deepEqual(await store.inspect(), { certificatePem: second.certificatePem, rootPem: both, isSealed: true });
 });
 
 class Crash extends Error {}
@@ -351,7 +350,7 @@ test("a read-only lookup sees a committed pending change and modifies nothing", 
   await CertificateStore.at(folder).save(first);
   // The first write is the change itself.
   await t.throwsAsync(new CertificateStore(crashingFolder(folder, 0, "after")).save(second), { instanceOf: Crash });
-  t.is((await CertificateStore.at(folder).look())?.certificatePem, second.certificatePem);
+  t.is((await CertificateStore.at(folder).inspect())?.certificatePem, second.certificatePem);
   t.true((await readdir(folder)).includes("swarm-node.next"));
   t.deepEqual(await CertificateStore.at(folder).load(), second);
 });

@@ -1,9 +1,9 @@
 /** Certificates of nodes as managers give them. */
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { NodeCertificate } from "../../../src/security/node-certificate/node-certificate.js";
-import type { CertificateAuthority } from "../../../src/security/pki/certified-key.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { issueCertificate } from "../../../src/security/pki/issue.js";
+import type { CertificateAuthority } from "../../../src/security/pki/private-key.js";
 
 export const START_MS = Date.UTC(2026, 0, 1);
 export const HOUR_MS = 3_600_000;

@@ -1,8 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { hkdfSync } from "node:crypto";
 import test from "ava";
-import { LogLockedError } from "../../../src/security/at-rest/locked-error.js";
-import { makeKek } from "../../../src/security/at-rest/unlock-key.js";
+import { LogLockedError, makeKek } from "../../../src/security/at-rest/unlock-key.js";
 import { isSealedKey, sealKey, unsealKey } from "../../../src/security/node-certificate/sealed-key.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { OpenSsl } from "../pki/openssl.js";

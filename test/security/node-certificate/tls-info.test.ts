@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import test from "ava";
 import { tlsInfoOf } from "../../../src/security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../../src/security/pki/certificate-facts.js";
+import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
 import { crossSign, makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { issued, START_MS } from "./issued.js";
 
@@ -13,7 +13,7 @@ const keyOf = (pem: string) => new X509Certificate(pem).publicKey.export({ type:
 test("a node says by whose key it is signed, and whom it trusts", (t) => {
   t.deepEqual(tlsInfoOf(issued({ ca: root })), {
     trustRoot: Buffer.from(root.certificatePem),
-    certIssuerSubject: certificateFacts(root.certificatePem).subjectDer,
+    certIssuerSubject: parseCertificatePem(root.certificatePem).subjectDer,
     certIssuerPublicKey: keyOf(root.certificatePem),
   });
 });
@@ -22,7 +22,7 @@ test("during a root rotation the new root is reported as issuer once it has sign
   const turned = issued({ ca: { ...next, intermediatesPem: crossSign(next.certificatePem, root) } });
   for (const rootPem of [root.certificatePem, root.certificatePem + next.certificatePem, next.certificatePem]) {
     const { certIssuerSubject, certIssuerPublicKey, trustRoot } = tlsInfoOf({ ...turned, rootPem });
-    t.deepEqual(certIssuerSubject, certificateFacts(next.certificatePem).subjectDer);
+    t.deepEqual(certIssuerSubject, parseCertificatePem(next.certificatePem).subjectDer);
     t.deepEqual(certIssuerPublicKey, keyOf(next.certificatePem));
     t.is(trustRoot.toString(), rootPem);
   }

@@ -2,11 +2,11 @@ import { X509Certificate } from "node:crypto";
 import test, { type ExecutionContext } from "ava";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CertificateError, type CertificateFault } from "../../../src/security/pki/certificate-error.js";
-import { certificateFacts } from "../../../src/security/pki/certificate-facts.js";
-import type { CertificateAuthority } from "../../../src/security/pki/certified-key.js";
 import { type ChainOptions, checkChain, readRoots } from "../../../src/security/pki/chain.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { issueCertificate } from "../../../src/security/pki/issue.js";
+import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
+import type { CertificateAuthority } from "../../../src/security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { foreignRoot, OpenSsl, P256 } from "./openssl.js";
 
@@ -97,7 +97,7 @@ test("after several root rotations a long chain is found in any order of certifi
 });
 
 test("a certificate with another's name under it, or a byte changed, is not signed by the root", (t) => {
-  const { der } = certificateFacts(certificatePem);
+  const { der } = parseCertificatePem(certificatePem);
   const changed = Buffer.from(der);
   changed[der.indexOf("node1")] = "m".charCodeAt(0);
   const text = new X509Certificate(changed).toString();

@@ -1,7 +1,6 @@
 import test from "ava";
 import fc from "fast-check";
 import { CertificateError } from "../../../src/security/pki/certificate-error.js";
-import { readCertificate } from "../../../src/security/pki/certificate-facts.js";
 import { CsrError, makeCsr, readCsr } from "../../../src/security/pki/csr.js";
 import {
   bitString,
@@ -17,6 +16,7 @@ import {
   utf8String,
 } from "../../../src/security/pki/der.js";
 import { DerError, DerReader, MAX_DER_BYTES } from "../../../src/security/pki/der-reader.js";
+import { readCertificate } from "../../../src/security/pki/parse-certificate.js";
 import { decodePem, encodePem } from "../../../src/security/pki/pem.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 

@@ -1,9 +1,8 @@
 /** Tests how the subject of a certificate is read. */
 import test from "ava";
-import { oid, sequence, set, utf8String } from "../../../src/security/pki/der.js";
+import { OID, oid, sequence, set, utf8String } from "../../../src/security/pki/der.js";
 import { DerReader } from "../../../src/security/pki/der-reader.js";
 import { readName } from "../../../src/security/pki/distinguished-name.js";
-import { OID } from "../../../src/security/pki/object-identifiers.js";
 
 const attribute = (id: string, text: string): Buffer => set(sequence(oid(id), utf8String(text)));
 

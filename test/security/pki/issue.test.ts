@@ -4,10 +4,10 @@ import { connect, createServer, type TLSSocket } from "node:tls";
 import test from "ava";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CertificateError } from "../../../src/security/pki/certificate-error.js";
-import { certificateFacts, readCertificates } from "../../../src/security/pki/certificate-facts.js";
-import type { CertificateAuthority } from "../../../src/security/pki/certified-key.js";
 import { makeCsr, readCsr } from "../../../src/security/pki/csr.js";
 import { type IssueOptions, issueCertificate } from "../../../src/security/pki/issue.js";
+import { parseCertificatePem, readCertificates } from "../../../src/security/pki/parse-certificate.js";
+import type { CertificateAuthority } from "../../../src/security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { foreignRoot, OpenSsl, P384, P521, RSA } from "./openssl.js";
 
@@ -41,8 +41,8 @@ test("a root is what SwarmKit's is: CN swarm-ca, P-256, 20 years, a CA that sign
   const text = openssl.run("x509", "-in", openssl.write("root.crt", certificatePem), "-noout", "-text");
   t.regex(text, /Basic Constraints: critical\s+CA:TRUE\n/);
   t.regex(text, /Key Usage: critical\s+Digital Signature, Certificate Sign, CRL Sign\n/);
-  t.is(certificateFacts(certificatePem).notAfterMs, NOW + 630_720_000_000);
-  t.is(certificateFacts(certificatePem).notBeforeMs, NOW - HOUR_MS);
+  t.is(parseCertificatePem(certificatePem).notAfterMs, NOW + 630_720_000_000);
+  t.is(parseCertificatePem(certificatePem).notBeforeMs, NOW - HOUR_MS);
 });
 
 const ROLES = [
@@ -81,7 +81,7 @@ test("openssl's requests with other key types get valid certificates", (t) => {
     const file = openssl.write("node.key", openssl.run("genpkey", ...key));
     const csr = openssl.run("req", "-new", "-key", file, "-subj", "/CN=another/O=another");
     const { chainPem } = issue(ca, { csr: readCsr(csr) });
-    t.is(certificateFacts(chainPem).subject.commonName, "node1");
+    t.is(parseCertificatePem(chainPem).subject.commonName, "node1");
     const said = openssl.verify(chainPem, ca.certificatePem, "-purpose", "sslclient");
     t.true(said.ok, said.text);
   }
@@ -115,9 +115,9 @@ for (const [name, key, algorithm] of [
 
 test("no certificate outlives the root that signed it", (t) => {
   const ca = makeRootCa(NOW);
-  const { notAfterMs } = certificateFacts(ca.certificatePem);
-  t.is(certificateFacts(issue(ca, { notAfterMs: notAfterMs + 1000 }).chainPem).notAfterMs, notAfterMs);
-  t.is(certificateFacts(issue(ca, { notAfterMs: notAfterMs - 1000 }).chainPem).notAfterMs, notAfterMs - 1000);
+  const { notAfterMs } = parseCertificatePem(ca.certificatePem);
+  t.is(parseCertificatePem(issue(ca, { notAfterMs: notAfterMs + 1000 }).chainPem).notAfterMs, notAfterMs);
+  t.is(parseCertificatePem(issue(ca, { notAfterMs: notAfterMs - 1000 }).chainPem).notAfterMs, notAfterMs - 1000);
 });
 
 test("malformed ids are rejected", (t) => {
@@ -141,10 +141,10 @@ test("during a root rotation a certificate verifies against either root or both,
   t.false(openssl.verify(chainPem, other.certificatePem).ok);
   const crossed = openssl.run("x509", "-in", openssl.write("crossed.crt", intermediatesPem), "-noout", "-text");
   t.regex(crossed, /CA:TRUE/);
-  const [made, was] = [certificateFacts(intermediatesPem), certificateFacts(next.certificatePem)];
+  const [made, was] = [parseCertificatePem(intermediatesPem), parseCertificatePem(next.certificatePem)];
   t.deepEqual(made.publicKeyDer, was.publicKeyDer);
   t.is(made.notAfterMs, was.notAfterMs);
-  t.deepEqual(made.authorityKeyId, certificateFacts(old.certificatePem).subjectKeyId);
+  t.deepEqual(made.authorityKeyId, parseCertificatePem(old.certificatePem).subjectKeyId);
 });
 
 test("connections succeed for all combinations of old and new certificates and roots", async (t) => {
@@ -232,9 +232,9 @@ test("cross-signing replaces the new root's authority key identifier with the ol
   });
   const old = makeRootCa(NOW);
   const crossed = crossSign(own.certificatePem, old);
-  const idOf = (pem: string) => certificateFacts(pem).subjectKeyId;
-  t.deepEqual(certificateFacts(own.certificatePem).authorityKeyId, idOf(own.certificatePem));
-  t.deepEqual(certificateFacts(crossed).authorityKeyId, idOf(old.certificatePem));
+  const idOf = (pem: string) => parseCertificatePem(pem).subjectKeyId;
+  t.deepEqual(parseCertificatePem(own.certificatePem).authorityKeyId, idOf(own.certificatePem));
+  t.deepEqual(parseCertificatePem(crossed).authorityKeyId, idOf(old.certificatePem));
   const { chainPem } = issue({ ...own, intermediatesPem: crossed });
   for (const { certificatePem } of [old, own]) {
     const said = openssl.verify(chainPem, certificatePem);

@@ -4,7 +4,7 @@ import { CAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { DispatcherService, type SessionMessage } from "../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TlsIdentity, verifyingCredentials } from "../../../src/security/tls/tls-identity.js";
-import { trustingCredentials } from "../../../src/security/transport.js";
+import { skipVerifyCredentials } from "../../../src/security/transport.js";
 import { Authority, CLUSTER } from "../authority.js";
 import { MANAGER, RemoteBed } from "../remote-bed.js";
 
@@ -27,7 +27,7 @@ test("the caller is who its certificate says, over one connection and over many"
 
 test("a client without a certificate can call only the RPCs that need none", async (t) => {
   const bed = await RemoteBed.start(t);
-  for (const credentials of [verifyingCredentials(bed.authority.root.certificatePem), trustingCredentials()]) {
+  for (const credentials of [verifyingCredentials(bed.authority.root.certificatePem), skipVerifyCredentials()]) {
     const client = bed.client(credentials);
     t.is(await bed.call(client, CAService.getRootCaCertificate, {}), "OK");
     t.is(bed.seen.at(-1)!.caller, undefined);

@@ -7,7 +7,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceView } from "../../../src/client/convergence/view.js";
 import { CrashLoops } from "../../../src/stacks/deploy/crash-loops.js";
-import { isReached, progressOf } from "../../../src/stacks/deploy/service-progress.js";
+import { isConditionMet, progressOf } from "../../../src/stacks/deploy/service-progress.js";
 import { HOST1, processService, taskOf } from "../../cli/fixtures.js";
 
 const plain = processService("web", 2);
@@ -40,7 +40,7 @@ test("failed tasks, and completed tasks of a long-running service, are not a suc
 test("the depends_on conditions started, healthy and completed are evaluated", (t) => {
   const reached = (service: Service, tasks: readonly Task[]) => {
     const progress = progressOf(view(service, tasks));
-    return (["started", "healthy", "completed"] as const).filter((one) => isReached(one, service, progress));
+    return (["started", "healthy", "completed"] as const).filter((one) => isConditionMet(one, service, progress));
   };
   t.deepEqual(reached(plain, [taskOf(plain, 1)]), []);
   t.deepEqual(reached(plain, [taskOf(plain, 1), taskOf(plain, 2)]), ["started", "healthy"]);

@@ -9,7 +9,7 @@ import type { ContainerDetails } from "./engine-types.js";
 /** How much of a check's output is kept: as much as an engine keeps. */
 const OUTPUT_BYTES = 4096;
 
-export class ContainerCheck implements HealthCheck {
+export class ContainerExecCheck implements HealthCheck {
   readonly times: HealthTimes;
   readonly #command: readonly string[];
   readonly #startedMs: number;

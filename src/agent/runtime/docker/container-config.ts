@@ -1,19 +1,17 @@
 /** Translates SwarmKit's ContainerSpec into the body of the Engine API's `POST /containers/create`. This module is pure. */
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import type {
-  GenericResource,
-  HealthConfig,
-  PortConfig,
-  Privileges,
-} from "../../../api/generated/docker/swarmkit/v1/types.js";
 import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmorMode,
+  type GenericResource,
+  type HealthConfig,
+  type PortConfig,
+  type Privileges,
   PortConfig_PublishMode as PublishMode,
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
-import { type ExtraRights, readExtraRights } from "../../../model/extra-rights.js";
+import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
 import { protocolName } from "../../network/local-task.js";
 import { type ContainerMount, engineMount } from "./container-mounts.js";
 import type { ContainerDetails } from "./engine-types.js";
@@ -90,7 +88,7 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
       Sysctls: spec.sysctls,
       SecurityOpt: securityOptions(spec.privileges),
       LogConfig: logDriver?.name ? { Type: logDriver.name, Config: logDriver.options } : undefined,
-      ...extraRights(readExtraRights(spec.labels)),
+      ...extraRights(readHostPrivileges(spec.labels)),
     }),
   });
 }
@@ -169,7 +167,7 @@ function securityOptions(privileges: Privileges | undefined): readonly string[] 
 }
 
 /** Returns the part of a HostConfig that grants these rights: devices, GPUs and the privileged mode. */
-function extraRights({ privileged, devices, gpus }: ExtraRights): object {
+function extraRights({ privileged, devices, gpus }: HostPrivileges): object {
   return {
     ...(privileged ? { Privileged: true } : {}),
     ...(devices.length > 0

@@ -1,11 +1,11 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
 import { totalmem } from "node:os";
-import type { Privilege } from "../../../api/container-labels.js";
-import { readExtraRights, wantedPrivileges } from "../../../model/extra-rights.js";
+import type { Privilege } from "../../../api/spec-labels.js";
+import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
+import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import { forTask } from "../../volumes/contract.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import type { Clock } from "../../worker/clock.js";
-import type { Slots } from "../../worker/slots.js";
 import {
   type ExecSession,
   type ExecSpec,
@@ -13,6 +13,7 @@ import {
   type HealthOptions,
   type Payloads,
   type ProcessTable,
+  payloadData,
   type StartedTask,
   type TaskController,
   TaskError,
@@ -20,8 +21,6 @@ import {
   type TaskSandbox,
   type TaskUsage,
 } from "../contract.js";
-import { payloadData } from "../payload-data.js";
-import { SharedWait } from "../shared-wait.js";
 import { containerConfig, hostPorts } from "./container-config.js";
 import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
@@ -30,7 +29,7 @@ import { ContainerHealthMonitor } from "./container-health.js";
 import type { ContainerTask } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
 import type { EngineClient } from "./engine-client.js";
-import type { EngineContainers, IsEnough } from "./engine-containers.js";
+import type { ContainerCondition, EngineContainers } from "./engine-containers.js";
 import { EngineError, isStatus } from "./engine-error.js";
 import type { ContainerDetails } from "./engine-types.js";
 import type { ImageStore } from "./image-store.js";
@@ -39,7 +38,7 @@ export interface ContainerDependencies {
   readonly client: EngineClient;
   readonly containers: EngineContainers;
   readonly images: ImageStore;
-  readonly creations: Slots;
+  readonly creations: Semaphore;
   readonly clock: Clock;
   /** Privileges beyond Docker's defaults that this node allows containers to have. */
   readonly allowed: readonly Privilege[];
@@ -57,7 +56,7 @@ export class ContainerController implements TaskController {
   #isNew = false;
   /** Why the container may fail to run, as the engine warned when it was created. */
   #platformNote: string | undefined;
-  readonly #exit = new SharedWait(() => this.#awaitEnd());
+  readonly #exit = new SingleFlight(() => this.#awaitEnd());
   /** True once this controller has told the container to stop. */
   #isStopping = false;
 
@@ -99,7 +98,7 @@ export class ContainerController implements TaskController {
   health(options: HealthOptions): HealthMonitor | undefined {
     if (this.#task.spec.healthcheck?.test[0] === "NONE") return undefined;
     const source = {
-      until: (condition: IsEnough, signal: AbortSignal) => this.#until(condition, signal),
+      until: (condition: ContainerCondition, signal: AbortSignal) => this.#until(condition, signal),
       exec: (spec: ExecSpec) => this.exec(spec),
       mayForgetChecks: () => this.#deps.containers.mayForgetChecks,
     };
@@ -185,7 +184,7 @@ export class ContainerController implements TaskController {
   }
 
   #checkPrivileges(): void {
-    const refused = wantedPrivileges(readExtraRights(this.#task.spec.labels)).find(
+    const refused = wantedPrivileges(readHostPrivileges(this.#task.spec.labels)).find(
       (one) => !this.#deps.allowed.includes(one),
     );
     if (refused === undefined) return;
@@ -254,7 +253,7 @@ export class ContainerController implements TaskController {
   }
 
   /** Does the same as {@link EngineContainers.until}. @throws TaskError when there is no container */
-  async #until(condition: IsEnough, signal: AbortSignal): Promise<ContainerDetails> {
+  async #until(condition: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails> {
     const id = (await this.#find()) ?? this.#gone();
     return (await this.#deps.containers.until(id, condition, signal).catch(ignoreGone)) ?? this.#gone();
   }

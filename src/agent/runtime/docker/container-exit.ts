@@ -1,20 +1,20 @@
 /** Describes how a container ended, or why it could not be started. This module is pure. */
-import { formatBytes } from "../../../api/byte-size.js";
+import { formatBytes } from "../../../api/format.js";
 import type { TaskExit } from "../contract.js";
-import { signalOfStatus } from "../process/signals.js";
-import type { EndedBy } from "./container-end.js";
+import { signalOfStatus } from "../process/exit-status.js";
 import type { ContainerState } from "./engine-types.js";
+import type { TerminationCause } from "./termination-cause.js";
 
 /** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */
 const TERMINATED = 143;
-const FROM_OUTSIDE: Readonly<Record<Exclude<EndedBy, "itself">, string>> = {
+const FROM_OUTSIDE: Readonly<Record<Exclude<TerminationCause, "itself">, string>> = {
   somebody: "somebody stopped its container",
   engine: "the Docker Engine stopped and ended its containers: its setting live-restore keeps them",
   host: "its host was restarted",
 };
 
 /** Describes how a container ended. @param memoryLimitBytes 0 when there is no limit */
-export function containerExit(state: ContainerState, memoryLimitBytes: number, by: EndedBy): TaskExit {
+export function containerExit(state: ContainerState, memoryLimitBytes: number, by: TerminationCause): TaskExit {
   const code = state.ExitCode;
   if (by !== "itself") {
     // A program that exits with 0 because it was told to stop has not finished its work. If somebody tried to start the container again,

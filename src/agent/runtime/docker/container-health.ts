@@ -6,8 +6,8 @@ import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { type CheckResult, notYetText, unhealthyText } from "../../health/health-text.js";
 import { HealthWatch } from "../../health/health-watch.js";
 import type { ExecSession, ExecSpec, HealthMonitor, HealthOptions } from "../contract.js";
-import { ContainerCheck } from "./container-check.js";
-import type { IsEnough } from "./engine-containers.js";
+import { ContainerExecCheck } from "./container-check.js";
+import type { ContainerCondition } from "./engine-containers.js";
 import type { ContainerDetails, ContainerHealth, ContainerHealthcheck } from "./engine-types.js";
 
 export interface HealthSource {
@@ -15,7 +15,7 @@ export interface HealthSource {
    * Inspects the container now and after each change, and also after as many milliseconds as `condition` returns.
    * @throws when the container no longer exists
    */
-  until(condition: IsEnough, signal: AbortSignal): Promise<ContainerDetails>;
+  until(condition: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails>;
   exec(spec: ExecSpec): Promise<ExecSession>;
   /** Whether the engine may have stopped its health checks, judging by its version and configuration. */
   mayForgetChecks(): boolean;
@@ -68,7 +68,7 @@ export class ContainerHealthMonitor implements HealthMonitor {
     if (!spec || isUnhealthy(container)) return;
     const { clock, onNotYet } = this.#options;
     const watch = new HealthWatch(
-      new ContainerCheck(spec, container, clock, this.#source),
+      new ContainerExecCheck(spec, container, clock, this.#source),
       clock,
       this.#phase,
       onNotYet,

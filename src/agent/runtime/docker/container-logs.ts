@@ -1,16 +1,16 @@
 /** Serves the logs of containers, which are read from the engine only while a client wants them. */
 import { type LogMessage, LogStream } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { nanosOf } from "../../../api/logs/log-time.js";
-import { notice } from "../../../api/logs/notice.js";
+import { notice } from "../../../api/logs/log-protocol.js";
 import type { MergeLane } from "../../../api/logs/ordered-merge.js";
 import { ResumePoint } from "../../../api/logs/resume-point.js";
+import { nanosOf } from "../../../api/time.js";
 import type { LogRequest, LogSource, TaskLogs } from "../../logs/task-logs.js";
 import type { EngineClient } from "./engine-client.js";
 import type { EngineContainers } from "./engine-containers.js";
 import { isStatus, NO_ANSWER } from "./engine-error.js";
 import { EngineLog } from "./engine-log.js";
 import type { ContainerDetails } from "./engine-types.js";
-import type { EngineLine } from "./log-frames.js";
+import type { EngineLine } from "./log-frame-parser.js";
 
 export class ContainerLogs implements TaskLogs {
   readonly #client: EngineClient;

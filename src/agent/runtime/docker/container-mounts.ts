@@ -1,10 +1,11 @@
 /** Translates the mounts of a specification for the Engine API. This module is pure. */
-import { IMAGE_VOLUME_DRIVER } from "../../../api/container-labels.js";
-import type { Mount } from "../../../api/generated/docker/swarmkit/v1/types.js";
+
 import {
+  type Mount,
   Mount_Type as MountType,
   Mount_BindOptions_Propagation as Propagation,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
 
 export interface ContainerMount {
   readonly Type: "bind" | "volume" | "tmpfs" | "npipe" | "cluster" | "image";

@@ -1,12 +1,12 @@
 /** Reads a task of the runtime "container" into plain data. */
 
-import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../api/container-labels.js";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { networkOfNode } from "../../../api/node-local-networks.js";
 import { SECRETS_FOLDER } from "../../../api/process-rules.js";
+import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../api/spec-labels.js";
 import { taskLabel, taskName } from "../../../api/task-label.js";
-import { readExtraRights } from "../../../model/extra-rights.js";
+import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { parseImage } from "../../../model/image-reference.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { containerOf } from "../../../model/workload.js";
@@ -47,7 +47,7 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
     fail(`task id ${JSON.stringify(task.id)} cannot name a folder`);
   const spec = containerOf(task.spec) ?? fail("not a task of runtime container");
   if (spec.image === "") fail("the service names no image");
-  const { problem } = readExtraRights(spec.labels);
+  const { problem } = readHostPrivileges(spec.labels);
   if (problem !== undefined) fail(problem);
   // Other configs are for the engine itself, which accepts them on Windows only.
   const fileConfigs = spec.configs.filter(({ target }) => target?.$case !== "runtime");

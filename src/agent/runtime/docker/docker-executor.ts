@@ -1,14 +1,14 @@
 /** The executor of the runtime "container", which runs tasks on the node's Docker Engine. */
 
-import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PRIVILEGE_PLUGIN, type Privilege } from "../../../api/container-labels.js";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../../api/log/log.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../../api/node-labels.js";
+import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PRIVILEGE_PLUGIN, type Privilege } from "../../../api/spec-labels.js";
+import { Semaphore } from "../../concurrency.js";
 import type { TaskLogs } from "../../logs/task-logs.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Clock, systemClock } from "../../worker/clock.js";
-import { Slots } from "../../worker/slots.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
 import { OCI_RUNTIME } from "./container-config.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
@@ -33,7 +33,7 @@ export interface DockerExecutorOptions {
   /** Called with the id of each container that is removed from the engine. */
   readonly onRemoved?: (containerId: string) => void;
   /** The timeout after which an engine that does not answer counts as hung. Default: 10,000. */
-  readonly patienceMs?: number;
+  readonly engineTimeoutMs?: number;
   readonly clock?: Clock;
   readonly random?: () => number;
   readonly log: Log;
@@ -63,7 +63,7 @@ export class DockerExecutor implements Executor {
       allowed,
       volumes,
       log,
-      patienceMs = 10_000,
+      engineTimeoutMs = 10_000,
       clock = systemClock,
       random = Math.random,
     } = options;
@@ -72,7 +72,7 @@ export class DockerExecutor implements Executor {
     this.#watch = new EngineWatch({
       client: this.#client,
       label: `${NODE_LABEL}=${nodeId}`,
-      patienceMs,
+      engineTimeoutMs,
       clock,
       random,
       onChange: () => {
@@ -86,7 +86,7 @@ export class DockerExecutor implements Executor {
       client: this.#client,
       containers: new EngineContainers(this.#client, this.#watch, nodeId, clock),
       images: new ImageStore(this.#client, log),
-      creations: new Slots(MAX_CONCURRENT_CREATIONS),
+      creations: new Semaphore(MAX_CONCURRENT_CREATIONS),
       clock,
       allowed,
       volumes,

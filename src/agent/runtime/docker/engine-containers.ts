@@ -1,12 +1,12 @@
 /** Manages this node's containers on its engine, and waits for their changes. */
-import { NODE_LABEL } from "../../../api/container-labels.js";
+import { NODE_LABEL } from "../../../api/spec-labels.js";
 import type { Clock } from "../../worker/clock.js";
-import { type EndedBy, whoEnded } from "./container-end.js";
 import { TASK_LABEL } from "./container-task.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails, ContainerSummary } from "./engine-types.js";
 import type { EngineWatch } from "./engine-watch.js";
+import { findTerminationCause, type TerminationCause } from "./termination-cause.js";
 
 /** The timeout for creating, starting or removing a container, which may copy much data on a slow disk. */
 const SLOW_TIMEOUT_MS = 600_000;
@@ -25,7 +25,7 @@ export interface CreatedContainer {
  * Decides whether a container's state is the one that the caller waits for. A number means: inspect it again after so many milliseconds,
  * even if it has not changed.
  */
-export type IsEnough = (container: ContainerDetails) => boolean | number;
+export type ContainerCondition = (container: ContainerDetails) => boolean | number;
 
 export class EngineContainers {
   readonly #client: EngineClient;
@@ -96,7 +96,7 @@ export class EngineContainers {
    * @returns the container's state that was accepted
    * @throws EngineError with status 404 when the container no longer exists, or the reason of the signal
    */
-  async until(id: string, condition: IsEnough, signal: AbortSignal): Promise<ContainerDetails> {
+  async until(id: string, condition: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails> {
     let hasChanged = false;
     let wake = () => {};
     const change = () => {
@@ -139,8 +139,8 @@ export class EngineContainers {
     return keepsContainers && state.kind === "available" && Number.parseInt(state.info.ServerVersion, 10) < 23;
   }
 
-  async whoEnded(container: ContainerDetails): Promise<EndedBy> {
-    return whoEnded(this.#client, this.#clock, container, this.#watch);
+  async whoEnded(container: ContainerDetails): Promise<TerminationCause> {
+    return findTerminationCause(this.#client, this.#clock, container, this.#watch);
   }
 
   async #list(labels: readonly string[]): Promise<readonly ContainerSummary[]> {

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import { LogStream } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { EngineClient } from "./engine-client.js";
-import { type EngineLine, LogFrames } from "./log-frames.js";
+import { type EngineLine, LogFrameParser } from "./log-frame-parser.js";
 
 export interface LogPart {
   readonly containerId: string;
@@ -21,7 +21,7 @@ export class EngineLog {
   /** Why nothing more will arrive, if that is not because the log has ended. */
   failure: Error | undefined;
   readonly #answer: IncomingMessage;
-  readonly #frames: LogFrames;
+  readonly #frames: LogFrameParser;
   #wake: () => void = () => {};
 
   /**
@@ -35,7 +35,7 @@ export class EngineLog {
     wake: () => void,
   ) {
     this.#answer = answer;
-    this.#frames = new LogFrames(hasTerminal);
+    this.#frames = new LogFrameParser(hasTerminal);
     const changed = () => {
       this.#wake();
       wake();

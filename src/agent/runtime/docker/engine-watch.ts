@@ -6,8 +6,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { Log } from "../../../api/log/log.js";
-import { backOffMs } from "../../worker/back-off.js";
-import type { Clock } from "../../worker/clock.js";
+import { backOffMs, type Clock } from "../../worker/clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
 import type { ContainerSummary, EngineEvent, EngineInfo } from "./engine-types.js";
@@ -17,7 +16,7 @@ export interface EngineWatchOptions {
   /** The label, as "NAME=VALUE", of the containers to watch. */
   readonly label: string;
   /** The timeout after which an engine that does not answer counts as hung. */
-  readonly patienceMs: number;
+  readonly engineTimeoutMs: number;
   readonly clock: Clock;
   readonly random: () => number;
   /** Called when the engine becomes available or unavailable, or changes. */
@@ -125,7 +124,7 @@ export class EngineWatch {
   }
 
   async #run(): Promise<void> {
-    const { client, clock, random, patienceMs: timeoutMs } = this.#options;
+    const { client, clock, random, engineTimeoutMs: timeoutMs } = this.#options;
     const { signal } = this.#stop;
     for (let failures = 0; !signal.aborted; ) {
       const begunMs = clock.steady();
@@ -186,11 +185,11 @@ export class EngineWatch {
   }
 
   async #pollContainers(events: IncomingMessage): Promise<never> {
-    const { clock, patienceMs } = this.#options;
+    const { clock, engineTimeoutMs } = this.#options;
     for (let polls = 1; ; polls++) {
       // A hung engine keeps its connections open, so listing the containers also shows whether it still answers.
       await this.#listContainers();
-      await clock.pause(patienceMs, this.#stop.signal);
+      await clock.pause(engineTimeoutMs, this.#stop.signal);
       if (events.destroyed || this.#stop.signal.aborted) throw CLOSED;
       if (polls % POLLS_PER_REFRESH === 0) await this.#refresh();
     }
@@ -201,7 +200,7 @@ export class EngineWatch {
    * @throws EngineError
    */
   async #refresh(): Promise<void> {
-    const { client, patienceMs: timeoutMs } = this.#options;
+    const { client, engineTimeoutMs: timeoutMs } = this.#options;
     const info = await client.json<EngineInfo>({ path: "/info", timeoutMs });
     this.#setState({ kind: "available", info });
   }
@@ -211,7 +210,7 @@ export class EngineWatch {
    * @throws EngineError
    */
   async #listContainers(): Promise<void> {
-    const { client, label, onContainers, patienceMs: timeoutMs } = this.#options;
+    const { client, label, onContainers, engineTimeoutMs: timeoutMs } = this.#options;
     const query = { all: "1", filters: JSON.stringify({ label: [label] }) };
     const waitedFor = [...this.#listeners.keys()];
     const containers = await client.json<readonly ContainerSummary[]>({ path: "/containers/json", query, timeoutMs });

@@ -3,9 +3,9 @@
  * starts of tasks. A pull that receives nothing for a while is aborted and counts as failed.
  */
 
-import { formatBytes } from "../../../api/byte-size.js";
+import { formatBytes } from "../../../api/format.js";
 import type { Log } from "../../../api/log/log.js";
-import { Slots } from "../../worker/slots.js";
+import { Semaphore } from "../../concurrency.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import { pullFailure } from "./pull-failure.js";
@@ -34,7 +34,7 @@ export class ImageStore {
   readonly #client: EngineClient;
   readonly #log: Log;
   readonly #stalledMs: number;
-  readonly #slots = new Slots(MAX_CONCURRENT_PULLS);
+  readonly #slots = new Semaphore(MAX_CONCURRENT_PULLS);
   readonly #pulls = new Map<string, Pull>();
 
   /**

@@ -16,7 +16,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
-import { quote } from "../process/shell-words.js";
+import { quote } from "../process/launch-scripts.js";
 
 /** The folder of the script, in the node's state folder. The engine's configuration contains the script's path. */
 const FOLDER = "runtime";

@@ -13,8 +13,7 @@
  * for its responses and 7 for its requests (see process-health.ts).
  */
 import type { Account } from "./accounts.js";
-import { PROBE_ANSWERS, PROBE_ORDERS } from "./probe-answer.js";
-import { quote } from "./shell-words.js";
+import { PROBE_REQUESTS, PROBE_RESPONSES } from "./probe-response.js";
 
 export interface CommandFacts {
   readonly env: ReadonlyMap<string, string>;
@@ -119,7 +118,7 @@ function become(script: "run" | "probe", account: Account): string {
 function proberLines({ account }: LaunchFacts): readonly string[] {
   return [
     "(",
-    `  exec 3>&- 5>&- 6<&- 7<>${PROBE_ORDERS} 4<>${PROBE_ANSWERS}`,
+    `  exec 3>&- 5>&- 6<&- 7<>${PROBE_REQUESTS} 4<>${PROBE_RESPONSES}`,
     "  while read -r token <&7; do",
     `    printf '\\000%s(\\n' "$token" >&4`,
     "    (",
@@ -191,4 +190,9 @@ function throughEnv(carriers: ReadonlyMap<string, string>): string {
 
 export function groupsOption({ groupIds }: Account): string {
   return groupIds.length > 0 ? `--groups ${groupIds.join(",")}` : "--clear-groups";
+}
+
+/** Quotes a text so that the shell reads it as one word, whatever it contains. */
+export function quote(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { collectChild, spawnChild } from "../../../../native-bindings/spawn.js";
+import { reapChild, spawnChild } from "../../../../native-bindings/spawn.js";
 import type { SystemCallError } from "../../../../native-bindings/system-call-error.js";
 import { inNamespace } from "../../../../netns/index.js";
 import { TaskError } from "../contract.js";
@@ -78,7 +78,7 @@ export class Launcher {
   #scheduleReap(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      for (const pid of this.#children) if (collectChild(pid)) this.#children.delete(pid);
+      for (const pid of this.#children) if (reapChild(pid)) this.#children.delete(pid);
       if (this.#children.size > 0) this.#scheduleReap();
     }, REAP_INTERVAL_MS).unref();
   }

@@ -10,7 +10,7 @@ import { existsSync, type FSWatcher, watch } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Log } from "../../../api/log/log.js";
 import { unescapeMountPath } from "../../../host/cgroup-hierarchies.js";
-import { mountTarget, NAME_SERVICE_SOCKETS, NOTHING, OWN_FILES } from "./mount-targets.js";
+import { MASK_SOURCE, mountTarget, NAME_SERVICE_SOCKETS, OWN_FILES } from "./mount-targets.js";
 import { isAlive, type ProcessIdentity } from "./process-identity.js";
 import type { Supervision } from "./supervision.js";
 
@@ -42,7 +42,7 @@ export interface MountRepair {
 }
 
 export function repairText(names: readonly string[]): string {
-  const parts = names.map((name) => (name === NOTHING ? "view of names" : name));
+  const parts = names.map((name) => (name === MASK_SOURCE ? "view of names" : name));
   return `its own ${[...new Set(parts)].join(", ")} put back after a change on the host`;
 }
 
@@ -99,7 +99,7 @@ export class MountGuard {
       for (const path of [`/etc/${name}`, target]) this.#watch(dirname(path), basename(path));
     }
     for (const target of NAME_SERVICE_SOCKETS) {
-      if (existsSync(target)) wanted.push({ name: NOTHING, target });
+      if (existsSync(target)) wanted.push({ name: MASK_SOURCE, target });
       if (existsSync(dirname(target))) this.#watch(dirname(target), basename(target));
     }
     const tasks = (await this.#tasks()).flatMap(({ taskId, files }) => {

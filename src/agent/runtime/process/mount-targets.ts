@@ -6,11 +6,11 @@ export const OWN_FILES = ["resolv.conf", "hosts", "hostname"] as const;
 
 /**
  * The sockets where the host's nscd(8) and systemd-resolved(8) look up names for the C library, before it reads any resolv.conf. A task
- * that reached them would get the host's answers. With {@link NOTHING} mounted over them, the library does without.
+ * that reached them would get the host's answers. With {@link MASK_SOURCE} mounted over them, the library does without.
  */
 export const NAME_SERVICE_SOCKETS = ["/run/nscd/socket", "/run/systemd/resolve/io.systemd.Resolve"] as const;
 /** The file that is mounted over a path to mask it. */
-export const NOTHING = "/dev/null";
+export const MASK_SOURCE = "/dev/null";
 
 /** The maximum number of symbolic links in a row: as many as the kernel follows. */
 const MAX_LINKS = 40;

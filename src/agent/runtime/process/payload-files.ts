@@ -2,10 +2,13 @@
  * Provides a task's secrets and configs as files that only the task can see: on in-memory file systems in its own mount namespace. Their data arrives through
  * a FIFO, one file after another, and is never on a disk or in a script. Only {@link PayloadFeed} does I/O.
  */
+
+import { closeSync, constants, openSync } from "node:fs";
+import { Socket } from "node:net";
 import { dirname, join } from "node:path";
 import type { ConfigReference, FileTarget, SecretReference } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { CONFIGS_FOLDER, SECRETS_FOLDER, whyNoTarget } from "../../../api/process-rules.js";
-import { quote } from "./shell-words.js";
+import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../api/process-rules.js";
+import { quote } from "./launch-scripts.js";
 
 /** The name of the FIFO in the task's folder. */
 export const PAYLOADS = "payloads";
@@ -39,7 +42,7 @@ export function readPayloadFiles(
     if (!file) return fail(`${kind} ${name} has no file as its target`);
     const folder = folders[kind];
     const target = file.name.startsWith(`${folder}/`) ? file.name.slice(folder.length + 1) : file.name;
-    const why = whyNoTarget(target);
+    const why = fileTargetProblem(target);
     if (why !== undefined) fail(`${kind} ${name}: the target ${JSON.stringify(file.name)} ${why}`);
     const [uid, gid] = [file.uid, file.gid].map((text) => Number(text || "0")) as [number, number];
     if (![uid, gid].every((number) => Number.isInteger(number) && number >= 0)) {
@@ -93,4 +96,28 @@ function fileLines({ folder, target, uid, gid, mode, name }: PayloadFile, size: 
     // The mount keeps the file after its name was removed.
     ...(isBound ? [`mount --no-canonicalize -o bind,ro,${FLAGS} ${path} ${quote(target)}`, `rm ${path}`] : []),
   ];
+}
+
+/** Writes a task's secrets and configs into the FIFO that its set-up reads. */
+export class PayloadFeed {
+  readonly #socket: Socket;
+
+  /** Opens the FIFO, so that the set-up finds a writer, and begins to write. */
+  constructor(path: string, data: readonly Uint8Array[]) {
+    const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
+    this.#socket = new Socket({ fd, readable: false });
+    // Errors are ignored here, because the set-up notices and reports missing data.
+    this.#socket.on("error", () => this.#socket.destroy());
+    for (const bytes of data) this.#socket.write(bytes);
+  }
+
+  /** Closes the FIFO: a process that still reads from it gets the end of file. */
+  close(): void {
+    this.#socket.destroy();
+  }
+
+  /** Ends the wait of a set-up for data from an agent process that no longer exists, by giving it the end of file. */
+  static hangUp(path: string): void {
+    closeSync(openSync(path, constants.O_RDWR | constants.O_NONBLOCK));
+  }
 }

@@ -2,9 +2,9 @@
 import { closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Timeout } from "../../../api/timers/timeout.js";
+import type { Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
-import type { Slots } from "../../worker/slots.js";
 import {
   type ExecSession,
   type ExecSpec,
@@ -12,6 +12,7 @@ import {
   type HealthOptions,
   type Payloads,
   type ProcessTable,
+  payloadData,
   type StartedTask,
   type TaskController,
   TaskError,
@@ -19,7 +20,6 @@ import {
   type TaskSandbox,
   type TaskUsage,
 } from "../contract.js";
-import { payloadData } from "../payload-data.js";
 import { type CgroupPlan, planCgroups } from "./cgroup-plan.js";
 import { taskEnvironment } from "./environment.js";
 import { TaskCommands } from "./exec/task-commands.js";
@@ -30,9 +30,8 @@ import { initScript, type LaunchFacts, probeScript, runScript, setupScript } fro
 import type { Launcher } from "./launcher.js";
 import type { Lifeline } from "./lifeline.js";
 import { OWN_FILES } from "./mount-targets.js";
-import { PayloadFeed } from "./payload-feed.js";
-import { PAYLOADS, payloadLines } from "./payload-files.js";
-import { PROBE_ANSWERS, PROBE_ORDERS } from "./probe-answer.js";
+import { PAYLOADS, PayloadFeed, payloadLines } from "./payload-files.js";
+import { PROBE_REQUESTS, PROBE_RESPONSES } from "./probe-response.js";
 import { ProcessHealth } from "./process-health.js";
 import { signalProcess } from "./process-identity.js";
 import { listProcesses } from "./process-list.js";
@@ -41,10 +40,10 @@ import { namespaceMounts, sandboxFstab } from "./sandbox-mounts.js";
 import type { Supervision } from "./supervision.js";
 import { countOutOfMemoryKills, createCgroups, taskPids } from "./task-cgroup.js";
 import { LIFELINE } from "./task-files.js";
+import { volumeSetup } from "./task-mounts.js";
 import { cgroupLines, unitScript } from "./task-unit.js";
 import { readUsage } from "./task-usage.js";
 import { TaskVolumes } from "./task-volumes.js";
-import { volumeSetup } from "./volume-lines.js";
 
 /** The timeout for setting up a sandbox. It is generous for the sake of busy hosts, and equals TimeoutStartSec of a task's unit. */
 const SETUP_DEADLINE_MS = 30_000;
@@ -67,7 +66,7 @@ export class ProcessController implements TaskController {
   readonly #cgroups: CgroupPlan;
   readonly #starters: TaskStarters;
   readonly #payloads: Payloads;
-  readonly #preparations: Slots;
+  readonly #preparations: Semaphore;
   readonly #commands: TaskCommands;
   readonly #volumes: TaskVolumes;
   #host: { readonly facts: HostFacts; readonly seenAtMs: number } | undefined;
@@ -81,7 +80,7 @@ export class ProcessController implements TaskController {
     supervision: Supervision,
     starters: TaskStarters,
     payloads: Payloads,
-    preparations: Slots,
+    preparations: Semaphore,
     volumes: NodeVolumes,
   ) {
     this.#task = task;
@@ -125,7 +124,7 @@ export class ProcessController implements TaskController {
     await this.#supervision.files.make();
     const fifos = [
       LIFELINE,
-      ...(this.#task.health ? [PROBE_ORDERS, PROBE_ANSWERS] : []),
+      ...(this.#task.health ? [PROBE_REQUESTS, PROBE_RESPONSES] : []),
       ...(this.#task.files.length > 0 ? [PAYLOADS] : []),
     ];
     for (const name of fifos) this.#supervision.files.makeFifo(name);

@@ -5,21 +5,20 @@ import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../../api/log/log.js";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
-import { isUnitProcess } from "../../own-unit.js";
+import { Semaphore } from "../../concurrency.js";
+import { isUnitProcess } from "../../daemon-unit.js";
 import { forTask } from "../../volumes/contract.js";
 import { NodeVolumes } from "../../volumes/node-volumes.js";
-import { Slots } from "../../worker/slots.js";
 import { type Executor, NO_PAYLOADS, type Payloads, PLAIN_RUNTIME } from "../contract.js";
 import { type ChoosePlacement, placementChooser } from "./cgroup-placement.js";
-import { DirectMountRepair } from "./direct-mount-repair.js";
 import { ForkServer } from "./fork-server.js";
 import { Launcher } from "./launcher.js";
 import { MountGuard } from "./mount-guard.js";
+import { DirectMountRepair, SystemdMountRepair } from "./mount-repair.js";
 import { OutputTrimmer } from "./output-trimmer.js";
 import { ProcessController } from "./process-controller.js";
 import { readProcessTask } from "./process-task.js";
 import { Supervision } from "./supervision.js";
-import { SystemdMountRepair } from "./systemd-mount-repair.js";
 import { readHierarchies } from "./task-cgroup.js";
 import { listTaskFolders, TaskFiles, type TaskFolders } from "./task-files.js";
 
@@ -59,7 +58,7 @@ export class ProcessExecutor implements Executor {
   readonly #guard: MountGuard;
   readonly #starter: ForkServer;
   readonly #launcher = new Launcher();
-  readonly #preparations = new Slots(MAX_CONCURRENT_PREPARATIONS);
+  readonly #preparations = new Semaphore(MAX_CONCURRENT_PREPARATIONS);
   readonly #isConfined: boolean;
   readonly #volumes: NodeVolumes;
 

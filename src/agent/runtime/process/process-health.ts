@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { HealthTimes } from "../../health/health-spec.js";
 import type { CheckResult } from "../../health/health-text.js";
 import type { HealthCheck } from "../../health/health-watch.js";
-import { PROBE_ANSWERS, PROBE_ORDERS, ProbeAnswer } from "./probe-answer.js";
+import { PROBE_REQUESTS, PROBE_RESPONSES, ProbeResponseParser } from "./probe-response.js";
 import { emptyCgroups } from "./task-cgroup.js";
 import type { TaskFiles } from "./task-files.js";
 
@@ -25,7 +25,7 @@ const UNTHROTTLED_BYTES = 128 * 1024;
 const THROTTLE_MS = 5;
 
 interface CheckRequest {
-  readonly answer: ProbeAnswer;
+  readonly answer: ProbeResponseParser;
   readonly resolve: (result: CheckResult) => void;
 }
 
@@ -65,7 +65,7 @@ export class ProcessHealth implements HealthCheck {
     if (this.#pending) throw new Error("the check before this one has not ended, although it was killed");
     const requestFd = await this.#openPipes();
     const token = randomBytes(8).toString("hex");
-    const answer = new ProbeAnswer(token);
+    const answer = new ProbeResponseParser(token);
     const answered = new Promise<CheckResult>((resolve) => {
       this.#pending = { answer, resolve };
     });
@@ -103,9 +103,9 @@ export class ProcessHealth implements HealthCheck {
     // An earlier agent process may have started a check and not seen its end.
     await emptyCgroups([this.#cgroup], this.#label);
     const both = constants.O_RDWR | constants.O_NONBLOCK;
-    const requestFd = openSync(this.#files.path(PROBE_ORDERS), both);
+    const requestFd = openSync(this.#files.path(PROBE_REQUESTS), both);
     try {
-      const answers = new Socket({ fd: openSync(this.#files.path(PROBE_ANSWERS), both), writable: false });
+      const answers = new Socket({ fd: openSync(this.#files.path(PROBE_RESPONSES), both), writable: false });
       answers.on("data", (chunk: Buffer) => this.#take(chunk));
       answers.on("error", () => this.close());
       answers.unref();

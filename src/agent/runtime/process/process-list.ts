@@ -1,7 +1,7 @@
 /** Lists the processes of a task with the columns of `ps -ef`, as `docker top` does for a container. */
 import { readFileSync } from "node:fs";
 import type { ProcessTable } from "../contract.js";
-import { type ProcessFacts, readProcess, readProcessFile, TICKS_PER_SECOND } from "./process-files.js";
+import { type ProcessFacts, readProcess, readProcessFile, TICKS_PER_SECOND } from "./procfs.js";
 
 const TITLES = ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"];
 /** The limits on rows and on the length of a command, which together keep the response below gRPC's default message limit of 4 MiB. */

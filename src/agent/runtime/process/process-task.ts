@@ -7,9 +7,9 @@ import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { TaskError } from "../contract.js";
 import { parseEnvironment } from "./environment.js";
+import { parseSignal, type SignalName } from "./exit-status.js";
 import { type PayloadFile, readPayloadFiles } from "./payload-files.js";
 import { boundingSet, limitOptions } from "./rights.js";
-import { parseSignal, type SignalName } from "./signals.js";
 import { readTaskMounts, type TaskMount } from "./task-mounts.js";
 
 export interface ProcessTask {

@@ -1,7 +1,7 @@
 /** Writes the task's own mounts as an fstab(5), so that a single mount(8) makes them all. This module is pure. */
 import { dirname } from "node:path";
 import { unescapeMountPath } from "../../../host/cgroup-hierarchies.js";
-import { NAME_SERVICE_SOCKETS, NOTHING } from "./mount-targets.js";
+import { MASK_SOURCE, NAME_SERVICE_SOCKETS } from "./mount-targets.js";
 import type { TaskMount } from "./task-mounts.js";
 
 export interface BoundFile {
@@ -35,7 +35,7 @@ export function sandboxFstab(
   const lines = [
     // These mounts come first, because later ones may hide the folder of their sources.
     ...files.map(({ source, target }) => `${escapeField(source)} ${escapeField(target)} none bind 0 0`),
-    ...NAME_SERVICE_SOCKETS.filter(exists).map((path) => `${NOTHING} ${path} none bind 0 0`),
+    ...NAME_SERVICE_SOCKETS.filter(exists).map((path) => `${MASK_SOURCE} ${path} none bind 0 0`),
     ...mounts
       .filter(({ type }) => type !== "tmpfs")
       .map(({ source, target, options }) => `${escapeField(source)} ${escapeField(target)} none ${options} 0 0`),

@@ -9,7 +9,7 @@
 import { join } from "node:path";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
 import type { CgroupPlan } from "./cgroup-plan.js";
-import { quote } from "./shell-words.js";
+import { quote } from "./launch-scripts.js";
 
 /** The slice that contains the units of all tasks: `systemctl stop tswarm.slice` ends them all. */
 export const TASK_SLICE = "tswarm.slice";

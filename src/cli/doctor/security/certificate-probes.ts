@@ -2,9 +2,9 @@
 import { X509Certificate } from "node:crypto";
 import { dirname, join } from "node:path";
 import { humanDuration } from "../../../api/time.js";
+import type { SecurityProbeContext } from "./context.js";
 import { listed, octal, openTo, statOf, textOf } from "./files.js";
-import { type Finding, fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
-import type { SecurityWorld } from "./world.js";
+import { fail, pass, type SecurityFinding, type SecurityProbe, unknown, warn } from "./probe.js";
 
 const ROOT_FILE = "swarm-root-ca.crt";
 const CERTIFICATE_FILE = "swarm-node.crt";
@@ -15,20 +15,22 @@ const RENEWED_BY = 0.8;
 const RENEWAL_GRACE = 0.05;
 
 /** Returns the folder with the agent's certificate. */
-export function agentCertificates(context: SecurityWorld): string | undefined {
+export function agentCertificates(context: SecurityProbeContext): string | undefined {
   return folderIn(context, "certificates");
 }
 
-function managerCertificates(context: SecurityWorld): string | undefined {
+function managerCertificates(context: SecurityProbeContext): string | undefined {
   return folderIn(context, join("manager", "certificates"));
 }
 
-function folderIn({ info }: SecurityWorld, name: string): string | undefined {
+function folderIn({ info }: SecurityProbeContext, name: string): string | undefined {
   return info && info.stateDir !== "" && info.nodeId !== "" ? join(info.stateDir, name) : undefined;
 }
 
 /** Reads the agent's certificate, its key and the roots as PEM; undefined when there are none. @throws when they may not be read */
-export function agentIdentity(context: SecurityWorld): { roots: string; certificate: string; key: string } | undefined {
+export function agentIdentity(
+  context: SecurityProbeContext,
+): { roots: string; certificate: string; key: string } | undefined {
   const folder = agentCertificates(context);
   if (folder === undefined) return undefined;
   const [roots, certificate, key] = [ROOT_FILE, CERTIFICATE_FILE, KEY_FILE].map((name) => textOf(join(folder, name)));
@@ -54,7 +56,7 @@ export const managerFiles: SecurityProbe = {
   },
 };
 
-function filesIn(folder: string | undefined, uid: number): Finding | undefined {
+function filesIn(folder: string | undefined, uid: number): SecurityFinding | undefined {
   const inside = folder === undefined ? undefined : statOf(folder);
   if (folder === undefined || inside === undefined) return undefined;
   const faults: string[] = [];
@@ -88,7 +90,7 @@ export const managerExpiry: SecurityProbe = {
   probe: async (context) => expiryIn(managerCertificates(context), context.nowMs),
 };
 
-function expiryIn(folder: string | undefined, nowMs: number): Finding | undefined {
+function expiryIn(folder: string | undefined, nowMs: number): SecurityFinding | undefined {
   const pem = folder === undefined ? undefined : textOf(join(folder, CERTIFICATE_FILE));
   if (pem === undefined) return undefined;
   const { validFrom, validTo } = new X509Certificate(pem);
@@ -96,7 +98,7 @@ function expiryIn(folder: string | undefined, nowMs: number): Finding | undefine
 }
 
 /** Judges a certificate's validity; all times are in milliseconds since 1970. */
-export function judgeValidity(notBeforeMs: number, notAfterMs: number, nowMs: number): Finding {
+export function judgeValidity(notBeforeMs: number, notAfterMs: number, nowMs: number): SecurityFinding {
   const lifetimeMs = notAfterMs - notBeforeMs;
   if (!(lifetimeMs > 0)) return unknown("its dates cannot be read");
   if (nowMs >= notAfterMs) return fail(`it expired ${humanDuration(nowMs - notAfterMs)} ago`);

@@ -1,8 +1,8 @@
 /** Checks the connection to every manager that this node knows. */
 import { LocalNodeState } from "../../../api/generated/tswarm/v1/node.js";
+import type { ManagerReply, SecurityProbeContext } from "./context.js";
 import { listed } from "./files.js";
 import { fail, pass, type SecurityProbe, unknown } from "./probe.js";
-import type { ManagerReply, SecurityWorld } from "./world.js";
 
 /** The limit on managers that are called concurrently; it is far above the three to seven that a cluster usually has. */
 const MAX_MANAGERS = 20;
@@ -42,9 +42,9 @@ export const clock: SecurityProbe = {
 };
 
 /** The managers' replies, which both probes share. */
-const cachedReplies = new WeakMap<SecurityWorld, Promise<(readonly [address: string, ManagerReply])[]>>();
+const cachedReplies = new WeakMap<SecurityProbeContext, Promise<(readonly [address: string, ManagerReply])[]>>();
 
-function askAll(context: SecurityWorld): Promise<(readonly [address: string, ManagerReply])[]> {
+function askAll(context: SecurityProbeContext): Promise<(readonly [address: string, ManagerReply])[]> {
   const { managers = [], nodeId = "", state } = context.info ?? {};
   // A locked manager serves no requests, and this node knows when its own manager is locked.
   const serving = managers.filter((one) => state !== LocalNodeState.NODE_LOCKED || one.nodeId !== nodeId);

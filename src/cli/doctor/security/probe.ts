@@ -1,10 +1,10 @@
 /** Defines a security check of this node as a value, so that all checks are listed, run and reported in one way. */
-import type { SecurityWorld } from "./world.js";
+import type { SecurityProbeContext } from "./context.js";
 
 export type FindingState = "pass" | "warn" | "fail" | "unknown";
 
 /** The outcome of one security check. */
-export interface Finding {
+export interface SecurityFinding {
   readonly state: FindingState;
   /** What was checked, and what was found. */
   readonly reason: string;
@@ -16,25 +16,28 @@ export interface SecurityProbe {
   /** What a person should do when the check does not pass. */
   readonly remedy: string;
   /** Runs the check. @returns undefined when it does not apply to this node */
-  readonly probe: (context: SecurityWorld) => Promise<Finding | undefined>;
+  readonly probe: (context: SecurityProbeContext) => Promise<SecurityFinding | undefined>;
 }
 
-export interface SecurityResult extends Finding {
+export interface SecurityResult extends SecurityFinding {
   readonly name: string;
   readonly describe: string;
   readonly remedy: string;
 }
 
-export const pass = (reason: string): Finding => ({ state: "pass", reason });
-export const warn = (reason: string): Finding => ({ state: "warn", reason });
-export const fail = (reason: string): Finding => ({ state: "fail", reason });
-export const unknown = (reason: string): Finding => ({ state: "unknown", reason });
+export const pass = (reason: string): SecurityFinding => ({ state: "pass", reason });
+export const warn = (reason: string): SecurityFinding => ({ state: "warn", reason });
+export const fail = (reason: string): SecurityFinding => ({ state: "fail", reason });
+export const unknown = (reason: string): SecurityFinding => ({ state: "unknown", reason });
 
 /** Runs the probes one after the other. A probe that itself fails is reported as such, and the others still run. */
-export async function runProbes(probes: readonly SecurityProbe[], context: SecurityWorld): Promise<SecurityResult[]> {
+export async function runProbes(
+  probes: readonly SecurityProbe[],
+  context: SecurityProbeContext,
+): Promise<SecurityResult[]> {
   const results: SecurityResult[] = [];
   for (const { name, describe, remedy, probe } of probes) {
-    let finding: Finding | undefined;
+    let finding: SecurityFinding | undefined;
     try {
       finding = await probe(context);
     } catch (error) {

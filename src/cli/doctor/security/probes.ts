@@ -2,7 +2,7 @@ import { agentExpiry, agentFiles, managerExpiry, managerFiles } from "./certific
 import { clock, managersReachable } from "./manager-probes.js";
 import type { SecurityProbe } from "./probe.js";
 import { noCapabilities, separateUsers } from "./process-probes.js";
-import { listeners, socketModes, strangersRefused } from "./socket-probes.js";
+import { anonymousRefused, listeners, socketModes } from "./socket-probes.js";
 import { autolock, joinTokens, logFiles, rootRotation } from "./swarm-probes.js";
 
 /** All security probes, in the order in which they are shown. */
@@ -16,7 +16,7 @@ export const SECURITY_PROBES: readonly SecurityProbe[] = [
   managerExpiry,
   logFiles,
   listeners,
-  strangersRefused,
+  anonymousRefused,
   managersReachable,
   clock,
   autolock,

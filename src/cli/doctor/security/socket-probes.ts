@@ -50,7 +50,7 @@ function isExposed(address: string): boolean {
   return !/^(127\.|\[::1\])/.test(address);
 }
 
-export const strangersRefused: SecurityProbe = {
+export const anonymousRefused: SecurityProbe = {
   name: "strangers",
   describe: "the manager refuses who has no certificate",
   remedy: "this must not be: stop the manager, and report it",

@@ -5,25 +5,28 @@ import { ControlService } from "../../../api/generated/docker/swarmkit/v1/contro
 import type { NodeInfoResponse } from "../../../api/generated/tswarm/v1/node.js";
 import { localSockets } from "../../../api/local-sockets.js";
 import { ClientError } from "../../../client/failure.js";
-import { listNodes, theCluster } from "../../../client/objects.js";
+import { currentCluster, listNodes } from "../../../client/objects.js";
 import { Channel, type TlsSettings } from "../../../client/rpc/channel.js";
 import { CallFailure, ConnectError } from "../../../client/rpc/errors.js";
 import { UsageError } from "../../failure.js";
 import type { Invocation } from "../../invocation.js";
 import { parseSocketAddress } from "../../socket-address.js";
 import { agentIdentity } from "./certificate-probes.js";
+import type { ManagerReply, SecurityProbeContext } from "./context.js";
 import { processAt } from "./processes.js";
-import type { ManagerReply, SecurityWorld } from "./world.js";
 
 /** The timeout for a call to a manager: enough for a TLS handshake on a slow link, without an unreachable one delaying the report for long. */
 const CALL_TIMEOUT_MS = 10_000;
 
 /** Collects the facts about this node. @param info the daemon's answer, undefined when it does not answer */
-export async function thisNode(invocation: Invocation, info: NodeInfoResponse | undefined): Promise<SecurityWorld> {
+export async function thisNode(
+  invocation: Invocation,
+  info: NodeInfoResponse | undefined,
+): Promise<SecurityProbeContext> {
   const { socket } = invocation.settings;
   if (socket.kind !== "unix") throw new UsageError("a manager elsewhere cannot be looked at: leave out --socket");
   const sockets = localSockets(info?.controlSocket || socket.path);
-  const context: SecurityWorld = {
+  const context: SecurityProbeContext = {
     nowMs: invocation.terminal.now(),
     sockets,
     info,
@@ -37,10 +40,10 @@ export async function thisNode(invocation: Invocation, info: NodeInfoResponse | 
 
 const NO_SWARM = { swarm: undefined, swarmError: "" };
 
-async function swarmOf(invocation: Invocation): Promise<Pick<SecurityWorld, "swarm" | "swarmError">> {
+async function swarmOf(invocation: Invocation): Promise<Pick<SecurityProbeContext, "swarm" | "swarmError">> {
   const connection = await invocation.connect();
   try {
-    const [cluster, nodes] = await Promise.all([theCluster(connection), listNodes(connection)]);
+    const [cluster, nodes] = await Promise.all([currentCluster(connection), listNodes(connection)]);
     return { swarm: { cluster, nodes }, swarmError: "" };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

@@ -18,8 +18,8 @@ import type { Action, Invocation } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
 import { renderSections } from "../../render/sections.js";
 import { type Column, renderTable } from "../../render/table.js";
-import { seenClients } from "./clients.js";
-import { type Checked, describeSubject, diagnose, type Finding, isGood } from "./diagnose.js";
+import { checkClientAddresses } from "./clients.js";
+import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
 import { type ClusterFacts, type PlannedProbe, planProbes } from "./plan.js";
 
 /** The size of a packet that rules out MTU problems: every IPv4 host must accept 576 bytes (RFC 791). */
@@ -31,7 +31,7 @@ const PROBE_TIMEOUT_MS = 60_000;
 /** The delay before failed datagram probes are repeated, which gives all nodes time to learn that a task is stopping. */
 const RETRY_DELAY_MS = 2000;
 
-const COLUMNS: readonly Column<Finding>[] = [
+const COLUMNS: readonly Column<NetworkFinding>[] = [
   { title: "FROM", value: ({ from }) => from },
   { title: "TO", value: ({ to }) => to },
   { title: "WHAT", value: ({ what }) => what },
@@ -55,8 +55,8 @@ const checkNet: Action = async (invocation) => {
   const results = await send(connection, plan);
   const first = plan.map((one, at) => ({ ...one, result: results[at]! }));
   const checked = await followUp(connection, facts, await retryDatagramProbes(connection, first));
-  const clients = await seenClients(facts, checked, (probes) => send(connection, probes));
-  const allPassed = checked.every(isGood);
+  const clients = await checkClientAddresses(facts, checked, (probes) => send(connection, probes));
+  const allPassed = checked.every(probeSucceeded);
   const observations = allPassed ? [] : (await observe(connection)).nodes;
   const [cluster] = allPassed ? [] : await listClusters(connection);
   const lost = diagnose(checked, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT);
@@ -74,7 +74,12 @@ export const NET_CHECK_COMMAND: CommandDefinition = {
   run: checkNet,
 };
 
-function print({ terminal }: Invocation, probes: number, lost: readonly Finding[], clients: readonly Finding[]): void {
+function print(
+  { terminal }: Invocation,
+  probes: number,
+  lost: readonly NetworkFinding[],
+  clients: readonly NetworkFinding[],
+): void {
   const findings = [...lost, ...clients];
   if (findings.length === 0) {
     terminal.write(`all ${probes} probes came through\n`);
@@ -141,8 +146,11 @@ async function ask(connection: Connection, nodeId: string, probes: readonly Prob
 }
 
 /** Repeats failed datagram probes after a moment: a task may just have been told to stop, and other nodes learn of it slightly later. */
-async function retryDatagramProbes(connection: Connection, checked: readonly Checked[]): Promise<readonly Checked[]> {
-  const early = checked.filter((one) => one.subject.kind === "datagrams" && !isGood(one));
+async function retryDatagramProbes(
+  connection: Connection,
+  checked: readonly CompletedProbe[],
+): Promise<readonly CompletedProbe[]> {
+  const early = checked.filter((one) => one.subject.kind === "datagrams" && !probeSucceeded(one));
   if (early.length === 0) return checked;
   await sleep(RETRY_DELAY_MS);
   const results = await send(connection, early);
@@ -153,13 +161,13 @@ async function retryDatagramProbes(connection: Connection, checked: readonly Che
 async function followUp(
   connection: Connection,
   { nodes }: ClusterFacts,
-  checked: readonly Checked[],
-): Promise<readonly Checked[]> {
+  checked: readonly CompletedProbe[],
+): Promise<readonly CompletedProbe[]> {
   const tunnelOf = new Map(
     nodes.map((node) => [node.id, node.description?.engine?.labels[TUNNEL_ADDRESS_LABEL] ?? ""]),
   );
   const failed = checked.filter(
-    (one) => one.subject.kind === "tunnel" && !isGood(one) && one.result.outcome !== Outcome.PROBE_FAILED,
+    (one) => one.subject.kind === "tunnel" && !probeSucceeded(one) && one.result.outcome !== Outcome.PROBE_FAILED,
   );
   const results = await send(
     connection,
@@ -192,7 +200,7 @@ async function followUp(
   });
 }
 
-function asJson({ from, to, subject, result }: Checked) {
+function asJson({ from, to, subject, result }: CompletedProbe) {
   const outcome = Outcome[result.outcome]
     .replace(/^PROBE_/, "")
     .toLowerCase()

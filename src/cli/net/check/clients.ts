@@ -2,20 +2,20 @@
 import { ProbeOutcome as Outcome, ProbeKind, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { serviceName } from "../../../client/objects.js";
 import { isRunning } from "../../task/running.js";
-import type { Checked, Finding } from "./diagnose.js";
+import type { CompletedProbe, NetworkFinding } from "./diagnose.js";
 import type { ClusterFacts, PlannedProbe } from "./plan.js";
 
 /** The limit on tasks that are asked for each port; it bounds the probes, at the risk of missing the connection in a larger service. */
 const MAX_TASKS = 64;
 
 /** Compares client addresses. @returns a finding for each published port whose task saw another address than the client's */
-export async function seenClients(
+export async function checkClientAddresses(
   { services, tasks }: ClusterFacts,
-  checked: readonly Checked[],
+  checked: readonly CompletedProbe[],
   send: (probes: readonly Pick<PlannedProbe, "nodeId" | "probe">[]) => Promise<readonly ProbeResult[]>,
-): Promise<readonly Finding[]> {
+): Promise<readonly NetworkFinding[]> {
   const ids = new Map(services.map((service) => [serviceName(service), service.id]));
-  const firsts = new Map<string, Checked>();
+  const firsts = new Map<string, CompletedProbe>();
   for (const one of checked) {
     const { subject, result, nodeId, toNodeId } = one;
     if (subject.kind !== "port" || result.outcome !== Outcome.PROBE_ANSWERED || nodeId === toNodeId) continue;

@@ -6,10 +6,10 @@ import { ProbeOutcome as Outcome, type ProbeResult } from "../../../api/generate
 import { humanDuration } from "../../../api/time.js";
 import { wireguardPort } from "../../../model/data-path.js";
 import { isDrifted, itemState } from "../drift.js";
-import type { PlannedProbe, Subject } from "./plan.js";
+import type { PlannedProbe, ProbeSubject } from "./plan.js";
 
 /** A planned probe together with its result. */
-export interface Checked extends PlannedProbe {
+export interface CompletedProbe extends PlannedProbe {
   readonly result: ProbeResult;
   readonly followUp?: FollowUp;
 }
@@ -23,7 +23,7 @@ export interface FollowUp {
 }
 
 /** A problem that `net check` reports, as one row of its table. */
-export interface Finding {
+export interface NetworkFinding {
   readonly from: string;
   readonly to: string;
   readonly what: string;
@@ -37,7 +37,7 @@ const MTU_REMEDY = "lower the MTU of the hosts' links, or make networks with --o
 /** The least conntrack lifetime of a half-closed connection: the hour that nodes configure, less ten seconds for the probe itself. */
 const HALF_CLOSED_SECONDS = 3590;
 
-export function describeSubject(subject: Subject): string {
+export function describeSubject(subject: ProbeSubject): string {
   switch (subject.kind) {
     case "tunnel":
       return `network ${subject.network}`;
@@ -60,7 +60,7 @@ export function describeSubject(subject: Subject): string {
  * Tells whether a probe succeeded. For a virtual address a refusal proves the path as well as an answer does; an empty datagram seldom gets an
  * answer.
  */
-export function isGood({ subject, result }: Checked): boolean {
+export function probeSucceeded({ subject, result }: CompletedProbe): boolean {
   if (subject.kind === "name") return result.found === subject.expected;
   if (subject.kind === "virtual") return [Outcome.PROBE_ANSWERED, Outcome.PROBE_REFUSED].includes(result.outcome);
   if (subject.kind === "half-closed") return isStillTracked(result);
@@ -87,12 +87,12 @@ function staleDestinations(stopped: readonly string[], { found }: ProbeResult): 
  * @param dataPathPort the UDP port of the cluster's overlays
  */
 export function diagnose(
-  checked: readonly Checked[],
+  checked: readonly CompletedProbe[],
   observations: readonly NodeObservation[],
   dataPathPort: number,
-): readonly Finding[] {
+): readonly NetworkFinding[] {
   const diagnosis = new Diagnosis(checked, observations, dataPathPort);
-  const failed = checked.filter((one) => !isGood(one));
+  const failed = checked.filter((one) => !probeSucceeded(one));
   // The probe with two connections at once says nothing about a port that does not even answer one.
   const dead = new Set(failed.flatMap(({ subject }) => (subject.kind === "port" ? [subject.port] : [])));
   return failed
@@ -100,7 +100,7 @@ export function diagnose(
     .map((one) => ({ from: one.from, to: one.to, what: describeSubject(one.subject), ...diagnosis.causeOf(one) }));
 }
 
-type Cause = Pick<Finding, "found" | "remedy">;
+type Cause = Pick<NetworkFinding, "found" | "remedy">;
 
 /** How a tunnel's packets get from host to host. */
 interface Transport {
@@ -115,17 +115,17 @@ const ESP_ADVICE =
   " (a router with Linux: iptables -I FORWARD -p esp -j ACCEPT); networks made with --opt encryption=wireguard need UDP alone";
 
 class Diagnosis {
-  readonly #checked: readonly Checked[];
+  readonly #checked: readonly CompletedProbe[];
   readonly #items: ReadonlyMap<string, readonly ObservedItem[]>;
   readonly #dataPathPort: number;
 
-  constructor(checked: readonly Checked[], observations: readonly NodeObservation[], dataPathPort: number) {
+  constructor(checked: readonly CompletedProbe[], observations: readonly NodeObservation[], dataPathPort: number) {
     this.#checked = checked;
     this.#dataPathPort = dataPathPort;
     this.#items = new Map(observations.map(({ nodeId, result }) => [nodeId, (result?.items ?? []).filter(isDrifted)]));
   }
 
-  causeOf(one: Checked): Cause {
+  causeOf(one: CompletedProbe): Cause {
     const { result, subject } = one;
     if (result.outcome === Outcome.PROBE_FAILED) return { found: `not sent: ${result.found}`, remedy: "" };
     switch (subject.kind) {
@@ -155,7 +155,7 @@ class Diagnosis {
     }
   }
 
-  #tunnel(one: Checked): Cause {
+  #tunnel(one: CompletedProbe): Cause {
     const { result, followUp } = one;
     if (result.outcome === Outcome.PROBE_TOO_LONG || followUp?.shortPasses) {
       return { found: `packets of ${result.bytes} bytes are lost, short ones are not`, remedy: MTU_REMEDY };
@@ -176,7 +176,7 @@ class Diagnosis {
     return this.#lost(one, found, `let ${packets} pass between the hosts, both ways${advice}`);
   }
 
-  #transportOf(subject: Subject): Transport {
+  #transportOf(subject: ProbeSubject): Transport {
     switch (subject.kind === "tunnel" ? subject.encryption : undefined) {
       case "ipsec":
         return { trafficPaths: ["IPsec", "tunnels"], packets: "IP protocol 50 (ESP)", advice: ESP_ADVICE };
@@ -188,7 +188,7 @@ class Diagnosis {
   }
 
   /** Finds a tunnel between the same nodes that works, and whose packets are of another kind. */
-  #openTunnelBeside({ nodeId, toNodeId, subject }: Checked): Subject | undefined {
+  #openTunnelBeside({ nodeId, toNodeId, subject }: CompletedProbe): ProbeSubject | undefined {
     const { packets } = this.#transportOf(subject);
     const beside = this.#checked.find(
       (other) =>
@@ -196,12 +196,15 @@ class Diagnosis {
         this.#transportOf(other.subject).packets !== packets &&
         [other.nodeId, other.toNodeId].includes(nodeId) &&
         [other.nodeId, other.toNodeId].includes(toNodeId) &&
-        isGood(other),
+        probeSucceeded(other),
     );
     return beside?.subject;
   }
 
-  #port(one: Checked, { service, port, target, isInternal }: Extract<Subject, { readonly kind: "port" }>): Cause {
+  #port(
+    one: CompletedProbe,
+    { service, port, target, isInternal }: Extract<ProbeSubject, { readonly kind: "port" }>,
+  ): Cause {
     if (isInternal) {
       return {
         found: "it leads to no task: the service is on internal networks alone",
@@ -217,7 +220,9 @@ class Diagnosis {
     if (blocked) return blocked;
     const tunnel = this.#checked.find(
       (other) =>
-        other.subject.kind === "tunnel" && !isGood(other) && [other.nodeId, other.toNodeId].includes(one.toNodeId),
+        other.subject.kind === "tunnel" &&
+        !probeSucceeded(other) &&
+        [other.nodeId, other.toNodeId].includes(one.toNodeId),
     );
     if (tunnel) {
       const { remedy } = this.#tunnel(tunnel);
@@ -227,7 +232,7 @@ class Diagnosis {
       (other) =>
         other !== one && other.toNodeId === one.toNodeId && other.nodeId === one.toNodeId && isSamePort(other, port),
     );
-    if (localProbe && isGood(localProbe) && one.nodeId !== one.toNodeId) {
+    if (localProbe && probeSucceeded(localProbe) && one.nodeId !== one.toNodeId) {
       return {
         found: "no answer, though the host has one for its neighbours",
         remedy: `let TCP port ${port.split("/")[0]} pass between the hosts`,
@@ -236,7 +241,7 @@ class Diagnosis {
     return this.#lost(one, "no answer");
   }
 
-  #firewall({ nodeId, toNodeId = nodeId }: Checked, path: TrafficPathName): Cause | undefined {
+  #firewall({ nodeId, toNodeId = nodeId }: CompletedProbe, path: TrafficPathName): Cause | undefined {
     for (const id of new Set([toNodeId, nodeId])) {
       const blocked = this.#items.get(id)?.find(({ kind, key }) => kind === "firewall" && key === path);
       if (blocked) return { found: blocked.found, remedy: blocked.remedy };
@@ -245,7 +250,7 @@ class Diagnosis {
   }
 
   /** Describes a lost packet. Objects that differ from the wanted state are the most likely cause. */
-  #lost({ nodeId, toNodeId = nodeId }: Checked, found: string, otherwise = ""): Cause {
+  #lost({ nodeId, toNodeId = nodeId }: CompletedProbe, found: string, otherwise = ""): Cause {
     for (const id of new Set([toNodeId, nodeId])) {
       const { text, remedy } = this.#objects(id);
       if (text !== "") return { found: `${found}: ${text}`, remedy };
@@ -264,6 +269,6 @@ class Diagnosis {
   }
 }
 
-function isSamePort({ subject }: Checked, port: string): boolean {
+function isSamePort({ subject }: CompletedProbe, port: string): boolean {
   return subject.kind === "port" && subject.port === port;
 }

@@ -13,13 +13,13 @@ import { nodeLocalDriver } from "../../../api/node-local-networks.js";
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { bareAddress } from "../../../model/address.js";
 import { type Encryption, encryptionOf } from "../../../model/network-encryption.js";
-import { isInternalOnly } from "../../../model/service-networks.js";
+import { isInternalOnly } from "../../../model/service-spec.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";
 import { protocolName } from "../../values/port.js";
 
 /** The property that a probe tests. */
-export type Subject =
+export type ProbeSubject =
   /** Full packets pass between two nodes of a network. @param encryption what encrypts them there; absent in the clear */
   | { readonly kind: "tunnel"; readonly network: string; readonly encryption?: Encryption }
   /** A published port answers. @param isInternal the service is on internal networks alone, so that a port in host mode leads to no task */
@@ -48,7 +48,7 @@ export type Subject =
 export interface PlannedProbe {
   readonly nodeId: string;
   readonly probe: Probe;
-  readonly subject: Subject;
+  readonly subject: ProbeSubject;
   /** The names of the nodes, or of the target that is probed. */
   readonly from: string;
   readonly to: string;
@@ -223,7 +223,7 @@ class Planner {
     }
   }
 
-  #add(from: Endpoint, to: Node | undefined, subject: Subject, probe: Partial<Probe>): void {
+  #add(from: Endpoint, to: Node | undefined, subject: ProbeSubject, probe: Partial<Probe>): void {
     const { node, sandbox } = from;
     this.probes.push({
       nodeId: node.id,

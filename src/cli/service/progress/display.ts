@@ -1,5 +1,5 @@
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { ATTEMPT_BEFORE, type Progress, type SlotProgress } from "../../../client/convergence/view.js";
+import { PREVIOUS_ATTEMPT_PREFIX, type Progress, type SlotProgress } from "../../../client/convergence/view.js";
 import type { NameOf } from "../../names.js";
 import { Redraw } from "../../render/redraw.js";
 import { visible } from "../../render/table.js";
@@ -89,7 +89,7 @@ function logDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Di
         // A new attempt has begun; if it fails for the same reason, that is not printed again.
         if (slot.reason === "" || slot.state === TaskState.RUNNING) continue;
         const known = reasons.get(slot.key);
-        const reason = slot.reason.replace(ATTEMPT_BEFORE, "");
+        const reason = slot.reason.replace(PREVIOUS_ATTEMPT_PREFIX, "");
         if (known?.reason !== reason) {
           reasons.set(slot.key, { reason, sinceMs: terminal.now(), isPrinted: false });
         } else if (!known.isPrinted && terminal.now() - known.sinceMs >= REASON_DELAY_MS) {

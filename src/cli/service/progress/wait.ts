@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { Connection } from "../../../client/connection.js";
-import { type Awaited, untilConverged } from "../../../client/convergence/until-converged.js";
+import { type AwaitedService, untilConverged } from "../../../client/convergence/until-converged.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
@@ -40,11 +40,11 @@ export function readWaitFlags(values: Readonly<Record<string, unknown>>): WaitFl
 export async function waitForService(
   invocation: Invocation,
   connection: Connection,
-  awaited: Awaited,
+  awaited: AwaitedService,
   flags: WaitFlags,
 ): Promise<number> {
   const { terminal, settings } = invocation;
-  const { patienceMs } = settings;
+  const { waitTimeoutMs } = settings;
   const nodeNames = new Map<string, string>();
   const nodeOf = (id: string) => nodeNames.get(id) ?? id;
   const display = flags.quiet ? silentDisplay : progressDisplay(terminal, awaited.name, nodeOf);
@@ -55,13 +55,13 @@ export async function waitForService(
       now: terminal.now,
       verifyMs: flags.verifyMs,
       signal: interrupt.signal,
-      patienceMs,
+      waitTimeoutMs,
       nodeNames,
       onProgress: (present) => display.show(present),
     });
     if (!progress) {
       throw new CommandError(
-        `service ${awaited.name} has not converged within ${patienceMs! / 1000} s (--timeout); it stays as asked, and "tsctl service ps ${awaited.name}" shows it`,
+        `service ${awaited.name} has not converged within ${waitTimeoutMs! / 1000} s (--timeout); it stays as asked, and "tsctl service ps ${awaited.name}" shows it`,
       );
     }
     display.end(progress.completed === undefined ? "verify: service converged" : "job complete");

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { type ServiceSpec, ServiceSpec as ServiceSpecCodec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { hasChosenPlatforms } from "../../../api/service-labels.js";
+import { hasChosenPlatforms } from "../../../api/spec-labels.js";
 import { randomName } from "../../../client/random-name.js";
 import { processRuntime } from "../../../model/workload.js";
 import { repeated } from "../../command-maker.js";
@@ -8,21 +8,20 @@ import { UsageError } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
 import { readEnvFile } from "../../values/env-file.js";
-import { type NetworkFlag, parseNetworkFlag } from "../../values/network-attachment.js";
 import { parseEnv, parseLabels } from "../../values/pair.js";
 import { parsePublish } from "../../values/port.js";
-import { parseName } from "../../values/text.js";
-import { readBehaviourLabels } from "./behaviour.js";
+import { type NetworkFlag, parseName, parseNetworkFlag } from "../../values/text.js";
+import { readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
-import type { Found } from "./found.js";
 import { addHealthFlags } from "./health.js";
 import { type ImageEdit, parseImageFlag, readImageEdit, withImage } from "./image.js";
 import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readMode } from "./mode.js";
 import { addPlacementFlags, readPlacement } from "./placement.js";
 import { addPolicyFlags, addResourceFlags, readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import type { ResolvedReferences } from "./references.js";
 import { addRightsFlags } from "./rights.js";
 import {
   addCommandFlags,
@@ -123,7 +122,7 @@ export function draftService(
 }
 
 /** Returns the draft's specification with everything that was looked up for it. */
-export function completeDraft({ spec }: ServiceDraft, { attachments, files, image }: Found): ServiceSpec {
+export function completeDraft({ spec }: ServiceDraft, { attachments, files, image }: ResolvedReferences): ServiceSpec {
   const { secrets, configs } = files;
   const edit = { secrets: { add: secrets, remove: [] }, configs: { add: configs, remove: [] } };
   const runtime = editRuntime(spec.task!, { envAdd: [], envRemove: [], files: edit });

@@ -18,7 +18,7 @@ export interface ImageEdit {
   readonly withAuth: boolean;
 }
 
-export interface FoundImage {
+export interface ResolvedImage {
   /** The image, with its digest when it is known. */
   readonly image: string;
   /** The platforms that the image runs on; empty when they are not known, undefined when the image stays the same. */
@@ -62,7 +62,7 @@ export function parseImageFlag(text: string, flag: string): string {
 }
 
 /** Returns the task with the image that was found. @param isChosen whether the user has chosen the platforms, which are then kept */
-export function withImage(task: TaskSpec, found: FoundImage, isChosen: boolean): TaskSpec {
+export function withImage(task: TaskSpec, found: ResolvedImage, isChosen: boolean): TaskSpec {
   if (task.runtime?.$case !== "container") return task;
   const { value } = task.runtime;
   const platforms = (isChosen ? undefined : found.platforms) ?? task.placement?.platforms ?? [];
@@ -75,7 +75,7 @@ export function withImage(task: TaskSpec, found: FoundImage, isChosen: boolean):
 }
 
 /** Returns the credentials. Those of one registry are not sent to another. */
-function pullOptions(before: ContainerSpec, { image, registryAuth }: FoundImage): ContainerSpec["pullOptions"] {
+function pullOptions(before: ContainerSpec, { image, registryAuth }: ResolvedImage): ContainerSpec["pullOptions"] {
   if (registryAuth !== undefined) return { registryAuth };
   return parseImage(before.image)?.domain === parseImage(image)?.domain ? before.pullOptions : undefined;
 }

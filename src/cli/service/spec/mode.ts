@@ -1,7 +1,7 @@
 /** Reads and changes how many tasks a service or a job has. */
 import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { isJob } from "../../../model/service-mode.js";
+import { isJob } from "../../../model/service-spec.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf, parseWhole } from "../../values/amount.js";

@@ -1,11 +1,11 @@
 /** Parses one --mount flag, with the same words as docker. */
 
-import { IMAGE_VOLUME_DRIVER } from "../../../api/container-labels.js";
 import {
   Mount,
   Mount_BindOptions_Propagation as Propagation,
   Mount_Type as Type,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
 import { imageProblem } from "../../../model/image-reference.js";
 import { UsageError } from "../../failure.js";
 import { oneOf, parseSize } from "../../values/amount.js";

@@ -7,7 +7,7 @@ import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { parseWhole } from "../../values/amount.js";
 import { parseConstraint, parseSpread } from "../../values/text.js";
-import { addPlacementStrategyFlag } from "./behaviour.js";
+import { addPlacementStrategyFlag } from "./behaviour-labels.js";
 import { parsePlatforms } from "./platforms.js";
 
 type Placement = TaskSpec["placement"];

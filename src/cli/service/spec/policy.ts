@@ -22,7 +22,7 @@ import {
   parseWhole,
 } from "../../values/amount.js";
 import { parseDuration } from "../../values/duration.js";
-import { addProgressDeadlineFlag } from "./behaviour.js";
+import { addProgressDeadlineFlag } from "./behaviour-labels.js";
 import { addGenericResourceFlags, readGenericEdit } from "./generic-resource.js";
 import { addPidsLimitFlag, withoutUndefined } from "./runtime.js";
 

@@ -1,20 +1,19 @@
 import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasChosenPlatforms } from "../../../api/service-labels.js";
+import { hasChosenPlatforms } from "../../../api/spec-labels.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { FlagReader, nonEmpty } from "../../flag-reader.js";
 import { GLOBAL_FLAGS } from "../../settings.js";
 import { oneOf } from "../../values/amount.js";
-import { type NetworkFlag, parseNetworkFlag } from "../../values/network-attachment.js";
 import { parseEnv } from "../../values/pair.js";
 import { parsePortSelector, parsePublish } from "../../values/port.js";
-import { readBehaviourLabels } from "./behaviour.js";
+import { type NetworkFlag, parseNetworkFlag } from "../../values/text.js";
+import { readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
-import { type Found, NOTHING_FOUND } from "./found.js";
 import { addHealthFlags } from "./health.js";
 import { type ImageEdit, readImageEdit, withImage } from "./image.js";
 import { addListEditFlags, readListEdits } from "./lists.js";
@@ -23,6 +22,7 @@ import { addModeFlags, readModeEdit } from "./mode.js";
 import { readNamedValues } from "./named-values.js";
 import { addPlacementFlags, readPlacementEdit } from "./placement.js";
 import { addPolicyFlags, addResourceFlags, readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import { NO_REFERENCES, type ResolvedReferences } from "./references.js";
 import { addRightsFlags } from "./rights.js";
 import { addCommandFlags, editRuntime, type RuntimeEdit, readArguments, readRuntimeFlags } from "./runtime.js";
 
@@ -39,7 +39,7 @@ export interface ServiceUpdate {
    * @param found the objects that the names stand for
    * @throws UsageError when the change does not fit the service
    */
-  apply(spec: ServiceSpec, found?: Partial<Found>): ServiceSpec;
+  apply(spec: ServiceSpec, found?: Partial<ResolvedReferences>): ServiceSpec;
 }
 
 const NOT_CHANGES: ReadonlySet<string> = new Set([
@@ -133,7 +133,7 @@ export function readServiceUpdate(
     configsToAdd: readFilesToAdd(flags, "config", "update"),
     image: readImageEdit(flags),
     apply(spec, given = {}) {
-      const found = { ...NOTHING_FOUND, ...given };
+      const found = { ...NO_REFERENCES, ...given };
       const files = {
         secrets: { add: found.files.secrets, remove: secretsToRemove },
         configs: { add: found.files.configs, remove: configsToRemove },

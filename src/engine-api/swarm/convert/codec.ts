@@ -28,12 +28,12 @@ export type Fields<M> = Readonly<Record<string, FieldOf<M>>>;
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Rejects a value of the wrong type. @throws ApiError with Docker's prefix "invalid JSON" */
-export function wrongForm(where: string, expected: string): never {
+export function throwWrongType(where: string, expected: string): never {
   throw new ApiError(400, `invalid JSON: ${where || "the body"} is not ${expected}`);
 }
 
 export function asObject(json: unknown, where: string): JsonObject {
-  if (typeof json !== "object" || json === null || Array.isArray(json)) return wrongForm(where, "an object");
+  if (typeof json !== "object" || json === null || Array.isArray(json)) return throwWrongType(where, "an object");
   return json as JsonObject;
 }
 
@@ -87,7 +87,7 @@ export function listOf<T>(codec: Codec<T>): Codec<readonly T[]> {
   return {
     encode: (values, version) => values.map((value) => codec.encode(value, version)),
     decode(json, version, where) {
-      if (!Array.isArray(json)) return wrongForm(where, "a list");
+      if (!Array.isArray(json)) return throwWrongType(where, "a list");
       const given = json.filter((value) => value !== null);
       return given.map((value, at) => codec.decode(value, version, pathOf(where, at)));
     },

@@ -63,7 +63,7 @@ function pick(from: Partial<Shared>): Partial<Shared> {
  * changed the image, the task becomes a container.
  * @param before the task as it was shown to the client
  */
-export function sameRuntime(wanted: TaskSpec, before: TaskSpec | undefined): TaskSpec {
+export function restoreRuntime(wanted: TaskSpec, before: TaskSpec | undefined): TaskSpec {
   const container = wanted.runtime?.$case === "container" ? wanted.runtime.value : undefined;
   if (!container || !before || before.runtime?.$case !== "generic") return wanted;
   const shown = shownContainer(before);

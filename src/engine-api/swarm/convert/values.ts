@@ -2,18 +2,18 @@
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import type { Timestamp } from "../../../api/generated/google/protobuf/timestamp.js";
 import { ApiError } from "../../route.js";
-import { asObject, type Codec, wrongForm } from "./codec.js";
+import { asObject, type Codec, throwWrongType } from "./codec.js";
 
 /** The codec of a string, which is omitted when it is empty. */
 export const text: Codec<string> = {
   encode: (value) => value,
-  decode: (json, _version, where) => (typeof json === "string" ? json : wrongForm(where, "a text")),
+  decode: (json, _version, where) => (typeof json === "string" ? json : throwWrongType(where, "a text")),
   isNone: (value) => value === "",
 };
 
 export const bool: Codec<boolean> = {
   encode: (value) => value,
-  decode: (json, _version, where) => (typeof json === "boolean" ? json : wrongForm(where, "true or false")),
+  decode: (json, _version, where) => (typeof json === "boolean" ? json : throwWrongType(where, "true or false")),
   isNone: (value) => !value,
 };
 
@@ -22,7 +22,7 @@ function integer(min: number, max: number): Codec<number> {
     encode: (value) => value,
     decode(json, _version, where) {
       if (typeof json !== "number" || !Number.isInteger(json) || json < min || json > max)
-        return wrongForm(where, `a whole number from ${min} to ${max}`);
+        return throwWrongType(where, `a whole number from ${min} to ${max}`);
       return json;
     },
     isNone: (value) => value === 0,
@@ -37,7 +37,7 @@ export const uint32 = integer(0, 2 ** 32 - 1);
 export const ratio: Codec<number> = {
   // The message has single precision, and Docker writes the shortest number that gives the same one.
   encode: (value) => Number(Math.fround(value).toPrecision(7)),
-  decode: (json, _version, where) => (typeof json === "number" ? json : wrongForm(where, "a number")),
+  decode: (json, _version, where) => (typeof json === "number" ? json : throwWrongType(where, "a number")),
 };
 
 type TextMap = { [key: string]: string };
@@ -47,7 +47,7 @@ export const textMap: Codec<TextMap> = {
   encode: (value) => value,
   decode(json, _version, where) {
     const entries = Object.entries(asObject(json, where)).map(([key, value]) => {
-      if (value !== null && typeof value !== "string") return wrongForm(`${where}.${key}`, "a text");
+      if (value !== null && typeof value !== "string") return throwWrongType(`${where}.${key}`, "a text");
       return [key, value ?? ""] as const;
     });
     return Object.fromEntries(entries);
@@ -67,7 +67,7 @@ const BASE64 = /^[A-Za-z0-9+/\r\n]*={0,2}[\r\n]*$/;
 export const base64Bytes: Codec<Buffer> = {
   encode: (value) => value.toString("base64"),
   decode(json, _version, where) {
-    if (typeof json !== "string" || !BASE64.test(json)) return wrongForm(where, "base64");
+    if (typeof json !== "string" || !BASE64.test(json)) return throwWrongType(where, "base64");
     return Buffer.from(json, "base64");
   },
   isNone: (value) => value.length === 0,
@@ -83,7 +83,7 @@ export const optionalDuration: Codec<Duration> = {
     Math.max(-MAX_NS, Math.min(MAX_NS, Number(BigInt(seconds) * BigInt(SECOND_NS) + BigInt(nanos)))),
   decode(json, _version, where) {
     if (typeof json !== "number" || !Number.isInteger(json) || Math.abs(json) > 2 ** 63)
-      return wrongForm(where, "a whole number of nanoseconds");
+      return throwWrongType(where, "a whole number of nanoseconds");
     return { seconds: Math.trunc(json / SECOND_NS), nanos: json % SECOND_NS || 0 };
   },
 };

@@ -2,10 +2,9 @@
 import { LocalNodeService, LocalNodeState, type NodeInfoResponse } from "../../../api/generated/tswarm/v1/node.js";
 import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
-import { nodesRequest, theCluster } from "../../../client/objects.js";
+import { currentCluster, nodesRequest } from "../../../client/objects.js";
 import { clusterToJson } from "../convert/swarm.js";
 import type { Cluster, Handlers } from "../handlers.js";
-import { localStateName } from "../local-state.js";
 import { ResponseCache } from "../response-cache.js";
 import { shownNodes } from "./nodes.js";
 
@@ -39,7 +38,10 @@ const swarmCache = new ResponseCache<object>();
 /** Returns what the managers know of the swarm. */
 function managedSwarm(manager: Connection, version: number): Promise<object> {
   return swarmCache.get(manager, String(version), async () => {
-    const [swarm, nodes] = await Promise.all([theCluster(manager), shownNodes.list(manager, nodesRequest(), version)]);
+    const [swarm, nodes] = await Promise.all([
+      currentCluster(manager),
+      shownNodes.list(manager, nodesRequest(), version),
+    ]);
     const managers = nodes.filter(({ isManager }) => isManager).length;
     return { Nodes: nodes.length, Managers: managers, Cluster: clusterToJson(swarm, version) };
   });
@@ -52,4 +54,18 @@ function managersOf({ managers }: NodeInfoResponse): readonly object[] | null {
 
 function withoutPort(address: string): string {
   return address.replace(/^\[(.*)\](:\d+)?$/, "$1").replace(/^([^:]+):\d+$/, "$1");
+}
+
+/** The API's values of `LocalNodeState`. */
+const LOCAL_STATES: Readonly<Record<LocalNodeState, string>> = {
+  [LocalNodeState.NODE_INACTIVE]: "inactive",
+  [LocalNodeState.NODE_PENDING]: "pending",
+  [LocalNodeState.NODE_ACTIVE]: "active",
+  [LocalNodeState.NODE_ERROR]: "error",
+  [LocalNodeState.NODE_LOCKED]: "locked",
+};
+
+/** Returns the membership state of the local node, as `/info` and `/_ping` report it. */
+export function localStateName({ state }: NodeInfoResponse): string {
+  return LOCAL_STATES[state];
 }

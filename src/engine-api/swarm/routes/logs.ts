@@ -1,20 +1,20 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type {
-  LogMessage,
-  LogSelector,
-  LogSubscriptionOptions,
+import {
+  type LogMessage,
+  type LogSelector,
+  LogStream,
+  type LogSubscriptionOptions,
 } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { LogStream } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { LOG_SERVICES } from "../../../api/logs/log-codec.js";
+import { TAIL_ALL, tailOf } from "../../../api/logs/log-protocol.js";
 import { ResumePoint } from "../../../api/logs/resume-point.js";
-import { TAIL_ALL, tailOf } from "../../../api/logs/tail.js";
 import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
 import { Status } from "../../../client/rpc/status.js";
 import { containerOf } from "../../../model/workload.js";
 import { type ApiCall, ApiError, type ApiReply } from "../../route.js";
 import { findService, findTask } from "../find.js";
 import type { Handlers } from "../handlers.js";
-import { failureFrame, type LineForm, linesOf } from "../log-frames.js";
+import { failureFrame, type LogFrameFormat, linesOf } from "../log-frames.js";
 import { isOn, timeOf } from "../query.js";
 
 const FRAMES = "application/vnd.docker.multiplexed-stream";
@@ -70,7 +70,7 @@ function streamOf(
   options: LogSubscriptionOptions,
   isRaw: boolean,
 ): ApiReply {
-  const form: LineForm = { hasTimes: isOn(call, "timestamps"), hasDetails: isOn(call, "details"), isRaw };
+  const form: LogFrameFormat = { hasTimes: isOn(call, "timestamps"), hasDetails: isOn(call, "details"), isRaw };
   const contentType = isRaw || call.version < FRAMES_SINCE ? RAW : FRAMES;
   return { status: 200, contentType, stream: framesOf(connection, selector, options, form, call.signal) };
 }
@@ -79,7 +79,7 @@ async function* framesOf(
   connection: Connection,
   selector: LogSelector,
   options: LogSubscriptionOptions,
-  form: LineForm,
+  form: LogFrameFormat,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   try {

@@ -12,7 +12,7 @@ import {
   LocalNodeState,
 } from "../../../api/generated/tswarm/v1/node.js";
 import { type Connection, RpcError, TimeoutError } from "../../../client/connection.js";
-import { localManager } from "../../../client/manager-status.js";
+import { readManagerStatus } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { ApiError } from "../../route.js";
 import { httpStatus } from "../api-errors.js";
@@ -141,7 +141,7 @@ export const membershipHandlers: Handlers = {
   "POST /swarm/unlock": async (cluster, call) => {
     const request = unlockRequest.decode((await call.json()) ?? {}, call.version, "");
     const connection = cluster.manager();
-    const local = await localManager(connection);
+    const local = await readManagerStatus(connection);
     if (local && local.state !== ManagerState.MANAGER_LOCKED) throw new ApiError(409, "swarm is not locked");
     try {
       await connection.call(LocalManagerService.unlock, request, LIFECYCLE_TIMEOUT_MS);

@@ -13,7 +13,7 @@ import { Status } from "../../../client/rpc/status.js";
 import { containerOf, runtimeName } from "../../../model/workload.js";
 import { type ApiCall, ApiError } from "../../route.js";
 import { ConversionCache } from "../conversion-cache.js";
-import { sameRuntime } from "../convert/process-container.js";
+import { restoreRuntime } from "../convert/process-container.js";
 import { serviceToJson, statusToJson } from "../convert/service.js";
 import { serviceSpec } from "../convert/service-spec.js";
 import { filtersOf } from "../filters.js";
@@ -105,7 +105,7 @@ export const serviceHandlers: Handlers = {
     await connection.call(ControlService.updateService, {
       serviceId: current.id,
       serviceVersion,
-      spec: { ...spec, task: spec.task && sameRuntime(spec.task, current.spec?.task) },
+      spec: { ...spec, task: spec.task && restoreRuntime(spec.task, current.spec?.task) },
       rollback,
     });
     return { status: 200, body: { Warnings: null } };

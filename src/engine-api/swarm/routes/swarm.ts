@@ -1,6 +1,6 @@
 import { CAService } from "../../../api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
-import { theCluster } from "../../../client/objects.js";
+import { currentCluster } from "../../../client/objects.js";
 import { ApiError } from "../../route.js";
 import { asObject, valueAt } from "../convert/codec.js";
 import { clusterSpec, swarmToJson } from "../convert/swarm.js";
@@ -13,7 +13,7 @@ const NAME = "default";
 export const swarmHandlers: Handlers = {
   "GET /swarm": async (cluster, call) => ({
     status: 200,
-    body: swarmToJson(await theCluster(cluster.manager()), call.version),
+    body: swarmToJson(await currentCluster(cluster.manager()), call.version),
   }),
 
   "POST /swarm/update": async (cluster, call) => {
@@ -28,7 +28,7 @@ export const swarmHandlers: Handlers = {
     const { name = "", labels = {} } = spec.annotations ?? {};
     if (name !== "" && name !== NAME) throw new ApiError(400, `swarm spec must be named "${NAME}"`);
     const connection = cluster.manager();
-    const { id: clusterId, spec: current } = await theCluster(connection);
+    const { id: clusterId, spec: current } = await currentCluster(connection);
     // The valid client certificates are among the labels, so a request without `Labels` keeps the current ones.
     const omitsLabels = valueAt(asObject(body, ""), "Labels") === undefined;
     await connection.call(ControlService.updateCluster, {

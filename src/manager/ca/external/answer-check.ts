@@ -1,15 +1,15 @@
 /** These functions check whether an authority signed what it was asked to sign. The module is pure. */
 import { CertificateError } from "../../../security/pki/certificate-error.js";
-import { type CertificateFacts, certificateFacts } from "../../../security/pki/certificate-facts.js";
 import { checkChain, hasSigned } from "../../../security/pki/chain.js";
-import { ORGANIZATIONAL_UNIT } from "../../../security/pki/organizational-unit.js";
+import { ORGANIZATIONAL_UNIT } from "../../../security/pki/distinguished-name.js";
+import { type ParsedCertificate, parseCertificatePem } from "../../../security/pki/parse-certificate.js";
 import { encodePem } from "../../../security/pki/pem.js";
 import { maySignCertificates } from "../../../security/pki/read-extensions.js";
-import type { SigningRequest } from "../signing.js";
+import type { SigningRequest } from "../cluster-root.js";
 import { AuthorityError } from "./cfssl-protocol.js";
 
 /** The request for a node's certificate, and what its certificate must match. */
-export interface AskedLeaf {
+export interface ExpectedLeaf {
   readonly request: SigningRequest;
   readonly clusterId: string;
   /** The root that the certificate must lead to, as PEM. */
@@ -22,9 +22,9 @@ export interface AskedLeaf {
  * @returns the certificate alone, as PEM
  * @throws AuthorityError for a certificate that does not match the request
  */
-export function checkLeaf(pem: string, { request, clusterId, rootPem, nowMs }: AskedLeaf): string {
+export function checkLeaf(pem: string, { request, clusterId, rootPem, nowMs }: ExpectedLeaf): string {
   return withAuthorityError(() => {
-    const leaf = certificateFacts(pem);
+    const leaf = parseCertificatePem(pem);
     const { nodeId, role, csr } = request;
     if (!leaf.publicKeyDer.equals(csr.publicKey)) throw new AuthorityError("it signed another key");
     const certificatePem = encodePem("CERTIFICATE", leaf.der);
@@ -43,8 +43,8 @@ export function checkLeaf(pem: string, { request, clusterId, rootPem, nowMs }: A
  */
 export function checkCrossSigned(pem: string, nextRootPem: string, presentRootPem: string): string {
   return withAuthorityError(() => {
-    const crossSigned = certificateFacts(pem);
-    const next = certificateFacts(nextRootPem);
+    const crossSigned = parseCertificatePem(pem);
+    const next = parseCertificatePem(nextRootPem);
     const faults = [
       crossSigned.publicKeyDer.equals(next.publicKeyDer) ? "" : "is of another key",
       crossSigned.subjectDer.equals(next.subjectDer) ? "" : "has another name",
@@ -60,12 +60,12 @@ export function checkCrossSigned(pem: string, nextRootPem: string, presentRootPe
 }
 
 /** Returns whether OpenSSL would take the certificate for self-signed, because it compares names where no key is named. */
-function isTakenForSelfSigned({ subjectDer, issuerDer, authorityKeyId }: CertificateFacts): boolean {
+function isTakenForSelfSigned({ subjectDer, issuerDer, authorityKeyId }: ParsedCertificate): boolean {
   return subjectDer.equals(issuerDer) && authorityKeyId === undefined;
 }
 
-function isSignedBy(certificate: CertificateFacts, rootPem: string): boolean {
-  const root = certificateFacts(rootPem);
+function isSignedBy(certificate: ParsedCertificate, rootPem: string): boolean {
+  const root = parseCertificatePem(rootPem);
   return certificate.issuerDer.equals(root.subjectDer) && hasSigned(root, certificate);
 }
 

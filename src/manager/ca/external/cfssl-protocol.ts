@@ -3,9 +3,8 @@
  * ca/external.go). The module is pure.
  */
 import { NodeRole } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { NameParts } from "../../../security/pki/distinguished-name.js";
-import { CA_NAME, ORGANIZATIONAL_UNIT } from "../../../security/pki/organizational-unit.js";
-import type { SigningRequest } from "../signing.js";
+import { CA_NAME, type NameParts, ORGANIZATIONAL_UNIT } from "../../../security/pki/distinguished-name.js";
+import type { SigningRequest } from "../cluster-root.js";
 
 /** An external CA refused to sign or could not be reached. The message quotes only the beginning of its response. */
 export class AuthorityError extends Error {

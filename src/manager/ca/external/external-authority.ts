@@ -3,17 +3,16 @@ import { Agent } from "node:https";
 import type { Cluster } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ExternalCA } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { NodeCertificate } from "../../../security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../../security/pki/certificate-facts.js";
-import type { CertifiedKey } from "../../../security/pki/certified-key.js";
 import { requestForRoot } from "../../../security/pki/csr.js";
+import { parseCertificatePem } from "../../../security/pki/parse-certificate.js";
+import type { CertifiedKey } from "../../../security/pki/private-key.js";
 import type { Clock } from "../../../store/clock.js";
-import { authoritiesFor, signingRoot, trustedRoots } from "../cluster-root.js";
+import { authoritiesFor, type SigningRequest, type SigningResult, signingRoot, trustedRoots } from "../cluster-root.js";
 import type { ExternalSigner } from "../cluster-signer.js";
-import type { Signed, SigningRequest } from "../signing.js";
 import { checkCrossSigned, checkLeaf } from "./answer-check.js";
 import { AuthorityError, crossSignRequest, leafRequest, readAnswer } from "./cfssl-protocol.js";
 import { post } from "./https-post.js";
-import { reach } from "./reach.js";
+import { probeTls } from "./tls-probe.js";
 
 export interface ExternalAuthorityOptions {
   readonly clock: Clock;
@@ -37,11 +36,11 @@ export class ExternalAuthority implements ExternalSigner {
     this.#agent.destroy();
   }
 
-  async sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly Signed[]> {
+  async sign(cluster: Cluster, requests: readonly SigningRequest[]): Promise<readonly SigningResult[]> {
     const rootCa = cluster.rootCa!;
     const { certificatePem, intermediatesPem } = signingRoot(rootCa);
     const urls = authoritiesFor(certificatePem, cluster.spec?.caConfig, rootCa).map(({ url }) => url);
-    const signOne = async (request: SigningRequest): Promise<Signed> => {
+    const signOne = async (request: SigningRequest): Promise<SigningResult> => {
       try {
         const leaf = await this.#ask(urls, trustedRoots(rootCa), leafRequest(request, cluster.id), (pem) =>
           checkLeaf(pem, { request, clusterId: cluster.id, rootPem: certificatePem, nowMs: this.#options.clock.now() }),
@@ -52,7 +51,7 @@ export class ExternalAuthority implements ExternalSigner {
         throw error;
       }
     };
-    const signed: Signed[] = new Array(requests.length);
+    const signed: SigningResult[] = new Array(requests.length);
     let next = 0;
     const worker = async () => {
       while (next < requests.length) {
@@ -69,7 +68,7 @@ export class ExternalAuthority implements ExternalSigner {
    * @returns the signed certificate as PEM @throws AuthorityError
    */
   crossSign(next: CertifiedKey, authorities: readonly ExternalCA[], presentRootPem: string): Promise<string> {
-    const body = crossSignRequest(requestForRoot(next), certificateFacts(next.certificatePem).subject);
+    const body = crossSignRequest(requestForRoot(next), parseCertificatePem(next.certificatePem).subject);
     const urls = authorities.map(({ url }) => url);
     return this.#ask(urls, presentRootPem, body, (pem) => checkCrossSigned(pem, next.certificatePem, presentRootPem));
   }
@@ -77,7 +76,7 @@ export class ExternalAuthority implements ExternalSigner {
   /** Returns whether an authority listens there, presents a certificate that leads to the root, and accepts this manager's. */
   async isReachable({ url }: ExternalCA, rootPem: string): Promise<boolean> {
     const { clock, own } = this.#options;
-    return reach({ url, rootsPem: rootPem, own: own(), clock });
+    return probeTls({ url, rootsPem: rootPem, own: own(), clock });
   }
 
   /** Asks the authorities in turn. @returns the certificate of the first one that signs @throws AuthorityError, of the last one */

@@ -9,9 +9,9 @@ import type { CAConfig, ExternalCA, RootCA } from "../../../api/generated/docker
 import type { Log } from "../../../api/log/log.js";
 import { internal, invalidArgument } from "../../../api/status-error.js";
 import { CertificateError } from "../../../security/pki/certificate-error.js";
-import type { CertifiedKey } from "../../../security/pki/certified-key.js";
+import { CA_NAME } from "../../../security/pki/distinguished-name.js";
 import { checkNewRoot, haveSameKey, type NewRoot } from "../../../security/pki/new-root.js";
-import { CA_NAME } from "../../../security/pki/organizational-unit.js";
+import type { CertifiedKey } from "../../../security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../security/pki/root-ca.js";
 import { authoritiesFor, normalizedPem } from "../cluster-root.js";
 

@@ -3,13 +3,13 @@
 import type { Cluster } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, type RootCA } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../../api/log/log.js";
-import { certificateFacts } from "../../../security/pki/certificate-facts.js";
+import { parseCertificatePem } from "../../../security/pki/parse-certificate.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Clock } from "../../../store/clock.js";
 import type { Store } from "../../../store/store.js";
 import type { Transaction } from "../../../store/transaction.js";
 import type { Selector } from "../../../store/watch-hub.js";
-import type { Reconciler } from "../../loop/reconciler.js";
+import type { Reconciler } from "../../loop/control-loop.js";
 import { requestedRecord, withStatus } from "../certificate-record.js";
 import { freshRoot } from "../cluster-root.js";
 import { type Issuer, planRotation } from "./rotation-plan.js";
@@ -138,6 +138,6 @@ export class RootRotator implements Reconciler {
 }
 
 function issuerOf(certificate: Buffer): Issuer {
-  const { subjectDer, publicKeyDer } = certificateFacts(certificate.toString());
+  const { subjectDer, publicKeyDer } = parseCertificatePem(certificate.toString());
   return { subject: subjectDer, publicKey: publicKeyDer };
 }

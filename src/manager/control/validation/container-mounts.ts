@@ -1,7 +1,7 @@
 /** This module checks the mounts of containers, by the rules of Docker's engines and in the words of its agents. */
 import { normalize } from "node:path/posix";
-import { IMAGE_VOLUME_DRIVER } from "../../../api/container-labels.js";
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
 import { invalidArgument, unimplemented } from "../../../api/status-error.js";
 import { imageProblem } from "../../../model/image-reference.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";

@@ -15,7 +15,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { capabilityName, ULIMITS } from "../../../api/process-rules.js";
 import { invalidArgument, unimplemented } from "../../../api/status-error.js";
-import { readExtraRights } from "../../../model/extra-rights.js";
+import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { imageProblem } from "../../../model/image-reference.js";
 import { checkDuration } from "./change-policy.js";
 import { checkHealth, checkUlimit } from "./common-settings.js";
@@ -136,7 +136,7 @@ function checkRights({ capabilityAdd, capabilityDrop, isolation, labels, privile
     const name = Isolation[isolation]?.replace("ISOLATION_", "").toLowerCase() ?? isolation;
     throw unimplemented(`${OF}: isolation '${name}' is for Windows nodes, which tswarm does not have`);
   }
-  const { problem } = readExtraRights(labels);
+  const { problem } = readHostPrivileges(labels);
   if (problem !== undefined) throw invalidArgument(`${OF}: ${problem}`);
   checkPrivileges(privileges);
 }

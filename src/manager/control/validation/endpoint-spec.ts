@@ -12,8 +12,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { SSH_PORTS_LABEL } from "../../../api/node-labels.js";
 import { invalidArgument } from "../../../api/status-error.js";
-import type { StoreReader } from "../../../store/reader.js";
-import { portKey } from "../../../store/tables.js";
+import { portKey, type StoreReader } from "../../../store/tables.js";
 
 /** A cluster port is one that the cluster itself uses. */
 export interface ClusterPort {

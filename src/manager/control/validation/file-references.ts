@@ -1,10 +1,10 @@
 /** File references are the secrets and configs that a task gets as files. Texts are SwarmKit's. */
 import type { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { CONFIGS_FOLDER, SECRETS_FOLDER, whyNoTarget } from "../../../api/process-rules.js";
+import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../api/process-rules.js";
 import { invalidArgument } from "../../../api/status-error.js";
 import { readWorkload, type WorkloadSettings } from "../../../model/workload.js";
-import type { StoreReader } from "../../../store/reader.js";
+import type { StoreReader } from "../../../store/tables.js";
 
 interface Reference {
   readonly kind: "secret" | "config";
@@ -81,7 +81,7 @@ function referencesOf({ secrets, configs }: WorkloadSettings): readonly Referenc
 }
 
 function checkFile(name: string, kind: string, { name: target, uid, gid }: FileTarget): void {
-  const why = whyNoTarget(target);
+  const why = fileTargetProblem(target);
   if (why !== undefined) throw invalidArgument(`${kind} ${name}: the target ${JSON.stringify(target)} ${why}`);
   for (const id of [uid, gid]) {
     if (id !== "" && !(/^\d{1,10}$/.test(id) && Number(id) < 2 ** 32 - 1)) {

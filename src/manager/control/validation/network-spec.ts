@@ -1,7 +1,7 @@
 /** This module checks what a network may ask for. */
 import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
 import { overlayMtu } from "../../../../overlay/mtu.js";
-import { tunnelMtu } from "../../../../wireguard/mtu.js";
+import { tunnelMtu } from "../../../../wireguard/wanted.js";
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {

@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/spec
 import { predefinedNetwork } from "../../../api/node-local-networks.js";
 import { invalidArgument, unimplemented } from "../../../api/status-error.js";
 import { containerOf } from "../../../model/workload.js";
-import type { StoreReader } from "../../../store/reader.js";
+import type { StoreReader } from "../../../store/tables.js";
 import { isAllocated } from "../../allocator/published-ports.js";
 
 /**

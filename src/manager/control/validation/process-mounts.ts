@@ -1,7 +1,8 @@
 /** This module checks the mounts of processes. */
-import { IMAGE_VOLUME_DRIVER } from "../../../api/container-labels.js";
+
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { subpathProblem, whyNoTarget } from "../../../api/process-rules.js";
+import { fileTargetProblem, subpathProblem } from "../../../api/process-rules.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
 import { invalidArgument, type StatusError } from "../../../api/status-error.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
 import { refuseSharedTargets } from "./common-settings.js";
@@ -23,7 +24,7 @@ function checkMount(mount: Mount): void {
   if (![MountType.BIND, MountType.VOLUME, MountType.TMPFS].includes(type)) {
     throw refuse("a process can have bind mounts, volumes and tmpfs only");
   }
-  const why = target.startsWith("/") ? whyNoTarget(target) : "is not an absolute path";
+  const why = target.startsWith("/") ? fileTargetProblem(target) : "is not an absolute path";
   if (why !== undefined) throw invalidArgument(`ProcessSpec: the mount target ${JSON.stringify(target)} ${why}`);
   if (type === MountType.VOLUME) checkVolume(mount, refuse);
   else if (type === MountType.TMPFS) {

@@ -3,8 +3,8 @@ import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../../api/generated
 import { invalidArgument } from "../../../api/status-error.js";
 import { checkPayload, checkPayloadsOf } from "../../../model/payload-template.js";
 import { checkTemplates } from "../../../model/task-template.js";
-import { TemplateError } from "../../../model/template/template-error.js";
-import type { StoreReader } from "../../../store/reader.js";
+import { TemplateError } from "../../../model/template/syntax.js";
+import type { StoreReader } from "../../../store/tables.js";
 
 /**
  * Validates the templates in a service specification.

@@ -4,8 +4,7 @@ import { PortConfig_Protocol as Protocol } from "../../../api/generated/docker/s
 import { failedPrecondition, invalidArgument } from "../../../api/status-error.js";
 import { DEFAULT_DATA_PATH_PORT, wireguardPort } from "../../../model/data-path.js";
 import { encryptionOf } from "../../../model/network-encryption.js";
-import type { StoreReader } from "../../../store/reader.js";
-import { portKey } from "../../../store/tables.js";
+import { portKey, type StoreReader } from "../../../store/tables.js";
 
 /**
  * Refuses a service that publishes WireGuard's port while a network uses it.

@@ -1,14 +1,14 @@
 /** An agent's worker whose containers run on a test engine. It records what it reports about its tasks. */
 import { EventEmitter } from "node:events";
 import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
-import type { TaskNetwork } from "../../../../src/agent/worker/task-network.js";
+import type { TaskNetwork } from "../../../../src/agent/worker/sandbox-lifecycle.js";
 import { Worker } from "../../../../src/agent/worker/worker.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { complete } from "../../worker/fakes.js";
 import type { EngineBed } from "../engine-bed.js";
 
-export type WorkerPlace = Pick<EngineBed, "folder" | "sandbox">;
+export type ContainerWorkerOptions = Pick<EngineBed, "folder" | "sandbox">;
 
 export class ContainerWorker {
   readonly #worker: Worker;
@@ -16,7 +16,11 @@ export class ContainerWorker {
   readonly #changed = new EventEmitter().setMaxListeners(0);
   #messages = 0;
 
-  private constructor({ folder, sandbox }: WorkerPlace, executor: DockerExecutor, log: (line: string) => void) {
+  private constructor(
+    { folder, sandbox }: ContainerWorkerOptions,
+    executor: DockerExecutor,
+    log: (line: string) => void,
+  ) {
     const network: TaskNetwork = {
       connect: async () => sandbox,
       activate: async () => {},
@@ -38,7 +42,7 @@ export class ContainerWorker {
   }
 
   static async start(
-    place: WorkerPlace,
+    place: ContainerWorkerOptions,
     executor: DockerExecutor,
     log: (line: string) => void,
   ): Promise<ContainerWorker> {

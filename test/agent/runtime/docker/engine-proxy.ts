@@ -11,9 +11,9 @@ export type Treatment =
   | "late";
 
 /** @param request "POST /containers/create", without the version of the API @param query what follows in the address */
-export type Trouble = (request: string, query: string) => Treatment | undefined;
+export type FaultInjector = (request: string, query: string) => Treatment | undefined;
 
-const NO_TROUBLE: Trouble = () => undefined;
+const NO_TROUBLE: FaultInjector = () => undefined;
 
 export class EngineProxy {
   /** What was asked, in order. */

@@ -115,7 +115,7 @@ check("while the engine is down, starts and stops wait and report the reason", a
 });
 
 check("a hung engine is reported, and its tasks stay running", async (t) => {
-  const executor = bed.agent((line) => t.log(line), { patienceMs: 2000 });
+  const executor = bed.agent((line) => t.log(line), { engineTimeoutMs: 2000 });
   const controller = await begin(t, executor);
   const ended = controller.wait();
   process.kill(bed.engine.pid, "SIGSTOP");

@@ -1,7 +1,7 @@
 /** The health of containers, as the engine checks it, and where it does not. */
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../../../scripts/fabric/image.js";
-import { until } from "../../../../scripts/fabric/patience.js";
+import { until } from "../../../../scripts/fabric/poll.js";
 import type { HealthMonitor, TaskController } from "../../../../src/agent/runtime/contract.js";
 import { systemClock } from "../../../../src/agent/worker/clock.js";
 import { EngineBed } from "../engine-bed.js";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../../../scripts/fabric/image.js";
-import { until } from "../../../../scripts/fabric/patience.js";
+import { until } from "../../../../scripts/fabric/poll.js";
 import { TaskError } from "../../../../src/agent/runtime/contract.js";
 import { EngineClient } from "../../../../src/agent/runtime/docker/engine-client.js";
 import { ImageStore } from "../../../../src/agent/runtime/docker/image-store.js";
@@ -14,16 +14,16 @@ import { registryAuth } from "../../../../src/client/image/credentials.js";
 import { PASSWORD, RegistryBed, USER } from "../../../client/image/registry-bed.js";
 import { EngineBed } from "../engine-bed.js";
 import { EngineProxy } from "./engine-proxy.js";
-import { RegistryWay } from "./registry-way.js";
+import { RegistryProxy } from "./registry-proxy.js";
 
 let bed: EngineBed;
 let registry: RegistryBed;
-let way: RegistryWay;
+let way: RegistryProxy;
 test.before(async (t) => {
   t.timeout(300_000);
   bed = await EngineBed.start();
   registry = await RegistryBed.start();
-  way = await RegistryWay.open(bed.namespace, registry.address);
+  way = await RegistryProxy.open(bed.namespace, registry.address);
 });
 test.after.always(async () => {
   way?.close();
@@ -90,7 +90,7 @@ check("an image for another platform is reported as such", async (t) => {
 
 check("a registry that asks for a password gets the service's", async (t) => {
   const closed = await RegistryBed.start("password");
-  const wayIn = await RegistryWay.open(bed.namespace, closed.address);
+  const wayIn = await RegistryProxy.open(bed.namespace, closed.address);
   t.teardown(() => {
     wayIn.close();
     closed.stop();

@@ -12,9 +12,8 @@ import {
 } from "../../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { compareTimes } from "../../../../src/api/logs/log-time.js";
-import { isNotice } from "../../../../src/api/logs/notice.js";
-import { tailOf } from "../../../../src/api/logs/tail.js";
+import { isNotice, tailOf } from "../../../../src/api/logs/log-protocol.js";
+import { compareTimes } from "../../../../src/api/time.js";
 import { EngineBed } from "../engine-bed.js";
 
 let bed: EngineBed;

@@ -6,9 +6,8 @@ import type { AddressInfo } from "node:net";
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { freshRoot } from "../../../../src/manager/ca/cluster-root.js";
+import { freshRoot, type SigningResult } from "../../../../src/manager/ca/cluster-root.js";
 import { ExternalAuthority } from "../../../../src/manager/ca/external/external-authority.js";
-import type { Signed } from "../../../../src/manager/ca/signing.js";
 import { checkChain } from "../../../../src/security/pki/chain.js";
 import { makeCsr, readCsr } from "../../../../src/security/pki/csr.js";
 import { issueCertificate } from "../../../../src/security/pki/issue.js";
@@ -72,7 +71,7 @@ class Bed {
     return bed;
   }
 
-  async sign(): Promise<Signed> {
+  async sign(): Promise<SigningResult> {
     const cluster = Cluster.fromPartial({
       id: CLUSTER_ID,
       rootCa: freshRoot(root.certificatePem, undefined, 0),

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import type { ExecutionContext } from "ava";
 import type { NodeCertificate } from "../../../../src/security/node-certificate/node-certificate.js";
-import type { CertifiedKey } from "../../../../src/security/pki/certified-key.js";
+import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { OpenSsl, P256 } from "../../../security/pki/openssl.js";
 import { freePort } from "./free-port.js";
 

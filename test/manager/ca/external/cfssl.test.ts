@@ -5,10 +5,10 @@ import { CAConfig, NodeRole, type RootCA } from "../../../../src/api/generated/d
 import { ExternalAuthority } from "../../../../src/manager/ca/external/external-authority.js";
 import { desiredRoot } from "../../../../src/manager/ca/rotation/desired-root.js";
 import type { NodeCertificate } from "../../../../src/security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../../../src/security/pki/certificate-facts.js";
-import type { CertifiedKey } from "../../../../src/security/pki/certified-key.js";
 import { checkChain } from "../../../../src/security/pki/chain.js";
 import { makeCsr } from "../../../../src/security/pki/csr.js";
+import { parseCertificatePem } from "../../../../src/security/pki/parse-certificate.js";
+import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { makeRootCa } from "../../../../src/security/pki/root-ca.js";
 import { systemClock } from "../../../../src/store/clock.js";
 import { OpenSsl } from "../../../security/pki/openssl.js";
@@ -70,7 +70,7 @@ test("the key goes to cfssl: nodes join, renew and ask as SwarmKit's do, and the
     t.notThrows(() => checkChain({ certificatePem, rootPem: bed.rootPem, nowMs: bed.clock.now(), expected }));
     const verified = openssl.verify(certificatePem, bed.rootPem);
     t.true(verified.ok, verified.text);
-    const names = certificateFacts(certificatePem).dnsNames;
+    const names = parseCertificatePem(certificatePem).dnsNames;
     t.is(names.includes("swarm-ca"), role === NodeRole.MANAGER);
   }
   t.is(await outcomeOf(bed.renew(joined.identity, NodeRole.WORKER)), "OK");
@@ -98,7 +98,7 @@ test("from cfssl's root to one of the cluster's own: cfssl signs the next root",
     rootRotation!.caCert.toString(),
     rootRotation!.crossSignedCaCert.toString(),
   ] as const;
-  t.deepEqual(certificateFacts(crossSigned).publicKeyDer, certificateFacts(next).publicKeyDer);
+  t.deepEqual(parseCertificatePem(crossSigned).publicKeyDer, parseCertificatePem(next).publicKeyDer);
   const joined = await bed.join(bed.tokens.worker);
   for (const roots of [present, next, present + next]) {
     const verified = openssl.verify(joined.certificate.toString(), roots);

@@ -6,9 +6,9 @@ import { CAConfig, type ExternalCA, type RootCA } from "../../../../src/api/gene
 import { StatusError } from "../../../../src/api/status-error.js";
 import { freshRoot } from "../../../../src/manager/ca/cluster-root.js";
 import { type Authorities, desiredRoot } from "../../../../src/manager/ca/rotation/desired-root.js";
-import { certificateFacts } from "../../../../src/security/pki/certificate-facts.js";
-import type { CertifiedKey } from "../../../../src/security/pki/certified-key.js";
 import { hasSigned } from "../../../../src/security/pki/chain.js";
+import { parseCertificatePem } from "../../../../src/security/pki/parse-certificate.js";
+import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../../src/security/pki/root-ca.js";
 import { foreignRoot, OpenSsl } from "../../../security/pki/openssl.js";
 
@@ -83,7 +83,7 @@ test("forced: a new root with a key of its own, signed by the present one; the t
   t.like(rest, { caCert: rootCa.caCert, caKey: rootCa.caKey, joinTokens: rootCa.joinTokens! });
   t.is(rest.lastForcedRotation, 3);
   const [before, now, crossed] = [rootCa.caCert, rootRotation!.caCert, rootRotation!.crossSignedCaCert].map((pem) =>
-    certificateFacts(pem.toString()),
+    parseCertificatePem(pem.toString()),
   );
   t.notDeepEqual(before!.publicKeyDer, now!.publicKeyDer);
   t.deepEqual(crossed!.publicKeyDer, now!.publicKeyDer);
@@ -104,7 +104,7 @@ test("a supplied root starts a rotation, and another one replaces its target", a
   t.is(second.rootRotation?.caCert.toString(), third.certificatePem);
   t.is(second.caCert.toString(), present.certificatePem);
   const [old, crossed] = [second.caCert, second.rootRotation!.crossSignedCaCert].map((pem) =>
-    certificateFacts(pem.toString()),
+    parseCertificatePem(pem.toString()),
   );
   t.true(hasSigned(old!, crossed!), "the cluster turns from the root that it has, not from one that it never had");
 });
@@ -153,7 +153,7 @@ test("to an external authority and back", async (t) => {
   const back = await ask(outer(), { ...given(next), ...from }, new Outside("https://a"));
   t.is(back.rootRotation?.caKey.toString(), next.keyPem);
   const [old, crossed] = [back.caCert, back.rootRotation!.crossSignedCaCert].map((pem) =>
-    certificateFacts(pem.toString()),
+    parseCertificatePem(pem.toString()),
   );
   t.true(hasSigned(old!, crossed!));
 });

@@ -16,9 +16,9 @@ import {
 import { NodeIdentityService } from "../../../../src/api/generated/tswarm/v1/identity.js";
 import { tlsInfoOfNode } from "../../../../src/daemon/identity/manager-certificate.js";
 import { tlsInfoOf } from "../../../../src/security/node-certificate/node-certificate.js";
-import { certificateFacts } from "../../../../src/security/pki/certificate-facts.js";
 import { makeCsr } from "../../../../src/security/pki/csr.js";
 import { rootDigest } from "../../../../src/security/pki/join-token.js";
+import { parseCertificatePem } from "../../../../src/security/pki/parse-certificate.js";
 import { makeRootCa } from "../../../../src/security/pki/root-ca.js";
 import { TlsIdentity, verifyingCredentials } from "../../../../src/security/tls/tls-identity.js";
 import { OpenSsl } from "../../../security/pki/openssl.js";
@@ -127,7 +127,7 @@ class Bed {
       .map((agent) => {
         const node = this.cluster.manager.store.view((read) => read.get("node", agent.nodeId));
         const state = Issuance[node?.certificate?.status?.state ?? 0];
-        const { publicKeyDer } = certificateFacts(next!.toString());
+        const { publicKeyDer } = parseCertificatePem(next!.toString());
         const said = node?.description?.tlsInfo?.certIssuerPublicKey.equals(publicKeyDer);
         return `${agent.nodeId}: ${state}, has one of the next root: ${this.isOf(agent, next)}, says so: ${said}; ${agent.failure ?? "well"}`;
       })
@@ -135,7 +135,7 @@ class Bed {
   }
 
   isOf(agent: RotatingAgent, rootPem: Buffer | undefined): boolean {
-    const { publicKeyDer } = certificateFacts(rootPem!.toString());
+    const { publicKeyDer } = parseCertificatePem(rootPem!.toString());
     return tlsInfoOf(agent.identity.current!).certIssuerPublicKey.equals(publicKeyDer);
   }
 

@@ -12,9 +12,8 @@
  */
 import type { Account } from "../accounts.js";
 import { SETUP_PATH } from "../fork-server.js";
-import { type CommandFacts, commandLines, groupsOption } from "../launch-scripts.js";
+import { type CommandFacts, commandLines, groupsOption, quote } from "../launch-scripts.js";
 import type { ProcessIdentity } from "../process-identity.js";
-import { quote } from "../shell-words.js";
 
 export interface ExecFacts extends CommandFacts {
   /** The task's folder. */

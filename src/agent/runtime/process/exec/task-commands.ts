@@ -30,7 +30,7 @@ const PREFIX = "exec-";
 /** The timeout for starting a command. This runs some shells and programs of util-linux, which take time on a busy host. */
 const START_DEADLINE_MS = 15_000;
 
-export interface CommandPlace {
+export interface TaskCommandsDependencies {
   readonly task: ProcessTask;
   readonly supervision: Supervision;
   readonly cgroups: CgroupPlan;
@@ -40,12 +40,12 @@ export interface CommandPlace {
 }
 
 export class TaskCommands {
-  readonly #deps: CommandPlace;
+  readonly #deps: TaskCommandsDependencies;
   /** The names of the commands that this agent process has started. */
   readonly #own = new Set<string>();
   #orphanCleanup: Promise<void> | undefined;
 
-  constructor(dependencies: CommandPlace) {
+  constructor(dependencies: TaskCommandsDependencies) {
     this.#deps = dependencies;
   }
 

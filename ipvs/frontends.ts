@@ -1,0 +1,76 @@
+/**
+ * Describes the frontends of services, their virtual addresses and published ports, as plain data. The wanted state (from services)
+ * and the actual one (from the kernel's rules) have the same form.
+ */
+
+import type { TransportProtocol } from "../netns/packet-filter/rules.js";
+import type { VirtualService } from "./load-balancer.js";
+
+/** A port on which a service accepts connections from outside. */
+export interface PublishedPort {
+  readonly protocol: TransportProtocol;
+  readonly port: number;
+}
+
+/** Formats a published port as a map key, which is also used in texts: `tcp/8080`. */
+export function portKey({ protocol, port }: PublishedPort): string {
+  return `${protocol}/${port}`;
+}
+
+/** The inverse of {@link portKey}. */
+export function portOfKey(key: string): PublishedPort {
+  const slash = key.indexOf("/");
+  return { protocol: key.slice(0, slash) as TransportProtocol, port: Number(key.slice(slash + 1)) };
+}
+
+/** The IP protocol numbers: IPPROTO_* of include/uapi/linux/in.h. */
+export const PROTOCOL_NUMBERS: Readonly<Record<TransportProtocol, number>> = { tcp: 6, udp: 17, sctp: 132 };
+
+/** The virtual addresses and published ports of one namespace, with the services that they map to. */
+export interface Frontends {
+  /** The mark of the service behind each virtual address that takes new connections. */
+  readonly virtualServices: ReadonlyMap<string, number>;
+  /** The mark of the service behind each published port (`tcp/80`) that takes new connections. */
+  readonly publishedServices: ReadonlyMap<string, number>;
+  /** All virtual addresses. A packet for one of them that reaches the namespace itself without being translated is refused. */
+  readonly virtualAddresses: ReadonlySet<string>;
+  /** Published ports of services without a destination for new connections. */
+  readonly refusedPorts: ReadonlySet<string>;
+}
+
+/** Whether any destination of the service takes new connections. */
+export function hasActiveDestination(service: VirtualService): boolean {
+  return service.destinations.some(({ weight }) => weight > 0);
+}
+
+export function wantedFrontends(services: readonly VirtualService[]): Frontends {
+  const virtualServices = new Map<string, number>();
+  const publishedServices = new Map<string, number>();
+  const virtualAddresses = new Set<string>();
+  const refusedPorts = new Set<string>();
+  for (const service of services) {
+    const { mark, virtual, published } = service;
+    const callable = hasActiveDestination(service);
+    if (virtual) {
+      virtualAddresses.add(virtual.address);
+      if (callable) virtualServices.set(virtual.address, mark);
+    }
+    for (const port of published) {
+      if (callable) publishedServices.set(portKey(port), mark);
+      else refusedPorts.add(portKey(port));
+    }
+  }
+  return { virtualServices, publishedServices, virtualAddresses, refusedPorts };
+}
+
+/** Joins the entries of both address families, which have no keys in common. */
+export function mergeFrontends(one: Frontends, other: Frontends): Frontends {
+  return {
+    virtualServices: new Map([...one.virtualServices, ...other.virtualServices]),
+    publishedServices: new Map([...one.publishedServices, ...other.publishedServices]),
+    virtualAddresses: new Set([...one.virtualAddresses, ...other.virtualAddresses]),
+    refusedPorts: new Set([...one.refusedPorts, ...other.refusedPorts]),
+  };
+}
+
+export const NO_FRONTENDS: Frontends = wantedFrontends([]);

@@ -1,0 +1,71 @@
+/** Primitives that limit, share and coalesce asynchronous operations. */
+
+/** A FIFO semaphore that limits how many operations run at once. */
+export class Semaphore {
+  #free: number;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(count: number) {
+    this.#free = count;
+  }
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#free++;
+    }
+  }
+}
+
+/** Shares one pending promise among all callers (single flight). A result is kept; after a failure, the next caller starts a new attempt. */
+export class SingleFlight<Result> {
+  readonly #begin: () => Promise<Result>;
+  #current: Promise<Result> | undefined;
+
+  constructor(begin: () => Promise<Result>) {
+    this.#begin = begin;
+  }
+
+  async result(): Promise<Result> {
+    const current = this.#current ?? this.#begin();
+    this.#current = current;
+    try {
+      return await current;
+    } catch (error) {
+      if (this.#current === current) this.#current = undefined;
+      throw error;
+    }
+  }
+}
+
+/** Coalesces the write requests that arrive during a write into a single next write, which includes the changes of all their callers. */
+export class WriteCoalescer {
+  readonly #write: () => Promise<void>;
+  #inFlight: Promise<void> = Promise.resolve();
+  /** The write after the one in progress. It includes everything that has changed when it begins. */
+  #next: Promise<void> | undefined;
+
+  /**
+   * Wraps a function that writes the state.
+   * @param write writes the whole state as it is at the moment of the call
+   */
+  constructor(write: () => Promise<void>) {
+    this.#write = write;
+  }
+
+  /** Resolves when the current state is written. @throws what the write throws; the next write is attempted all the same */
+  request(): Promise<void> {
+    this.#next ??= this.#inFlight.then(() => {
+      this.#next = undefined;
+      const done = this.#write();
+      this.#inFlight = done.catch(() => {});
+      return done;
+    });
+    return this.#next;
+  }
+}

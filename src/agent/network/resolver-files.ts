@@ -1,0 +1,31 @@
+/** Writes the text of a task's /etc/resolv.conf and /etc/hosts. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { readWorkload } from "../../model/workload.js";
+import { RESOLVER_ADDRESS } from "../dns/constants.js";
+import type { ResolverConfig } from "../dns/resolv-conf.js";
+
+/** Returns the text of resolv.conf. @param host the host's settings, which apply where the service has none */
+export function resolvConf(task: Task, host: ResolverConfig = { search: [], options: [] }): string {
+  const { dns } = readWorkload(task.spec).settings;
+  // A single "." says that nothing is to be appended to names.
+  const search = (dns.search.length > 0 ? dns.search : host.search).filter((domain) => domain !== ".");
+  const options = dns.options.length > 0 ? dns.options : host.options;
+  const lines = [`nameserver ${RESOLVER_ADDRESS}`];
+  if (search.length > 0) lines.push(`search ${search.join(" ")}`);
+  // Docker also sets ndots:0: a name without a dot is first looked up as it is.
+  lines.push(
+    `options ${[...(options.some((option) => option.startsWith("ndots:")) ? [] : ["ndots:0"]), ...options].join(" ")}`,
+  );
+  return `${lines.join("\n")}\n`;
+}
+
+/** Returns the text of the hosts file. @param addresses the task's own, of either family */
+export function hostsFile(task: Task, hostname: string, addresses: readonly string[]): string {
+  const lines = [
+    "127.0.0.1\tlocalhost",
+    "::1\tlocalhost ip6-localhost ip6-loopback",
+    ...readWorkload(task.spec).settings.hosts,
+    ...addresses.map((address) => `${address}\t${hostname}`),
+  ];
+  return `${lines.join("\n")}\n`;
+}

@@ -1,0 +1,21 @@
+/** Formats sizes and enum values for display. */
+
+/** The binary units of IEC 80000-13, each 1024 times the one before. */
+const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
+
+/** Returns a size with its unit, such as "64 MiB" or "1.5 GiB". */
+export function formatBytes(bytes: number): string {
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1024 && unit < UNITS.length - 1) {
+    value /= 1024;
+    unit++;
+  }
+  return `${Number.isInteger(value) ? value : value.toFixed(1)} ${UNITS[unit]}`;
+}
+
+/** Returns the name of an enum value in lower case, with spaces; its number when this program does not know it. */
+export function formatEnum(names: Readonly<Record<number, string>>, value: number | undefined): string {
+  const name = names[value ?? 0];
+  return name === undefined ? String(value) : name.toLowerCase().replaceAll("_", " ");
+}

@@ -1,0 +1,97 @@
+import type { LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { linesOfTail, TAIL_ALL } from "../../api/logs/log-protocol.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
+import { LogNames } from "../../client/logs/log-names.js";
+import { findService, findTask, listTasks } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, ExitCode } from "../failure.js";
+import type { Action, Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { LinesUntil } from "./lines-until.js";
+import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
+import { LogOutput } from "./log-output.js";
+
+/** The logs to read, and the tasks among them that are known. */
+interface LogSources {
+  readonly selector: LogSelector;
+  readonly tasks: readonly Task[];
+}
+
+/** Implements `tsctl service logs SERVICE…`; as with Docker, a task may be given instead of a service. */
+export const serviceLogs: Action = async (invocation) => {
+  const flags = readLogFlags(invocation);
+  const connection = await invocation.connect();
+  const found = await Promise.all(invocation.args.map((argument) => serviceOrTask(connection, argument)));
+  const serviceIds = found.flatMap(({ service }) => service?.id ?? []);
+  const tasks = found.flatMap(({ task }) => task ?? []);
+  const selector = { serviceIds, nodeIds: [], taskIds: tasks.map(({ id }) => id) };
+  const ofServices = serviceIds.length > 0 ? await listTasks(connection, { serviceIds }) : [];
+  return await read(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
+};
+
+/** Defines `tsctl service logs` and its flags. */
+export const SERVICE_LOGS_COMMAND: CommandDefinition = {
+  configure(command) {
+    addLogFlags(command).addHelpText(
+      "after",
+      "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web",
+    );
+  },
+  run: serviceLogs,
+};
+
+/** Implements `tsctl task logs TASK…`. */
+export const taskLogs: Action = async (invocation) => {
+  const flags = readLogFlags(invocation);
+  const connection = await invocation.connect();
+  const tasks = await Promise.all(invocation.args.map((argument) => findTask(connection, argument)));
+  const selector = { serviceIds: [], nodeIds: [], taskIds: tasks.map(({ id }) => id) };
+  return await read(invocation, flags, connection, { selector, tasks });
+};
+
+/** Defines `tsctl task logs` and its flags. */
+export const TASK_LOGS_COMMAND: CommandDefinition = { configure: addLogFlags, run: taskLogs };
+
+async function serviceOrTask(
+  connection: Connection,
+  argument: string,
+): Promise<{ readonly service?: Service; readonly task?: Task }> {
+  try {
+    return { service: await findService(connection, argument) };
+  } catch (error) {
+    if (!(error instanceof ClientError) || !error.message.startsWith("no such service")) throw error;
+    const task = await findTask(connection, argument).catch(() => undefined);
+    if (!task) throw new CommandError(`no such service or task: ${argument}`);
+    return { task };
+  }
+}
+
+/** Reads and shows the logs. @returns the exit status: missing parts only cause a warning, but reading nothing at all is a failure */
+async function read(
+  invocation: Invocation,
+  flags: LogFlags,
+  connection: Connection,
+  { selector, tasks }: LogSources,
+): Promise<number> {
+  const { terminal, settings } = invocation;
+  const names = new LogNames(connection, settings.resolveNames, () => terminal.now());
+  names.learn(tasks);
+  const output = new LogOutput(invocation, flags, names);
+  const placed = tasks.filter(({ nodeId }) => nodeId !== "");
+  const [first] = placed;
+  if (first) await names.originOf({ serviceId: first.serviceId, nodeId: first.nodeId, taskId: first.id });
+  output.expect(placed.map(({ id, serviceId, nodeId }) => names.origin({ taskId: id, serviceId, nodeId })));
+  const untilFilter = flags.until && new LinesUntil(flags.until, linesOfTail(flags.tail));
+  const reading = new ClusterLogReader(connection, selector, untilFilter ? { ...flags, tail: TAIL_ALL } : flags, {
+    show: (messages) => output.show(untilFilter ? untilFilter.take(messages) : messages),
+    warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
+    now: () => terminal.now(),
+  });
+  const isComplete = await reading.run();
+  if (untilFilter) await output.show(untilFilter.end());
+  await output.finish();
+  return !isComplete && output.count === 0 ? ExitCode.failure : ExitCode.success;
+}

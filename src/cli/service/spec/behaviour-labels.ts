@@ -1,0 +1,44 @@
+/** Reads the flags that tswarm stores as labels of the service, since SwarmKit has no fields for them. */
+import type { Command } from "commander";
+import { PLATFORMS_LABEL } from "../../../api/spec-labels.js";
+import type { FlagReader } from "../../flag-reader.js";
+import { oneOf } from "../../values/amount.js";
+import { durationMs, formatDuration, parseDuration } from "../../values/duration.js";
+import { type NamedValues, withChanges } from "./named-values.js";
+import { parsePlatforms, platformText } from "./platforms.js";
+
+export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
+export const STRATEGY_LABEL = "tswarm.placement.strategy";
+
+/** Adds the flag that chooses how the scheduler ranks nodes for this service. */
+export function addPlacementStrategyFlag(command: Command): void {
+  command.option(
+    "--placement-strategy <strategy>",
+    "spread over nodes, or binpack: fill one after the other (default the cluster's)",
+  );
+}
+
+/** Adds the flag that limits how long an update may go without progress. */
+export function addProgressDeadlineFlag(command: Command): void {
+  command.option(
+    "--update-progress-deadline <duration>",
+    "an update that makes no progress for so long has failed (default 10m, 0 never)",
+  );
+}
+
+/** Reads --update-progress-deadline, --placement-strategy and --platform. @throws UsageError */
+export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) => Record<string, string> {
+  const platforms = flags.has("--platform") ? parsePlatforms(flags.texts("--platform"), "--platform") : undefined;
+  const changes: Readonly<Record<string, string | undefined>> = {
+    [PROGRESS_DEADLINE_LABEL]: flags.value("--update-progress-deadline", parseDeadline),
+    [STRATEGY_LABEL]: flags.value("--placement-strategy", oneOf("spread", "binpack")),
+    [PLATFORMS_LABEL]: platforms === "any" ? "" : platforms?.map(platformText).join(","),
+  };
+  return (labels) => withChanges(labels, changes);
+}
+
+/** Reads a deadline in whole milliseconds, as the cluster expects it. */
+function parseDeadline(text: string, flag: string): string {
+  const ms = durationMs(parseDuration(text, flag));
+  return ms === 0 ? "0" : formatDuration({ seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 });
+}

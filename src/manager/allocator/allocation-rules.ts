@@ -1,0 +1,191 @@
+/** The rules for what is allocated to nodes, services and tasks. They are pure, except that they take addresses and ports. */
+import type {
+  Network,
+  NetworkAttachment,
+  Node,
+  Service,
+  Task,
+} from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Encryption } from "../../model/network-encryption.js";
+import { canEncrypt } from "../../model/node-encryption.js";
+import type { StoreReader } from "../../store/tables.js";
+import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
+import type { AllocationRules } from "./address-allocations.js";
+import type { Allocation } from "./allocation.js";
+import { AllocationError } from "./allocation-error.js";
+import type { HeldAddress } from "./network-pools.js";
+import { type AttachedNetworks, isNetworkAllocated } from "./network-record.js";
+import type { NodeNetworks } from "./node-networks.js";
+import type { PublishedPorts } from "./published-ports.js";
+import { isEndpointComplete, publishesOnIngress, taskNetworkIds, virtualIpNetworkIds } from "./wanted-endpoint.js";
+
+/** What the rules must know besides the store. */
+export interface AllocationContext {
+  /** The id of the ingress network; undefined while there is none. */
+  readonly ingressId: () => string | undefined;
+  /** What encrypts the ingress network; undefined when nothing does. */
+  readonly ingressEncryption: () => Encryption | undefined;
+  /** The ids of the networks that are local to the nodes, on which the cluster allocates no addresses. */
+  readonly localIds: ReadonlySet<string>;
+  readonly attached: AttachedNetworks;
+  readonly ports: PublishedPorts;
+  readonly nodeNetworks: NodeNetworks;
+  /** Returns why a service waits. */
+  readonly reasonOfService: (serviceId: string) => string | undefined;
+  readonly now: () => number;
+}
+
+/**
+ * The ids of the networks on which a node is to have an address, the ingress network first. A node that cannot encrypt is not on an encrypted ingress
+ * network: an agent from before there was encryption would send in the clear there.
+ */
+export function wantedNetworkIds(node: Node, context: AllocationContext): readonly string[] {
+  const ingress = context.ingressId();
+  const others = context.nodeNetworks.of(node.id).filter((id) => id !== ingress);
+  const encryption = context.ingressEncryption();
+  const canBeOn = !encryption || (node.description !== undefined && canEncrypt(node, [encryption]));
+  return ingress === undefined || !canBeOn ? others : [ingress, ...others];
+}
+
+/** A node has one address on the ingress network, and one on each other network that its agent waits for. */
+export function nodeRules(context: AllocationContext): AllocationRules<"node"> {
+  return {
+    kind: "node",
+    allocationOf: (node) => node.attachments,
+    plan: (node, read, take) => {
+      const wanted = wantedNetworkIds(node, context);
+      const present = new Map(node.attachments.map((attachment) => [attachment.network?.id, attachment]));
+      if (present.size === wanted.length && wanted.every((id) => present.has(id))) return undefined;
+      let lacking: AllocationError | undefined;
+      const attachments = wanted.flatMap((id) => {
+        const known = present.get(id);
+        if (known) return [known];
+        try {
+          const network = allocatedNetwork(read, id);
+          // The engine takes the first address for its load balancer, so the node gets only one, of IPv4.
+          return [attachmentOf(context.attached.of(network), take(id, { families: [4] }), NO_ALIASES)];
+        } catch (error) {
+          if (!(error instanceof AllocationError)) throw error;
+          lacking = error;
+          return [];
+        }
+      });
+      const isSame =
+        attachments.length === present.size && attachments.every(({ network }) => present.has(network?.id));
+      if (lacking && isSame) throw lacking;
+      return {
+        allocation: attachments,
+        lacking,
+        write: (current) => (current.attachments === node.attachments ? { ...current, attachments } : undefined),
+      };
+    },
+  };
+}
+
+/** A service has a virtual IP of each family per network, and its ports. */
+export function serviceRules({ ingressId, localIds, ports }: AllocationContext): AllocationRules<"service"> {
+  return {
+    kind: "service",
+    allocationOf: (service) => service.endpoint?.virtualIps ?? NOTHING,
+    plan: (service, read, take) => {
+      if (isEndpointComplete(service, ingressId(), localIds)) return undefined;
+      if (publishesOnIngress(service) && ingressId() === undefined) {
+        throw new AllocationError("the service publishes ports, but there is no ingress network", INGRESS);
+      }
+      const present = service.endpoint?.virtualIps ?? [];
+      const virtualIps = virtualIpNetworkIds(service, ingressId(), localIds).flatMap((networkId) => {
+        allocatedNetwork(read, networkId);
+        const known = present.filter((held) => held.networkId === networkId);
+        return known.length > 0 ? known : take(networkId).map(({ address }) => ({ networkId, addr: address }));
+      });
+      const spec = service.spec?.endpoint;
+      // Ports are allocated last, because this takes effect at once.
+      const granted = ports.allocate(service.id, spec?.ports, service.endpoint?.ports ?? []);
+      return {
+        allocation: virtualIps,
+        write: (current) =>
+          current.spec === service.spec ? { ...current, endpoint: { spec, ports: granted, virtualIps } } : undefined,
+      };
+    },
+  };
+}
+
+/** A task has an address of each family per network; then it is ready to be scheduled. */
+export function taskRules(context: AllocationContext): AllocationRules<"task"> {
+  const { ingressId, localIds, reasonOfService, attached, now } = context;
+  return {
+    kind: "task",
+    allocationOf: (task) => (isOver(task) ? NOTHING : task.networks),
+    plan: (task, read, take) => {
+      if (stateOf(task) !== TaskState.NEW || !isWanted(task)) return undefined;
+      const service = read.get("service", task.serviceId);
+      if (!service && task.serviceId !== "") return undefined;
+      if (service && !isEndpointComplete(service, ingressId(), localIds)) {
+        const reason = reasonOfService(service.id) ?? "the service has no endpoint yet";
+        throw new AllocationError(reason, { kind: "service", id: service.id });
+      }
+      const networkIds = service ? taskNetworkIds(service, ingressId()) : ownNetworkIds(task);
+      const attachments = networkIds.map((networkId) => {
+        const network = attached.of(allocatedNetwork(read, networkId));
+        const { addresses: chosen = NO_CHOICE, aliases = NO_ALIASES } = configOn(task, networkId) ?? {};
+        if (localIds.has(networkId)) return attachmentOf(network, NO_ADDRESSES, aliases);
+        // The tasks of a service are alike, so none of them can have a chosen address.
+        return attachmentOf(network, take(networkId, service ? {} : { chosen }), aliases);
+      });
+      return {
+        allocation: attachments,
+        write: (current) =>
+          stateOf(current) === TaskState.NEW && isWanted(current)
+            ? allocated(current, service, attachments, now())
+            : undefined,
+      };
+    },
+  };
+}
+
+const INGRESS = { kind: "ingress", id: "" } as const;
+const NOTHING: Allocation = [];
+const NO_ALIASES: readonly string[] = [];
+const NO_CHOICE: readonly string[] = [];
+const NO_ADDRESSES: readonly HeldAddress[] = [];
+
+function allocated(
+  task: Task,
+  service: Service | undefined,
+  networks: readonly NetworkAttachment[],
+  nowMs: number,
+): Task {
+  return {
+    ...task,
+    networks,
+    endpoint: service ? service.endpoint : task.endpoint,
+    status: statusAt(task.status, { state: TaskState.PENDING, message: "waits for a node" }, nowMs),
+  };
+}
+
+/**
+ * Looks up a network whose subnets have been allocated.
+ * @throws AllocationError for a network that is missing or has no subnet yet
+ */
+function allocatedNetwork(read: StoreReader, id: string): Network {
+  const network = read.get("network", id);
+  if (!network) throw new AllocationError(`network ${id} not found`, { kind: "subnet", id });
+  if (!isNetworkAllocated(network)) {
+    throw new AllocationError(`network ${network.spec?.annotations?.name} has no subnet yet`, { kind: "subnet", id });
+  }
+  return network;
+}
+
+function attachmentOf(network: Network, held: readonly HeldAddress[], aliases: readonly string[]): NetworkAttachment {
+  return { network, addresses: held.map(({ address }) => address), aliases, driverAttachmentOpts: {} };
+}
+
+/** The ids of the networks of a task that belongs to no service. */
+function ownNetworkIds(task: Task): readonly string[] {
+  return [...new Set((task.spec?.networks ?? []).map(({ target }) => target))];
+}
+
+function configOn(task: Task, networkId: string) {
+  return task.spec?.networks.find(({ target }) => target === networkId);
+}

@@ -1,0 +1,66 @@
+/** Tracks which objects wait, why they do, and what must change before they are worth a retry. */
+import type { AllocationError, Blocker } from "./allocation-error.js";
+
+interface Wait {
+  readonly reason: string;
+  readonly blocker: Blocker | undefined;
+}
+
+export class BlockedAllocations {
+  readonly #waits = new Map<string, Wait>();
+  /** The ids of the waiting objects by kind and id of their blocker, in the order in which they came. */
+  readonly #byBlocker = new Map<Blocker["kind"], Map<string, Set<string>>>();
+
+  get size(): number {
+    return this.#waits.size;
+  }
+
+  /** Why an object waits. */
+  get(id: string): string | undefined {
+    return this.#waits.get(id)?.reason;
+  }
+
+  /**
+   * Records why an object is blocked.
+   * @returns whether the reason is new
+   */
+  set(id: string, { message, blocker }: AllocationError): boolean {
+    const isNew = this.get(id) !== message;
+    this.delete(id);
+    this.#waits.set(id, { reason: message, blocker });
+    if (!blocker) return isNew;
+    let ofKind = this.#byBlocker.get(blocker.kind);
+    if (!ofKind) {
+      ofKind = new Map();
+      this.#byBlocker.set(blocker.kind, ofKind);
+    }
+    const ids = ofKind.get(blocker.id);
+    if (ids) ids.add(id);
+    else ofKind.set(blocker.id, new Set([id]));
+    return isNew;
+  }
+
+  delete(id: string): void {
+    const blocker = this.#waits.get(id)?.blocker;
+    this.#waits.delete(id);
+    const ofKind = blocker && this.#byBlocker.get(blocker.kind);
+    const ids = ofKind?.get(blocker!.id);
+    ids?.delete(id);
+    if (ids?.size === 0) ofKind!.delete(blocker!.id);
+  }
+
+  /** The ids of the blockers of a kind for which objects wait. */
+  blockers(kind: Blocker["kind"]): Iterable<string> {
+    return this.#byBlocker.get(kind)?.keys() ?? [];
+  }
+
+  /** The ids of the objects that wait for a blocker, in the order in which they came. */
+  *waitingFor(kind: Blocker["kind"], id: string): Iterable<string> {
+    yield* this.#byBlocker.get(kind)?.get(id) ?? [];
+  }
+
+  /** @deprecated Use {@link blockers}. */
+  hindrances(kind: Blocker["kind"]): Iterable<string> {
+    return this.blockers(kind);
+  }
+}

@@ -1,0 +1,227 @@
+/**
+ * The leader's record of node liveness: each node either has a session with one manager, which holds it, or is expected to reconnect. The class is pure:
+ * times go in, and node status changes come out. A node without a session first becomes DISCONNECTED or UNKNOWN and gets no new tasks; then it is DOWN,
+ * and its tasks are rescheduled. The partition guard limits how many nodes are declared down.
+ */
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { DeadlineWheel } from "../../api/timers/deadline-wheel.js";
+import type { HeartbeatSettings } from "./node-sessions.js";
+import { countLosses, maxLosses, nextLossCheckMs } from "./partition-guard.js";
+
+/** A manager that holds node sessions, for the lifetime of its link to the leader. */
+export interface SessionHolder {
+  /** The id of the manager's node. */
+  readonly managerId: string;
+}
+
+export interface LivenessSettings extends HeartbeatSettings {
+  /** After a leader change, nodes or their managers have this many heartbeat periods to reach the new leader. */
+  readonly takeoverFactor: number;
+}
+
+export interface InitialNodeState {
+  readonly id: string;
+  readonly isDown: boolean;
+  /** The approximate time at which it was declared down, in milliseconds since 1970. */
+  readonly downSinceMs: number;
+}
+
+/** A change of a node's status that must be written to the store. */
+export interface NodeStatusChange {
+  readonly nodeId: string;
+  readonly state: NodeState;
+  readonly message: string;
+}
+
+interface Entry {
+  holder: SessionHolder | undefined;
+  /** The time at which it was declared down; undefined while it is not down. */
+  downSinceMs: number | undefined;
+  /** The time at which an awaited node counts as down. */
+  downAtMs: number;
+  away: Omit<NodeStatusChange, "nodeId">;
+}
+
+/** The resolution of deadlines. It is small compared with a heartbeat period, and lets many nodes share one timer. */
+const SLOT_MS = 100;
+/** A node without a session becomes DISCONNECTED after this many heartbeat periods, so that a quick reconnect does not change its state. */
+const DISCONNECTED_PERIODS = 1;
+/** After a leader change, a node becomes UNKNOWN only after this many periods, because its manager must first reconnect too. */
+const UNKNOWN_PERIODS = 2;
+
+const DISCONNECTED = {
+  state: NodeState.DISCONNECTED,
+  message: "node is currently trying to find new manager",
+} as const;
+const LEADER_CHANGED = {
+  state: NodeState.UNKNOWN,
+  message: "it was not heard of since the leadership of the cluster changed",
+} as const;
+
+export class NodeLiveness {
+  readonly #settings: () => LivenessSettings;
+  readonly #entries = new Map<string, Entry>();
+  readonly #held = new Map<SessionHolder, Set<string>>();
+  readonly #deadlines = new DeadlineWheel<string>(SLOT_MS);
+
+  constructor(settings: () => LivenessSettings) {
+    this.#settings = settings;
+  }
+
+  /** The time at which {@link sweep} must be called next. */
+  get nextMs(): number | undefined {
+    return this.#deadlines.nextMs;
+  }
+
+  holderOf(nodeId: string): SessionHolder | undefined {
+    return this.#entries.get(nodeId)?.holder;
+  }
+
+  /** Starts a term after another manager has led: the nodes that were alive then are awaited for longer than usual. */
+  begin(nodes: Iterable<InitialNodeState>, nowMs: number): void {
+    const { periodMs, takeoverFactor } = this.#settings();
+    for (const { id, isDown, downSinceMs } of nodes) {
+      const entry = this.#entry(id);
+      if (isDown) {
+        entry.downSinceMs = downSinceMs;
+        continue;
+      }
+      entry.away = LEADER_CHANGED;
+      entry.downAtMs = nowMs + periodMs * takeoverFactor;
+      this.#deadlines.set(id, nowMs + periodMs * UNKNOWN_PERIODS);
+    }
+  }
+
+  /** Records that a node has begun a session. @returns the manager that held it until now, when it was another one */
+  arrived(nodeId: string, holder: SessionHolder): SessionHolder | undefined {
+    const entry = this.#entry(nodeId);
+    const earlier = entry.holder;
+    if (earlier && earlier !== holder) this.#held.get(earlier)?.delete(nodeId);
+    this.#hold(nodeId, entry, holder);
+    entry.downSinceMs = undefined;
+    return earlier === holder ? undefined : earlier;
+  }
+
+  /**
+   * Records the existing sessions of a manager that has connected.
+   * @returns the sessions that are over: the node is unknown, is down (it has to begin anew), or is with another manager by now
+   */
+  claimed(nodeIds: readonly string[], holder: SessionHolder): readonly string[] {
+    return nodeIds.filter((nodeId) => {
+      const entry = this.#entries.get(nodeId);
+      if (!entry || entry.downSinceMs !== undefined || (entry.holder && entry.holder !== holder)) return true;
+      this.#hold(nodeId, entry, holder);
+      return false;
+    });
+  }
+
+  /** Records that a session has ended. @param graceMs how long the node still counts as alive */
+  left(nodeId: string, holder: SessionHolder, graceMs: number, nowMs: number): void {
+    const entry = this.#entries.get(nodeId);
+    if (entry?.holder !== holder) return;
+    this.#held.get(holder)?.delete(nodeId);
+    this.#await(nodeId, entry, nowMs + graceMs, nowMs);
+  }
+
+  /** Records that a manager is unreachable or no longer leads, so that nobody vouches for its nodes. */
+  holderGone(holder: SessionHolder, nowMs: number): void {
+    const { periodMs, graceFactor } = this.#settings();
+    const held = this.#held.get(holder);
+    this.#held.delete(holder);
+    for (const nodeId of held ?? [])
+      this.#await(nodeId, this.#entries.get(nodeId)!, nowMs + periodMs * graceFactor, nowMs);
+  }
+
+  /** Records a node that was just added to the store. It is not awaited until it has connected. */
+  created(nodeId: string): void {
+    this.#entry(nodeId);
+  }
+
+  removed(nodeId: string): void {
+    const entry = this.#entries.get(nodeId);
+    if (!entry) return;
+    this.#entries.delete(nodeId);
+    this.#deadlines.delete(nodeId);
+    if (entry.holder) this.#held.get(entry.holder)?.delete(nodeId);
+  }
+
+  /**
+   * Returns the status changes of the nodes whose deadline has passed.
+   * @param wasSuspended true when the manager itself was suspended: those nodes get a new grace period
+   */
+  sweep(nowMs: number, wasSuspended: boolean): readonly NodeStatusChange[] {
+    const due = this.#deadlines.take(nowMs);
+    if (due.length === 0) return [];
+    const changes: NodeStatusChange[] = [];
+    const lost: string[] = [];
+    const { periodMs, graceFactor } = this.#settings();
+    for (const nodeId of due) {
+      const entry = this.#entries.get(nodeId)!;
+      if (wasSuspended) {
+        this.#await(nodeId, entry, nowMs + periodMs * graceFactor, nowMs);
+      } else if (entry.downAtMs <= nowMs) {
+        lost.push(nodeId);
+      } else {
+        changes.push({ nodeId, ...entry.away });
+        this.#deadlines.set(nodeId, entry.downAtMs);
+      }
+    }
+    if (lost.length > 0) changes.push(...this.#declareDown(lost, nowMs));
+    return changes;
+  }
+
+  #declareDown(nodeIds: readonly string[], nowMs: number): readonly NodeStatusChange[] {
+    const counts = countLosses(this.#known(), nowMs);
+    const allowed = Math.max(0, maxLosses(counts.nodes) - counts.lost);
+    const recheckMs = allowed < nodeIds.length ? nextLossCheckMs(this.#known(), nowMs) : 0;
+    return nodeIds.map((nodeId, i) => {
+      const entry = this.#entries.get(nodeId)!;
+      if (i < allowed) {
+        entry.downSinceMs = nowMs;
+        return { nodeId, state: NodeState.DOWN, message: "heartbeat failure" };
+      }
+      this.#deadlines.set(nodeId, Math.max(recheckMs, nowMs + SLOT_MS));
+      const message =
+        "heartbeat failure; it does not count as down: too many nodes fell silent at once, it may be the managers that are cut off";
+      return { nodeId, state: NodeState.UNKNOWN, message };
+    });
+  }
+
+  *#known() {
+    for (const [id, { downSinceMs }] of this.#entries) {
+      yield { id, isDown: downSinceMs !== undefined, downSinceMs: downSinceMs ?? 0 };
+    }
+  }
+
+  #await(nodeId: string, entry: Entry, downAtMs: number, nowMs: number): void {
+    entry.holder = undefined;
+    entry.away = DISCONNECTED;
+    entry.downAtMs = downAtMs;
+    this.#deadlines.set(nodeId, Math.min(downAtMs, nowMs + this.#settings().periodMs * DISCONNECTED_PERIODS));
+  }
+
+  #hold(nodeId: string, entry: Entry, holder: SessionHolder): void {
+    entry.holder = holder;
+    this.#deadlines.delete(nodeId);
+    let held = this.#held.get(holder);
+    if (!held) {
+      held = new Set();
+      this.#held.set(holder, held);
+    }
+    held.add(nodeId);
+  }
+
+  #entry(nodeId: string): Entry {
+    let entry = this.#entries.get(nodeId);
+    if (!entry) {
+      entry = { holder: undefined, downSinceMs: undefined, downAtMs: 0, away: DISCONNECTED };
+      this.#entries.set(nodeId, entry);
+    }
+    return entry;
+  }
+
+  /** @deprecated Use {@link sweep}. */
+  look(nowMs: number, wasSuspended: boolean): readonly NodeStatusChange[] {
+    return this.sweep(nowMs, wasSuspended);
+  }
+}

@@ -1,0 +1,75 @@
+/** Runs docker as a user does, and checks its output and exit code. */
+import { execFile } from "node:child_process";
+import type { ExecutionContext } from "ava";
+
+interface Outcome {
+  readonly status: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** What a command has besides its words. */
+interface More {
+  /** Arguments at its end that have spaces in them. */
+  readonly rest?: readonly string[];
+  /** What it reads from its standard input. */
+  readonly input?: string;
+}
+
+const LIMIT_MS = 60_000;
+const POLL_INTERVAL_MS = 200;
+
+export class DockerCliUser {
+  constructor(
+    readonly t: ExecutionContext,
+    private readonly env: NodeJS.ProcessEnv,
+  ) {}
+
+  /** Runs a command that has to succeed, and returns what it prints. */
+  async docker(command: string, more?: More): Promise<string> {
+    const { status, stdout, stderr } = await this.#run(command, more);
+    this.t.is(status, 0, `docker ${command}: ${stderr}`);
+    return stdout.trimEnd();
+  }
+
+  /** Runs a command that has to fail with these words of the daemon, or with an output like this. */
+  async fails(command: string, words: string | RegExp, more?: More): Promise<void> {
+    const { status, stderr } = await this.#run(command, more);
+    this.t.is(status, 1, `docker ${command}`);
+    if (typeof words === "string") this.t.is(stderr.trimEnd(), `Error response from daemon: ${words}`);
+    else this.t.regex(stderr, words);
+  }
+
+  /** Runs a container that the daemon has to refuse with these words. */
+  async refuses(command: string, words: string): Promise<void> {
+    const { status, stderr } = await this.#run(command);
+    this.t.is(status, 125, `docker ${command}`);
+    this.t.true(stderr.startsWith(`docker: Error response from daemon: ${words}`), stderr);
+  }
+
+  async inspect<T>(kind: string, name: string): Promise<T> {
+    return (JSON.parse(await this.docker(`${kind} inspect ${name}`)) as T[])[0]!;
+  }
+
+  /** Repeats a command until it prints something like this. */
+  async until(command: string, wanted: RegExp): Promise<void> {
+    const endMs = Date.now() + LIMIT_MS;
+    for (;;) {
+      const { stdout, stderr } = await this.#run(command);
+      if (wanted.test(stdout)) return;
+      if (Date.now() > endMs) throw new Error(`docker ${command} does not print ${wanted}: ${stdout}${stderr}`);
+      await new Promise((wake) => setTimeout(wake, POLL_INTERVAL_MS));
+    }
+  }
+
+  #run(command: string, { rest = [], input = "" }: More = {}): Promise<Outcome> {
+    return new Promise((resolve) => {
+      const args = [...command.split(" "), ...rest];
+      const child = execFile("docker", args, { env: this.env, timeout: LIMIT_MS }, (error, stdout, stderr) => {
+        resolve({ status: error ? Number(error.code ?? -1) : 0, stdout, stderr });
+      });
+      // A command that reads nothing may end before.
+      child.stdin?.on("error", () => undefined).end(input);
+    });
+  }
+}
