@@ -71,7 +71,12 @@ export class OutputFile {
 
   /** Records a size and modification time from the caller's own fstat(2), which also works for a file that was unlinked. */
   seen(stats: BigIntStats): Promise<void> {
-    return this.#serialize(() => this.#recordSize(stats));
+    return this.#serialize(async () => {
+      // A later poll may have overtaken the caller's. Mistaking that for a truncation would send all lines again.
+      const current =
+        stats.size < this.#sizeBytes ? statSync(this.path, { bigint: true, throwIfNoEntry: false }) : stats;
+      if (current) await this.#recordSize(current);
+    });
   }
 
   /** Calls the listener whenever the file has grown. @returns a function that removes the listener */
