@@ -8,5 +8,5 @@ export function rounds(few: number, many: number): number {
   return IS_SOAK ? many : few;
 }
 
-/** The number of damaged messages that each parser is given. The smaller one still has thousands that parse and thousands that do not. */
-export const MUTANTS: number = rounds(20_000, 100_000);
+/** The number of damaged messages that each parser is given. The smaller one still has a thousand that parse and a thousand that do not. */
+export const MUTANTS: number = rounds(25_000, 100_000);

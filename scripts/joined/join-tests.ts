@@ -34,6 +34,8 @@ const LONG = /^(bed|cluster|demo|packaging|systems)\//;
 const LARGE = /\/scripts\/fabric\/(cluster|engine|host-fabric)\.js$/;
 /** Matches code that changes or measures its own process, which therefore needs one of its own. */
 const OF_PROCESS = /\bglobalThis\b|\bDate\.now =|\bprocess\.(env\.\w+ = |memoryUsage|cpuUsage|on\()/;
+/** This module has a top-level await, so its importers would declare their tests after AVA has started those of the other files. */
+const ASYNC_MODULE = join(BUILD, "src/cli/program.js");
 const FILES_IN_TURN = 8;
 
 type Kind = "computes" | "takes turns" | "tests the kernel" | "alone";
@@ -49,7 +51,7 @@ function kindOf(file: string): Kind {
       kind = "tests the kernel";
       continue;
     }
-    if (LARGE.test(module)) return "alone";
+    if (LARGE.test(module) || module === ASYNC_MODULE) return "alone";
     if (module.startsWith(TESTS) && OF_PROCESS.test(readFileSync(module, "utf8"))) return "alone";
     for (const specifier of specifiersOf(module)) {
       if (specifier.startsWith(".")) {
