@@ -4,6 +4,7 @@ import { expectedNode } from "../../overlay/expected-state.js";
 import { HOST, type KernelObject, keyOf, type NamespaceKey } from "../../overlay/kernel-objects.js";
 import { gatewayPortName, networkNamespace, portName, sandboxNamespace } from "../../overlay/names.js";
 import { plan } from "../../overlay/plan.js";
+import type { PlanPart } from "../../overlay/plan-removal.js";
 import { describeStep, type Step } from "../../overlay/steps.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
 import { ModelKernel } from "./model-kernel.js";
@@ -170,6 +171,7 @@ test("the remote entries of an endpoint that moves to this node are removed befo
     "remove FDB entry 02:42:0a:00:01:04 dev vxlan0 to 192.168.56.12 @net",
   ]);
   t.true(steps.includes("set FDB entry 02:42:0a:00:01:04 dev PORT master @net"));
+  t.deepEqual(descriptions(new World(elsewhere).plan(both, "extend")), steps, "they must not wait for the trim");
 });
 
 test("an endpoint that moves to another node is replaced in place", (t) => {
@@ -326,11 +328,11 @@ class World {
     if (wanted) for (const step of this.plan(wanted)) this.kernel.take(step);
   }
 
-  plan(wanted: NodeWanted): readonly Step[] {
-    return plan(this.#look(wanted), wanted);
+  plan(wanted: NodeWanted, part: PlanPart = "all"): readonly Step[] {
+    return plan(this.#observe(wanted), wanted, part);
   }
 
-  #look(wanted: NodeWanted): ActualNode {
+  #observe(wanted: NodeWanted): ActualNode {
     const { namespaces } = expectedNode(wanted, SAMPLE_NODE);
     return this.kernel.observe(
       namespaces.keys(),
