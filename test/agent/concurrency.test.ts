@@ -1,7 +1,7 @@
 import test from "ava";
 import { WriteCoalescer } from "../../src/agent/concurrency.js";
 
-/** A file whose writes end when the test says so. */
+/** A fake file whose writes complete only when the test lets them. */
 class SlowFile {
   content = 0;
   written: number[] = [];

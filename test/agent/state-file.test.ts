@@ -6,7 +6,7 @@ import { GatewayAddresses } from "../../src/agent/network/gateway-addresses.js";
 import { NetworkStateFile } from "../../src/agent/network/network-state-file.js";
 import { replaceStateFile } from "../../src/agent/state-file.js";
 
-/** Files as a power failure leaves them on file systems that keep a new name without its contents. */
+/** The contents that a power failure can leave on file systems that persist a rename before the file's data. */
 const DAMAGED = { empty: "", zeros: "\0".repeat(512) };
 
 for (const [name, contents] of Object.entries(DAMAGED)) {

@@ -11,7 +11,7 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { DnsHost, digShort } from "./dns/host.js";
 import { query } from "./dns/sandbox.js";
 
-/** Numbers of include/uapi/linux/in.h and in6.h. */
+/** Constants from include/uapi/linux/in.h and in6.h. */
 const IPPROTO_UDP = 17;
 const IPPROTO_IPV6 = 41;
 const IPV6_CHECKSUM = 7;

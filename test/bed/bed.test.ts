@@ -18,7 +18,7 @@ const begun = performance.now();
 let told = 0;
 const run = await runKernelSuites({
   project,
-  // The others have run on this machine's kernel; `npm run kernels` repeats them there.
+  // Run only the tests to which the bed's kernel adds something. `npm run kernels` also repeats the others in the bed.
   ...(ALL ? {} : { added: missingHere(), joined: process.env.TSWARM_TEST_RUN !== undefined }),
   records: process.env.TSWARM_KERNEL_RECORDS ?? "",
   silenceMs: SILENCE_MS,

@@ -69,7 +69,7 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
   t.deepEqual(readdirSync(folder), []);
   t.deepEqual(processesNaming(folder), []);
 
-  /** Namespaces are the machine's, whoever makes them; the host's daemons see each other's mounts, and the machine does not. */
+  /** Checks that namespaces are visible machine-wide whoever creates them, and that the host's daemons share mounts that the machine does not see. */
   function seesWhatOthersMount(engine: Engine, namespace: string): void {
     const [outside, inside, mounted] = [`${namespace}-out`, `${namespace}-in`, join(folder, "a/mounted")];
     const onHost = (...command: string[]) => run(...(engine.hostCommand(command) as [string, ...string[]]));
@@ -93,7 +93,7 @@ function run(program: string, ...args: readonly string[]): string {
   return execFileSync(program, args, { encoding: "utf8" }).trim();
 }
 
-/** As the leak check sees them. Command lines of an engine's processes name its folder. */
+/** Lists an engine's processes as the leak check sees them. Their command lines contain the engine's folder. */
 function processesNaming(folder: string): readonly string[] {
   return processesOf("").filter((line) => line.includes(`${folder}/a/`));
 }

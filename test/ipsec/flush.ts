@@ -1,4 +1,4 @@
-/** What `ip xfrm state flush`, `ip xfrm policy flush` and `nft flush ruleset` ask of the kernel, without a program for each. */
+/** Sends the netlink requests of `ip xfrm state flush`, `ip xfrm policy flush` and `nft flush ruleset` without spawning those programs. */
 import { NETLINK_NETFILTER, NETLINK_XFRM, NLM_F_REQUEST } from "../../native-bindings/netlink/constants.js";
 import { MessageWriter } from "../../native-bindings/netlink/message-writer.js";
 import { NetlinkSocket } from "../../native-bindings/netlink/socket.js";

@@ -1,4 +1,4 @@
-/** What keeps clear text apart from encrypted networks. No key is known here, so nothing is to pass. */
+/** Tests the isolation of encrypted networks from cleartext traffic. No keys are installed, so nothing may pass. */
 import test from "ava";
 import { type ActualIsolation, planIsolation } from "../../ipsec/isolation-plan.js";
 import { inNamespace } from "../../netns/namespace.js";

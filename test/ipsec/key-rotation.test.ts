@@ -1,5 +1,5 @@
 /**
- * Nothing is lost while keys are rotated or an association is replaced, with traffic all the time. A rule of iptables on the host marks the
+ * Tests that continuous traffic loses nothing while keys are rotated or an association is replaced. An iptables rule on the host marks the
  * datagrams, as with Docker, so that kernels without nf_tables can run these tests.
  */
 import { execFileSync } from "node:child_process";
@@ -22,7 +22,7 @@ const SERIES = [
   { turns: 20, long: true },
 ] as const;
 const TAG = 5;
-/** Of each host: three keys to receive with, and one to send with. */
+/** The number of security associations on a settled host: three inbound and one outbound. */
 const SETTLED = 4;
 
 class Pair {
@@ -47,7 +47,7 @@ class Pair {
     });
   }
 
-  /** Applies again and again until no association is left that nothing needs. */
+  /** Reapplies the wanted state until all unneeded associations are gone. */
   async settle(tag: number): Promise<void> {
     while (this.wire.hosts.some((host) => associationsOf(host).length > SETTLED)) {
       await sleep(100);

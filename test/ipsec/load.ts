@@ -1,4 +1,4 @@
-/** Traffic without a pause from one host's network to another's, in a thread of its own, so that nothing else holds it up. */
+/** Generates continuous traffic from one host's network to another's, in a worker thread so that nothing else blocks it. */
 import { once } from "node:events";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { ipToBytes } from "../../native-bindings/address-text.js";
@@ -6,7 +6,7 @@ import { close, encodeSocketAddress, MSG_DONTWAIT, pollInput, recv, sendto } fro
 import { openNamespace } from "../../netns/namespace.js";
 import { openUdp } from "./wire.js";
 
-/** Where a load begins or ends: a namespace, and an address in it. */
+/** The source or destination of the traffic: a namespace and an address in it. */
 export interface LoadEnd {
   readonly network: { readonly name: string };
   readonly innerAddress: string;
@@ -26,7 +26,7 @@ export interface LoadResult {
 
 const SOURCE_PORT = 100;
 const PORT = 101;
-/** Datagrams on their way at the same time: they fit into the receiver's buffer. */
+/** The number of datagrams in flight, small enough to fit into the receiver's buffer. */
 const WINDOW = 32;
 const LATE_MS = 3000;
 
@@ -34,7 +34,7 @@ export class Load {
   readonly #stop = new Int32Array(new SharedArrayBuffer(4));
   readonly #worker: Worker;
 
-  /** @param pauseMs between two windows, so that others get the core too */
+  /** @param pauseMs the pause between two windows, which leaves CPU time for other work */
   constructor(from: LoadEnd, to: LoadEnd, pauseMs = 0) {
     const end = ({ network, innerAddress }: LoadEnd) => ({ namespace: network.name, address: innerAddress });
     const data: LoadData = { from: end(from), to: end(to), stop: this.#stop, pauseMs };

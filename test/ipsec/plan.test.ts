@@ -1,4 +1,4 @@
-/** Plans against a model of the kernel: what identifies an association, which one it sends with, and what it refuses. */
+/** Tests IPsec plans against a model of how the kernel identifies associations, selects one for sending, and rejects requests. */
 import test from "ava";
 import fc from "fast-check";
 import { REQUEST_ID } from "../../ipsec/identity.js";
@@ -35,18 +35,18 @@ function payloadOf({ write }: XfrmOperation): Buffer {
   return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
 }
 
-/** It returns what it was told as the real one does: by way of its bytes. */
+/** A model of the kernel's IPsec state. Objects are encoded and decoded again, so they read back as from a real kernel. */
 class ModelKernel implements ObservedIpsec {
   associations: readonly ObservedAssociation[] = [];
   policies: readonly Policy[] = [];
-  /** Whether the datagrams that it sends have the mark. */
+  /** Whether outgoing datagrams carry the firewall mark. */
   marks = false;
 
   apply(steps: readonly IpsecStep[]): void {
     for (const step of steps) this.#take(step);
   }
 
-  /** The association with which the kernel sends to a peer: of those that the policy finds, the newest. */
+  /** Returns the association that the kernel uses to send to a peer: the newest one that matches the policy. */
   sendsWith(destination: string): ObservedAssociation | undefined {
     const policy = this.policies
       .filter(({ selector, mark }) => selector.destination === destination && (this.marks || mark === undefined))

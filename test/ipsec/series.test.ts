@@ -1,5 +1,5 @@
 /**
- * A random series of what happens to hosts: administrators flush tables, keys turn, agents crash and begin again, peers come and go, and
+ * Tests a random series of events on hosts: administrators flush tables, keys rotate, agents crash and restart, peers come and go, and
  * traffic flows all the time. The wire never sees a datagram of the encrypted network in the clear, and none that a stranger sends in the clear
  * arrives.
  *
@@ -14,7 +14,7 @@ import { Wire, type WiredHost, wantedOf } from "./wire.js";
 const HOSTS = 3;
 const [SEED, STEPS] = (process.env.IPSEC_SERIES ?? "1:300").split(":").map(Number) as [number, number];
 
-/** A host as the series knows it. */
+/** The state that the series keeps for one host. */
 interface Member {
   readonly host: WiredHost;
   tag: number;
@@ -49,7 +49,7 @@ const HAPPENINGS: Readonly<Record<string, Happening>> = {
   "flush rules": ({ host }) => flushRules(host.host),
   "flush the network's rules": ({ host }) => flushRules(host.network),
   "turn the keys": (member, all) => {
-    // A key is used when all have it.
+    // A key is used only once all hosts have it.
     if (all.every(({ tag }) => tag >= member.tag)) member.tag++;
     look(member, all);
   },
@@ -95,7 +95,7 @@ kernelTest(
     steps.forEach(([name, index], number) => {
       HAPPENINGS[name]!(all[index]!, all);
       arrived += exchange();
-      // Now and then the agents come to look before the next thing happens.
+      // After every second event, the agents reconcile before the next one.
       if (number % 2 === 0) for (const member of all) look(member, all);
       arrived += exchange();
       const { clear } = wire.count(hosts);

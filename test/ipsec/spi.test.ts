@@ -1,4 +1,4 @@
-/** Docker's own numbers, of its formula and of a kernel that it had programmed. */
+/** Compares SPIs with Docker's, taken from its formula and from a kernel that it had programmed. */
 import { readFileSync } from "node:fs";
 import test from "ava";
 import { expectedPeers } from "../../ipsec/expected.js";

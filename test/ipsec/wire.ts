@@ -1,6 +1,6 @@
 /**
- * Hosts with one encrypted network, connected by a wire on which every frame is counted: what passes in the clear is seen, however short
- * the moment. Each host is a namespace, with the network's links as on a node.
+ * Hosts with one encrypted network, connected by a wire that counts every frame, so that even a brief cleartext leak is
+ * detected. Each host is a namespace, with the network's links as on a node.
  */
 import { execFileSync } from "node:child_process";
 import {
@@ -42,14 +42,14 @@ export const VNI = 4097;
 export const VXLAN_PORT = 4789;
 const ECHO_PORT = 99;
 const NETWORK_ID = "encrypted";
-/** Of an Ethernet link, less VXLAN and ESP; and less what the kernel reckons with for the mode BEET. */
+/** The Ethernet MTU minus the VXLAN and ESP overhead. ENCRYPTED_MTU also subtracts what the kernel reserves for BEET mode. */
 const MTU = 1424;
 const ENCRYPTED_MTU = MTU - BEET_OVERHEAD_BYTES;
 const LATE_MS = 2000;
 
 export interface WireCount {
   readonly encrypted: number;
-  /** Datagrams of the encrypted network that anybody could read. */
+  /** The number of the encrypted network's datagrams that were sent in cleartext. */
   readonly clear: number;
 }
 
@@ -58,7 +58,7 @@ export class Wire {
   readonly #namespace = createNamespace(testNamespace("wire"));
   readonly #counters: NftSocket | undefined;
 
-  /** @param isCounted needs nf_tables */
+  /** @param isCounted whether to count frames, which needs nf_tables */
   constructor(hostCount: number, isCounted = true) {
     const wire = this.#namespace.name;
     ip(wire, "link add lan type bridge", "link set lan up");
@@ -94,7 +94,7 @@ export class Wire {
     return receiveAll(hosts);
   }
 
-  /** The same for when all have to arrive, which may take a moment: some kernels decrypt in threads of their own. */
+  /** Like `exchange`, but waits for all datagrams to arrive, because some kernels decrypt asynchronously. */
   exchangeAll(hosts: readonly WiredHost[] = this.hosts): number {
     receiveAll(hosts);
     const all = hosts.length * (hosts.length - 1);
@@ -181,7 +181,7 @@ export class WiredHost {
     if (failures.length > 0) throw new Error(failures.map(({ text }) => text).join("\n"));
   }
 
-  /** As the data plane does it, but at once. @returns what the kernel refused */
+  /** Applies the wanted state in the data plane's order, but in one call. @returns the operations that the kernel refused */
   apply(wanted: IpsecWanted): readonly string[] {
     const refused = inNamespace(this.host, () => this.tunnels.extend(wanted));
     this.#isEncrypted = true;
@@ -195,7 +195,7 @@ export class WiredHost {
     return inNamespace(this.network, () => droppedReceived(VXLAN_SENDER));
   }
 
-  /** The agent dies and another one begins. */
+  /** Simulates an agent restart by discarding the in-memory tunnel state. */
   restart(): void {
     this.tunnels = new IpsecTunnels(this.nodeId);
   }
@@ -229,7 +229,7 @@ export class WiredHost {
   }
 }
 
-/** As in the namespaces of a node's networks, what passes from port to port of a bridge is spared the packet filter. */
+/** Makes bridged frames bypass the packet filter, as they do in the namespaces of a node's networks. */
 function filterNoFrames(namespace: Namespace): void {
   const settings = ["iptables", "ip6tables", "arptables"].map((kind) => `net/bridge/bridge-nf-call-${kind}`);
   for (const path of settings) if (readSysctl(namespace, path) !== undefined) writeSysctl(namespace, path, 0);
@@ -255,7 +255,7 @@ export function keyOf(tag: number): IpsecKey {
   return { tag, key: Buffer.alloc(16, tag) };
 }
 
-/** What a host wants that sends with the key `tag`, and receives with those before and after it too. */
+/** Builds the wanted state of a host that sends with the key `tag` and also accepts the previous and the next key. */
 export function wantedOf(host: WiredHost, hosts: readonly WiredHost[], tag: number): IpsecWanted {
   const receiveKeys = [tag - 1, tag, tag + 1].map(keyOf);
   return {

@@ -8,13 +8,13 @@ const threadNamespace = () => readlinkSync("/proc/thread-self/ns/net");
 
 interface Tried {
   readonly choice: LoadBalancerChoice;
-  /** The thread's namespace before and after. */
+  /** The thread's network namespace before and after the choice. */
   readonly namespaces: readonly [string, string];
 }
 
 let tried: Tried | undefined;
 
-/** What is chosen without a wish, tried once for all tests: that takes seconds in User-Mode Linux. */
+/** Returns the choice made without a preference. It is cached for all tests, because it takes seconds in User-Mode Linux. */
 function chosenFreely(): Tried {
   if (!tried) {
     const before = threadNamespace();

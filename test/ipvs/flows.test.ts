@@ -112,7 +112,7 @@ for (const { title, before, after, stale, looks } of tables) {
     const rules = flowRulesOfChanges(serviceChanges(before, after));
     t.is(isEmpty(rules), looks === false);
     const found = Object.entries(flows).filter(([, flow]) => isStale(flow, rules));
-    // What cannot have been there before need not be listed.
+    // The queries need not cover flows that could not have existed in the previous state.
     const possible = found.filter(([, flow]) => !isStale(flow, flowRulesOfResync(before, [], [])));
     const queries = flowQueries(rules);
     t.deepEqual(

@@ -1,9 +1,9 @@
-/** Short ways to write wanted services in tables of tests. */
+/** Builders of wanted services for table-driven tests. */
 import type { VirtualService } from "../../ipvs/load-balancer.js";
 
 export const SOURCE = "10.77.0.10";
 
-/** `web(300, { a: 1 })`: id `web300`, virtual address `10.99.0.<mark - 300>`. */
+/** Builds an IPv4 service with the id `web<mark>` and the virtual address `10.99.0.<mark - 300>`. */
 export function web(
   mark: number,
   weights: Readonly<Record<string, number>>,
@@ -25,7 +25,7 @@ export const TCP80 = [{ protocol: "tcp", port: 80 }] as const;
 export const SOURCE6 = "fd00:77::10";
 export const [A6, B6] = ["fd00:77::11", "fd00:77::12"] as const;
 
-/** The same by IPv6: id `web300/6`, virtual address `fd00:99::<mark - 299>`. */
+/** Builds an IPv6 service with the id `web<mark>/6` and the virtual address `fd00:99::<mark - 299>`. */
 export function web6(
   mark: number,
   weights: Readonly<Record<string, number>>,

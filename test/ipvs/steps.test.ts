@@ -1,4 +1,4 @@
-/** The order of what an apply does, for both drivers. */
+/** Tests the order of the steps of an apply, for both drivers. */
 import test from "ava";
 import { flowRulesOfChanges } from "../../ipvs/flows.js";
 import { ruleChanges } from "../../ipvs/fwmark/family-rules.js";

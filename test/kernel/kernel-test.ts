@@ -13,10 +13,10 @@
  * run fails when no kernel ran a test ({@link ./records.ts}, `final-check.ts`). Outside of `npm test`, where nobody keeps records, such a
  * test shows as skipped.
  *
- * The names of what can be needed are in {@link ./probes.ts}; `packet-filter` and `load-balancer` mean "any of them". A test that measures
- * itself against a time, or does thousands of system calls, needs `native-speed`: the bed is some 25 times slower.
+ * The names for `needs` are in {@link ./probes.ts}; `packet-filter` and `load-balancer` accept any implementation. A test that asserts on
+ * timing, or makes thousands of system calls, needs `native-speed`: the bed is some 25 times slower.
  *
- * Make names of namespaces and links with {@link ./sandbox-name.ts}: files run side by side.
+ * Name namespaces and links with {@link ./sandbox-name.ts}, because test files run concurrently.
  */
 import test, { type ExecutionContext } from "ava";
 import { titledInTurn } from "../../scripts/joined/titled.js";
@@ -24,15 +24,15 @@ import { missingProbe, type ProbeName } from "./probes.js";
 import { recordOutcome, recordsAreKept } from "./records.js";
 
 export interface KernelTestOptions {
-  /** None: the test asks the kernel itself, and each gives its own answer. */
+  /** The kernel features that the test needs. With an empty list, it runs on every kernel. */
   readonly needs: readonly ProbeName[];
-  /** Takes another way on another kernel: runs on each. */
+  /** Runs the test on every kernel that meets its needs, because its code path depends on the kernel. */
   readonly everyKernel?: boolean;
-  /** Takes minutes in the bed: `npm run kernels` runs it there. */
+  /** Marks a test that takes minutes in the bed, and is left to `npm run kernels` there. */
   readonly long?: boolean;
 }
 
-/** Probes that the kernel before this one lacks: the other tests have run there. All run when absent. */
+/** The features that the previous kernel lacked. Tests that need none of them have already run there. If unset, all tests run. */
 const ADDED = process.env.TSWARM_KERNEL_ADDS?.split(",");
 
 type Run = (t: ExecutionContext) => unknown;
@@ -50,7 +50,7 @@ interface DeclaringFile {
   readonly url: string;
   readonly declare: Declare;
   readonly declareSerial: Declare;
-  /** What this kernel leaves to another. */
+  /** The tests that this kernel leaves to another. */
   readonly left: Left[];
 }
 
@@ -61,7 +61,7 @@ let declaring: DeclaringFile = {
   left: [],
 };
 
-/** Where files share a process, each says that its tests come now, and with what their titles begin. AVA runs all serial tests first, one by one. */
+/** Sets the file and title prefix of the tests declared next, for files that share a process. AVA runs all serial tests first, one by one. */
 export function declareTestsOf(url: string, place: string): void {
   declaring = {
     url,
@@ -90,7 +90,7 @@ function declare(declareTest: Declare, title: string, options: KernelTestOptions
   left.push({ title, long: options.long ?? false, ...missing });
 }
 
-/** Of what this kernel could run. */
+/** Returns why a test that this kernel could run is skipped anyway, or undefined if it should run. */
 function leftToOthers({ needs, everyKernel, long }: KernelTestOptions): Omit<Left, "title" | "long"> | undefined {
   if (!ADDED) return undefined;
   if (long && !process.env.TSWARM_KERNEL_LONG) return { probe: needs[0]!, reason: "takes minutes: npm run kernels" };
@@ -98,11 +98,11 @@ function leftToOthers({ needs, everyKernel, long }: KernelTestOptions): Omit<Lef
   return { probe: needs[0]!, reason: "the other kernel has it too, and is faster" };
 }
 
-/** One test for all that are left: AVA wants at least one in each file, and a record that cannot be written must fail. */
+/** Declares one test that records all skipped tests. AVA needs at least one test per file, and a failure to write a record must fail the run. */
 function declareRecord({ url, left, declare: declareTest }: DeclaringFile): void {
   declareTest("what this kernel cannot run is left to another", async (t) => {
     for (const { title, long, probe, reason } of left) {
-      // Its kernel may come only with the long series.
+      // A long test is not recorded as skipped, because a kernel that can run it may do so only in the long series.
       if (!long) recordOutcome(url, { title, outcome: "left", probe, reason });
       t.log(`${title}: needs ${probe}: ${reason}`);
     }
@@ -113,7 +113,7 @@ function declareRecord({ url, left, declare: declareTest }: DeclaringFile): void
 export const kernelTest = Object.assign(
   (title: string, options: KernelTestOptions, run: Run): void => declare(declaring.declare, title, options, run),
   {
-    /** One after the other within the file. */
+    /** Declares a kernel test that runs serially within its file. */
     serial: (title: string, options: KernelTestOptions, run: Run): void =>
       declare(declaring.declareSerial, title, options, run),
   },

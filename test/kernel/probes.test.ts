@@ -3,7 +3,7 @@ import { FEATURES } from "../../native-bindings/features/index.js";
 import { kernelTest } from "./kernel-test.js";
 import { type ProbeName, probe } from "./probes.js";
 
-/** Name of the product's feature → probe by the system's tools. */
+/** Maps each of the product's features to the equivalent probe that uses the system's tools. */
 const SAME: Readonly<Record<string, ProbeName>> = {
   vxlan: "vxlan",
   bridge: "bridge",

@@ -1,6 +1,6 @@
 /**
- * What a kernel can do, found by doing it with the system's own tools in a namespace that goes with the command: so these probes know
- * nothing of the code under test.
+ * Detects kernel features by trying them with the system's own tools in a temporary namespace, so that these probes are
+ * independent of the code under test.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -68,7 +68,7 @@ export const PROBE_NAMES = Object.keys(PROBES) as readonly ProbeName[];
 
 const known = new Map<ProbeName, string | undefined>();
 
-/** @returns why this kernel cannot, or undefined when it can; found once per process */
+/** Returns why this kernel lacks a feature, or undefined if it has it. The result is cached per process. */
 export function probe(name: ProbeName): string | undefined {
   if (!known.has(name)) known.set(name, PROBES[name]());
   return known.get(name);
@@ -85,7 +85,7 @@ export function missingProbe(
   return undefined;
 }
 
-/** What another kernel can add to the tests that run here. */
+/** Lists the features that this kernel lacks. */
 export function missingHere(): ProbeName[] {
   return PROBE_NAMES.filter((name) => probe(name) !== undefined);
 }
@@ -106,7 +106,7 @@ function oneOf(...names: ProbeName[]): string | undefined {
   return reasons.join("; ");
 }
 
-/** Only the system's: a package of npm puts a program named `nft` in front when tests run by npx. */
+/** A PATH of system folders only, because under npx an npm package's program named `nft` would come first. */
 const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 function inNamespace(command: string, input = ""): string | undefined {

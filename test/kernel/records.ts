@@ -1,5 +1,5 @@
 /**
- * What each kernel ran and what it left to another: a line of JSON each, in a folder that all processes of a run share, the bed's too.
+ * Records which tests each kernel ran or skipped, as JSON lines in a folder shared by all processes of a run, including those in the bed.
  */
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
@@ -45,7 +45,7 @@ export function readRecords(folder: string): KernelRecord[] {
     .map((line) => JSON.parse(line) as KernelRecord);
 }
 
-/** Tests that some kernel left to another, and no kernel ran: file and title, and each kernel's reason. */
+/** Lists the tests that were skipped on some kernel and ran on none, with file, title and each kernel's reason. */
 export function neverRun(records: readonly KernelRecord[]): string[] {
   const reasons = new Map<string, string[]>();
   const ran = new Set<string>();

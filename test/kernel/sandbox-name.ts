@@ -2,12 +2,12 @@
 
 let count = 0;
 
-/** `tsw-t<pid>x<n>-<purpose>`, for a namespace. */
+/** Returns a unique namespace name: `tsw-t<pid>x<n>-<purpose>`. */
 export function testNamespace(purpose: string): string {
   return `tsw-t${process.pid}x${++count}-${purpose}`;
 }
 
-/** At most 15 characters, for a link: `t<pid>x<n>`. */
+/** Returns a unique link name of at most 15 characters: `t<pid>x<n>`. */
 export function testLink(): string {
   return `t${process.pid}x${++count}`;
 }

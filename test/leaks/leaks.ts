@@ -1,13 +1,13 @@
 /**
- * Around `npm test`: `leaks.js remember FILE` notes what is on the machine, `leaks.js compare FILE` fails with the names of what is there
- * beyond that, processes of the run included.
+ * The leak check around `npm test`: `leaks.js remember FILE` records the objects on the machine, and `leaks.js compare FILE` fails with a list
+ * of any new ones, including processes of the run.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { argv, env } from "node:process";
 import { setTimeout as wait } from "node:timers/promises";
 import { processesOf, tracesOnMachine } from "./traces.js";
 
-/** For processes that were told to end, and for what goes with their end. */
+/** The time that signalled processes get to exit and release their resources. */
 const GRACE_MS = 5000;
 const POLL_INTERVAL_MS = 100;
 

@@ -34,7 +34,7 @@ kernelTest("processes that stay behind are seen: by their mark, or by their name
   t.teardown(() => {
     for (const one of started) one.kill("SIGKILL");
   });
-  // They run when they answer.
+  // A reply proves that the process is running.
   for (const one of started) {
     one.stdin!.write("here");
     await once(one.stdout!, "data");

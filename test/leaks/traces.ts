@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 
-/** An engine's folders, groups and mounts, where it is not told otherwise. */
+/** Matches the default names of an engine's folders, cgroups and mounts. */
 const ENGINE = /^(docker|containerd)$/;
 
 /** Sorted lines such as "network namespace tsw-x". */
@@ -19,8 +19,8 @@ export function tracesOnMachine(): string[] {
 }
 
 /**
- * Processes that bear the mark of a run, or live in a network namespace other than ours, which no process of a fresh machine does.
- * The process itself and those that it descends from are not among them.
+ * Lists processes whose TSWARM_TEST_RUN is `mark`, or that are in another network namespace, as no process on a fresh machine is.
+ * This process and its ancestors are excluded.
  */
 export function processesOf(mark: string): string[] {
   const own = ancestors(process.pid);
@@ -83,7 +83,7 @@ function names(folder: string, pattern: RegExp): string[] {
   }
 }
 
-/** What /proc says of a process that ended meanwhile. */
+/** Whether an error from reading /proc means that the process has exited. */
 function hasEnded(error: unknown): boolean {
   return ["ENOENT", "ESRCH", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "");
 }

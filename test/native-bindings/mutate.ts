@@ -1,10 +1,10 @@
 /**
- * Parsers meet damaged bytes: each mutant of a sample ends in a value or in an error of the expected kind, never in another.
+ * A mutation fuzzer for parsers: each corrupted sample must either parse or throw an error of the expected kind.
  */
 import { MUTANTS } from "../soak.js";
 
 export interface MutationOptions {
-  /** Sound messages; mutants are made of them. */
+  /** The valid messages from which mutants are derived. */
   readonly samples: readonly Buffer[];
   readonly parse: (bytes: Buffer) => unknown;
   /** The kind of error that a parser may throw. */
@@ -41,7 +41,7 @@ export function parseMutants(options: MutationOptions): MutationCount {
   return { parsed: mutants - refused, refused };
 }
 
-/** One to four changes to a copy of one sample. @param random gives an integer from 0 to below `limit` */
+/** Returns a copy of one sample with one to four mutations. @param random returns an integer in [0, limit) */
 export function mutate(samples: readonly Buffer[], random: (limit: number) => number): Buffer {
   let bytes = Buffer.from(samples[random(samples.length)]!);
   for (let changes = 1 + random(4); changes > 0; changes--) {
@@ -60,7 +60,7 @@ export function mutate(samples: readonly Buffer[], random: (limit: number) => nu
         bytes = bytes.subarray(0, at);
         break;
       case 4:
-        // A length field, where lengths stand: at multiples of 4.
+        // Corrupt a possible length field. Those are at offsets that are multiples of 4.
         if (bytes.length >= 4)
           bytes.writeUInt16LE(random(bytes.length + 8), at - (at % 4) > bytes.length - 2 ? 0 : at - (at % 4));
         break;

@@ -1,4 +1,4 @@
-/** What systemd is told, over a real datagram socket. */
+/** Tests the notifications to systemd over a real datagram socket. */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -38,7 +38,7 @@ test("a child has its own session, the files, folder and environment that were g
   t.is(readFileSync(join(folder, "err"), "utf8"), "");
   const [ids, descriptors, ...environment] = readFileSync(join(folder, "out"), "utf8").trimEnd().split("\n");
   t.is(ids, `${pid} ${pid} ${pid} ${folder}`);
-  // What whoever started this process left open in it, nobody can close; 3 is the folder that is listed.
+  // Descriptors that this process inherited cannot be closed. Descriptor 3 is the directory being listed.
   const inherited = spawnSync("ls", ["/proc/self/fd"], { encoding: "utf8" }).stdout.trim().split("\n");
   const open = descriptors!.split(" ").map((path) => path.slice(path.lastIndexOf("/") + 1));
   t.deepEqual(open.sort(), [...inherited, "7"].sort());

@@ -207,7 +207,7 @@ for (const thread of ["main thread", "Worker"]) {
       const { Worker } = await import("node:worker_threads");
       new Worker(${JSON.stringify(`(async () => {${work}})()`)}, { eval: true });`;
     const script = thread === "Worker" ? inWorker : work;
-    // Without a core file.
+    // The shell disables core dumps for the child.
     const child = spawnSync(
       "sh",
       ["-c", 'ulimit -c 0; exec "$@"', "sh", process.execPath, "--input-type=module", "-e", script],
@@ -239,7 +239,7 @@ test("a process killed while it creates and removes namespaces leaves only ones 
     t.teardown(() => child.kill("SIGKILL"));
     await once(child.stdout, "data");
     await new Promise<void>((resolve) => {
-      // A different moment of its work each time: after so many turns of this loop.
+      // Each round waits for a different number of event loop turns, to hit a different point of the work.
       let turns = round * 37;
       const turn = () => (turns-- > 0 ? setImmediate(turn) : resolve());
       turn();

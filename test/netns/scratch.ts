@@ -2,7 +2,7 @@ import type { ExecutionContext } from "ava";
 import { createNamespace, type Namespace, removeNamespace } from "../../netns/index.js";
 import { testNamespace } from "../kernel/sandbox-name.js";
 
-/** A named namespace that goes with the test, also when it fails. */
+/** Creates a named namespace that is removed when the test ends, even if it fails. */
 export function scratchNamespace(t: ExecutionContext, purpose: string): Namespace {
   const name = testNamespace(purpose);
   t.teardown(() => removeNamespace(name));

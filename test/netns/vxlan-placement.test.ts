@@ -1,4 +1,4 @@
-/** Where a VXLAN device's UDP socket lives is what separates a network's packets from the host's marks. */
+/** Tests which namespace holds a VXLAN device's UDP socket, since that is what separates a network's packets from the host's marks. */
 import { readFileSync } from "node:fs";
 import type { ExecutionContext } from "ava";
 import { addAddress, addLink, type LinkSpec, RouteSocket, setLink } from "../../native-bindings/route/index.js";
@@ -15,7 +15,7 @@ const device = (namespaceFd?: number): LinkSpec => ({
   vxlan: { vni: 4097, port: PORT, learning: false },
 });
 
-/** Whether a UDP socket with the VXLAN port lives there. */
+/** Whether the namespace has a UDP socket on the VXLAN port. */
 function hasTunnelSocket(namespace: Namespace): boolean {
   const hexPort = PORT.toString(16).toUpperCase().padStart(4, "0");
   const sockets = inNamespace(namespace, () => readFileSync("/proc/thread-self/net/udp", "utf8"));

@@ -157,7 +157,7 @@ kernelTest(
       }
     };
     reconcileBy(1);
-    // What comes from an address of the link itself is taken for somebody else's.
+    // Drop packets whose source is the link's own address, so that only the configured tunnel source works.
     run("ip", "-n", two.namespace, "rule", "add", "from", one.address, "iif", "eth0", "blackhole");
     run("ip", "-n", one.namespace, "rule", "add", "from", two.address, "iif", "eth0", "blackhole");
     t.true(pings(first, cluster.address(0, 1)));
@@ -175,7 +175,7 @@ kernelTest("a reassigned gateway address is reachable at once", { needs: ["vxlan
   const gateway = { name: "eth0", addressPrefix: "172.31.0.60/24" };
   for (const id of ["first", "second", "third"]) {
     const sandbox = { id, interfaces: [], returnRoutes: [], sysctls: {}, gateway };
-    // Another that stays: a bridge without any port forgets its neighbours.
+    // The existing sandbox stays attached, because a bridge without ports loses its neighbour entries.
     t.deepEqual(host!.reconcile({ ...wanted!, sandboxes: [...wanted!.sandboxes, sandbox] }).drift, []);
     // The host now has a neighbour entry, which outlives the sandbox.
     t.true(pings(host!.namespace, "172.31.0.60"), id);

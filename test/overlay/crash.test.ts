@@ -46,7 +46,7 @@ kernelTest(
       t.deepEqual([failures.map(({ text }) => text), drift], [[], []], when);
       t.is(host!.reconcile(wanted!).done, 0, when);
       t.is(listNamespaces(namespacePrefix(host!.nodeId)).length, 3, when);
-      // The bridge and one gateway leg.
+      // The two new links are the bridge and one sandbox's gateway veth.
       t.is(hostLinks(host!.namespace).length, linksBefore.length + 2, when);
       t.true(pings(cluster.sandboxes[0]!, cluster.address(1, 1), 1450), when);
       if (HAS_IPV6) t.true(pings6(cluster.sandboxes[0]!, cluster.address6(1, 1), 1450), when);
@@ -71,7 +71,7 @@ async function workFor(lifeMs: number, args: readonly string[]): Promise<void> {
   if (signal !== "SIGKILL") throw new Error(`the child ended by itself with status ${status}`);
 }
 
-/** Nothing; everything; another VNI, MTU and remote; a sandbox more; a network less. */
+/** Returns the states to cycle through: empty; complete; with another VNI, MTU and remote; with one more sandbox; with one network fewer. */
 function variations(wanted: NodeWanted): readonly NodeWanted[] {
   const [network, second] = wanted.networks;
   const [sandbox] = wanted.sandboxes;

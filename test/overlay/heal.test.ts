@@ -4,7 +4,7 @@ import { eachIsHealed, type Tampering } from "./tampering.js";
 
 const REMOTE = "02:42:0a:4d:00:0b";
 
-/** Each is done by hand to a node in order; the drift must name it, and one reconciliation heal it. */
+/** Manual changes to a converged node. Each must be reported as drift and repaired by one reconciliation. */
 const acts: readonly Tampering[] = [
   ["VXLAN device deleted", ({ network }) => run("ip", "-n", network, "link", "del", "vxlan0"), /missing link vxlan0/],
   [

@@ -1,6 +1,6 @@
 /**
- * Namespaces that play hosts, joined by veths to one bridge. Made and looked at with ip(8) and bridge(8), which know nothing
- * of the code under test; all names hold the process's id.
+ * Namespaces that act as hosts, joined by veths to one bridge. They are created and inspected with ip(8) and bridge(8), independently
+ * of the code under test. All names contain the process id.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { namespacePrefix } from "../../netns/names.js";
@@ -22,7 +22,7 @@ export class TestHost {
   constructor(
     tag: string,
     number: number,
-    /** On the wire between the hosts. */
+    /** The host's address on the underlay network. */
     readonly address: string,
   ) {
     this.namespace = `tsw-bed${tag}-host${number}`;
@@ -39,7 +39,7 @@ export class TestHost {
     return this.run(() => reconcile({ nodeId: this.nodeId, wanted, ...more }));
   }
 
-  /** What is not as wanted, as "state kind key attributes". */
+  /** Lists the differences from the wanted state, each as "state kind key attributes". */
   drift(wanted: NodeWanted): readonly string[] {
     const rows = this.run(() => remainingDrift(observe(expectedNode(wanted, this.nodeId)), wanted));
     return rows.map(({ state, kind, key, attributes = [] }) => [state, kind, key, ...attributes].join(" "));
@@ -48,13 +48,13 @@ export class TestHost {
 
 export interface BedOptions {
   readonly hosts: number;
-  /** Of the wire between the hosts. */
+  /** The MTU of the underlay network between the hosts. */
   readonly mtu?: number;
 }
 
 export class HostBed {
   readonly hosts: readonly TestHost[];
-  /** On the wire too, and no member. */
+  /** The namespace of a client that is on the underlay network but is not a cluster member. */
   readonly client: string;
   readonly clientAddress = "192.168.200.100";
   readonly #wire: string;
@@ -79,7 +79,7 @@ export class HostBed {
     }
   }
 
-  /** Everything that hosts and bed have made; safe to call at any time. */
+  /** Removes everything that the hosts and the bed have created. It is safe to call at any time. */
   remove(): void {
     for (const host of this.hosts) {
       if (this.#made.includes(host.namespace)) host.run(() => removeAll(host.nodeId, GATEWAY_BRIDGE));
@@ -104,7 +104,7 @@ export class HostBed {
   }
 }
 
-/** @returns what the program wrote. @throws with what it wrote on stderr */
+/** Runs a program and returns its stdout. @throws with its stderr if it fails */
 export function run(file: string, ...args: readonly string[]): string {
   return execFileSync(file, args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"], timeout: 30_000 });
 }
@@ -119,12 +119,12 @@ export function succeedsIn(namespace: string, file: string, ...args: readonly st
   return status === 0;
 }
 
-/** One echo request of `bytes` IP bytes in all, answered within 2 s. The kernel forbids its fragmentation on the way. */
+/** Whether one echo request of `bytes` bytes, including the IP header, is answered within 2 s. The kernel sets the Don't Fragment bit. */
 export function pings(namespace: string, address: string, bytes = 84): boolean {
   return succeedsIn(namespace, "busybox", "ping", "-c", "1", "-W", "2", "-s", String(bytes - 28), address);
 }
 
-/** The same over IPv6. */
+/** Like {@link pings}, but over IPv6. */
 export function pings6(namespace: string, address: string, bytes = 104): boolean {
   return succeedsIn(namespace, "busybox", "ping6", "-c", "1", "-W", "2", "-s", String(bytes - 48), address);
 }

@@ -138,7 +138,7 @@ const NEIGHBOUR = {
   mac: "02:42:0a:4d:00:3c",
 };
 
-/** Takes IPv6 from one of the networks. */
+/** Returns the wanted state with IPv6 removed from one network. */
 function withIpv4Alone(wanted: NodeWanted, networkId: string): NodeWanted {
   return {
     ...wanted,
@@ -156,7 +156,7 @@ function withIpv4Alone(wanted: NodeWanted, networkId: string): NodeWanted {
   };
 }
 
-/** "link prefix" of each IPv6 address, link-local ones too. */
+/** Lists each IPv6 address as "link prefix", including link-local ones. */
 function addresses6(namespace: string): readonly string[] {
   const lines = run("ip", "-n", namespace, "-6", "-o", "address", "show").trim().split("\n");
   return lines
@@ -167,7 +167,7 @@ function addresses6(namespace: string): readonly string[] {
     .sort();
 }
 
-/** By the VXLAN device, to other hosts. */
+/** Returns the number of packets that the VXLAN device has sent to other hosts. */
 function packetsSent(network: string): number {
   const [link] = JSON.parse(run("ip", "-n", network, "-s", "-j", "link", "show", "vxlan0")) as [
     { readonly stats64: { readonly tx: { readonly packets: number } } },

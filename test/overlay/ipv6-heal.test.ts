@@ -7,7 +7,7 @@ import { eachIsHealed, type Tampering } from "./tampering.js";
 const REMOTE = "fd00:77:1::11";
 const MADE_BY_HAND = ["lladdr", "02:42:0a:4d:00:fe", "dev", "vxlan0"];
 
-/** Each is done by hand to a node in order; the drift must name it, and one reconciliation heal it. */
+/** Manual changes to a converged node. Each must be reported as drift and repaired by one reconciliation. */
 const acts: readonly Tampering[] = [
   [
     "neighbour deleted",

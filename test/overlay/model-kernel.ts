@@ -1,6 +1,6 @@
 /**
- * A kernel reduced to what plans rely on: it takes steps, refuses those that a real one would refuse at that moment, and does
- * by itself what a real one does (subnet routes come with addresses, entries go with links, neighbours when a link goes down).
+ * A model of the kernel behaviour that plans rely on. It executes steps, rejects those that a real kernel would reject, and has the same
+ * side effects: addresses add subnet routes, deleting a link deletes its entries, and a link that goes down loses its neighbours.
  */
 import type { ActualLink, ActualNamespace, ActualNode, NamespaceRole } from "../../overlay/actual-state.js";
 import { emptyNamespace } from "../../overlay/compare.js";
@@ -40,7 +40,7 @@ interface ModelNamespace {
 
 export class ModelKernel {
   readonly namespaces = new Map<NamespaceKey, ModelNamespace>();
-  /** Steps taken. */
+  /** The steps executed so far. */
   readonly taken: Step[] = [];
 
   constructor(
@@ -59,7 +59,7 @@ export class ModelKernel {
     this.taken.push(step);
   }
 
-  /** What a full look would find; `wantedPlaces` decides which absent namespaces are named. */
+  /** Returns the complete observed state. Absent namespaces are reported only if they are in `wantedPlaces`. */
   observe(wantedPlaces: Iterable<NamespaceKey>, settings: (place: NamespaceKey) => readonly string[]): ActualNode {
     const namespaces = new Map<NamespaceKey, ActualNamespace>();
     for (const [place, namespace] of this.namespaces) {
@@ -179,7 +179,7 @@ export class ModelKernel {
     }
   }
 
-  /** A link that is told to stop speaking IPv6 forgets all of it. */
+  /** Writes a sysctl. Disabling IPv6 on a link removes all of that link's IPv6 state. */
   setSysctl(place: NamespaceKey, path: string, value: string): void {
     const namespace = this.#namespace(place);
     namespace.sysctls.set(path, value);
@@ -350,14 +350,14 @@ export class ModelKernel {
     this.#dropWhere(namespace.neighbours, (one) => one.link === link && isIpv6(one.address));
   }
 
-  /** Settings of links exist with them; the others always. */
+  /** Reads a sysctl. Per-link settings exist only while their link does. */
   #setting(namespace: ModelNamespace, path: string): string | undefined {
     const [, , group, link] = path.split("/");
     if (group === "conf" && link !== "all" && link !== "default" && !namespace.links.has(link ?? "")) return undefined;
     return namespace.sysctls.get(path) ?? (path.includes("gc_thresh") ? undefined : "unset");
   }
 
-  /** A bridge knows an address at one port. */
+  /** Removes a MAC address from the bridge's forwarding database, which maps each address to only one port. */
   #forget(namespace: ModelNamespace, mac: string): void {
     this.#dropWhere(namespace.fdb, (entry) => entry.table === "master" && entry.mac === mac);
   }

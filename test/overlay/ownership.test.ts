@@ -29,7 +29,7 @@ kernelTest("a VNI that a stale namespace of this node holds is taken over", { ne
   run("ip", "netns", "add", stale);
   const device = ["type", "vxlan", "id", "4096", "dstport", "4789"];
   run("ip", "-n", host!.namespace, "link", "add", "old", "netns", stale, ...device);
-  // Part "extend" removes nothing that nobody wants; yet the device is in the way.
+  // The "extend" part normally leaves unwanted objects alone, but this device conflicts with a wanted one.
   t.deepEqual(host!.reconcile(wanted!, { part: "extend" }).failures, []);
   t.deepEqual(linksOf(stale), ["lo"]);
   t.deepEqual(host!.drift(wanted!), [`extra namespace ${stale}`]);
@@ -54,7 +54,7 @@ kernelTest("another program's device keeps its VNI, and the error names both", {
   for (const { text } of rest) t.regex(text, /left out, because there is no link vxlan0/);
   t.true(drift.some(({ kind, key, state }) => kind === "link" && key === "vxlan0" && state === "missing"));
   t.true(linksOf(host!.namespace).includes("flannel"));
-  // All that does not need the device stands.
+  // Everything that does not depend on the device has been set up.
   t.true(pings(sandboxNamespace(host!.nodeId, "task0"), "172.31.0.1"));
   run("ip", "-n", host!.namespace, "link", "del", "flannel");
   t.deepEqual(host!.reconcile(wanted!).drift, []);

@@ -67,7 +67,7 @@ test("extending takes nothing away that is not in the way, and trimming afterwar
   );
 });
 
-/** Else a device that is still there is taken away when its VNI is asked for, which a plan cannot see. */
+/** Whether no VNI moves to another network. If one does, the old device is removed when its VNI is requested, which a plan cannot foresee. */
 function vnisStay(before: NodeWanted, after: NodeWanted): boolean {
   const owner = new Map(before.networks.map(({ id, vni }) => [vni, id]));
   return after.networks.every(({ id, vni }) => (owner.get(vni) ?? id) === id);

@@ -1,4 +1,4 @@
-/** Wanted states of hosts that share overlay networks: each has one sandbox on each, and knows the others'. */
+/** Builds wanted states for hosts that share overlay networks. Each host has one sandbox on all networks and knows those of the other hosts. */
 import { macFromAddress } from "../../overlay/mac-address.js";
 import { sandboxNamespace } from "../../overlay/names.js";
 import type { NodeWanted, OverlayNetwork, RemoteEndpoint, Sandbox } from "../../overlay/wanted.js";
@@ -7,9 +7,9 @@ import { GATEWAY_BRIDGE, type TestHost } from "./host-bed.js";
 export interface ClusterShape {
   readonly networks: number;
   readonly mtu?: number;
-  /** Networks with an IPv6 subnet too. */
+  /** Whether the networks also have an IPv6 subnet. */
   readonly ipv6?: boolean;
-  /** Sandboxes without a way out. */
+  /** Whether the sandboxes lack external connectivity. */
   readonly internal?: boolean;
 }
 
@@ -17,7 +17,7 @@ export interface Cluster {
   readonly wanted: readonly NodeWanted[];
   /** Names of the sandboxes' namespaces, one per host. */
   readonly sandboxes: readonly string[];
-  /** Of host `host`'s sandbox on network `network`. */
+  /** Returns the address of a host's sandbox on a network. */
   address(network: number, host: number): string;
   address6(network: number, host: number): string;
 }

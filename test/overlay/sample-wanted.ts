@@ -32,7 +32,7 @@ export const SAMPLE: NodeWanted = {
 const [NETWORK] = SAMPLE.networks;
 const [SANDBOX] = SAMPLE.sandboxes;
 
-/** The same with an IPv6 subnet, and a remote endpoint whose node has no IPv6. */
+/** {@link SAMPLE} with an IPv6 subnet, and a remote endpoint whose node has no IPv6. */
 export const DUAL_SAMPLE: NodeWanted = {
   ...SAMPLE,
   networks: [

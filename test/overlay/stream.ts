@@ -3,7 +3,7 @@ import type { ExecutionContext } from "ava";
 import { openNamespace } from "../../netns/namespace.js";
 import { connectTcp, listenTcp, portOf } from "../../netns/sockets.js";
 
-/** Sends so many bytes over TCP to a listener in another namespace. @returns how many came, the answer, and who called by what the listener saw */
+/** Sends bytes over TCP to a listener in another namespace. @returns the byte count received, the answer, and the client address that the listener saw */
 export async function sendStream(
   t: ExecutionContext,
   {

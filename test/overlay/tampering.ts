@@ -4,7 +4,7 @@ import { networkNamespace, portName } from "../../overlay/names.js";
 import { HostBed } from "./host-bed.js";
 import { type Cluster, sampleCluster } from "./sample-cluster.js";
 
-/** Of the first host. */
+/** The names of the first host's objects that tests tamper with. */
 export interface TamperNames {
   readonly host: string;
   readonly network: string;
@@ -12,10 +12,10 @@ export interface TamperNames {
   readonly port: string;
 }
 
-/** What is done, and how the drift names it. */
+/** A manual change, with the pattern that its drift report must match. */
 export type Tampering = readonly [what: string, tamper: (names: TamperNames) => void, seen: RegExp];
 
-/** @param reaches asserts that packets pass */
+/** Asserts that each change is reported as drift and then repaired. @param reaches asserts that packets pass */
 export function eachIsHealed(
   t: ExecutionContext,
   acts: readonly Tampering[],

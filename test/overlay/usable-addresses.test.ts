@@ -22,7 +22,7 @@ kernelTest("a new IPv6 address has its local route when apply returns", { needs:
 
 kernelTest("an IPv6 address that never becomes usable is reported as a failure", { needs: ["ipv6", "bridge"] }, (t) => {
   const place = namespaceWithLink(t);
-  // In the place of the rule that leads to the local addresses.
+  // Replace the rule that looks up the local routing table with a prohibit rule.
   run("ip", "-n", place, "-6", "rule", "add", "pref", "1", "prohibit");
   run("ip", "-n", place, "-6", "rule", "del", "pref", "0");
   const { done, failures } = apply(adding(place, "fd00:77::1"), "usable");

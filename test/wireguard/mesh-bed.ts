@@ -1,4 +1,4 @@
-/** Hosts whose overlay networks go through WireGuard: the beds and clusters of the overlay's tests, with one device more a host. */
+/** Hosts whose overlay networks go through WireGuard. It extends the overlay tests' fixtures with one more device per host. */
 import type { NodeWanted } from "../../overlay/wanted.js";
 import {
   type KeyPair,
@@ -12,7 +12,7 @@ import { HostBed, type TestHost } from "../overlay/host-bed.js";
 import { type Cluster, type ClusterShape, sampleCluster } from "../overlay/sample-cluster.js";
 
 export const PORT = 4788;
-/** Of a network over Ethernet: 1500 bytes less WireGuard's 60, and less VXLAN's 50. */
+/** The MTU of an overlay network on Ethernet: 1500 bytes minus 60 for WireGuard and 50 for VXLAN. */
 export const OVERLAY_MTU = 1390;
 
 export class MeshBed {
@@ -52,7 +52,7 @@ export class MeshBed {
     };
   }
 
-  /** Brings a host to what is wanted, in the order of a data plane. @returns the number of steps and the overlay's drift */
+  /** Reconciles a host in the same order as the data plane. @returns the number of steps and the overlay's drift */
   reconcile(index: number): readonly [steps: number, drift: readonly unknown[]] {
     const host = this.hosts[index]!;
     const { nodeId } = host;

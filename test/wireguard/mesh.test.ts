@@ -18,7 +18,7 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { pings, run, runIn } from "../overlay/host-bed.js";
 import { MeshBed, OVERLAY_MTU, PORT } from "./mesh-bed.js";
 
-/** Of include/linux/socket.h and include/uapi/linux/if_ether.h, the latter as socket(2) wants it: in network order. */
+/** Constants from include/linux/socket.h and include/uapi/linux/if_ether.h. The protocol is in network byte order, as socket(2) expects. */
 const AF_PACKET = 17;
 const ETH_P_ALL_BE = 0x0300;
 

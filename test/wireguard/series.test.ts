@@ -1,5 +1,5 @@
 /**
- * A random series of what happens to hosts: administrators flush tables and delete links, agents end between two steps, keys are replaced, peers
+ * Tests a random series of events on hosts: administrators flush tables and delete links, agents die between two steps, keys are replaced, peers
  * come and go, and traffic flows all the time. Between the hosts, the wire sees packets of WireGuard and no others.
  *
  * `WIREGUARD_SERIES=seed:steps` repeats or lengthens it.
@@ -24,7 +24,7 @@ const HOSTS = 3;
 const ECHO_PORT = 99;
 const [SEED, STEPS] = (process.env.WIREGUARD_SERIES ?? "1:40").split(":").map(Number) as [number, number];
 
-/** @param fraction a number from 0 to 1 by which one act differs from another of its kind */
+/** An event on one host. @param fraction a number from 0 to 1 that selects a variant of the event */
 type Happening = (mesh: MeshBed, index: number, fraction: number) => void;
 
 const look: Happening = (mesh, index) => void mesh.reconcile(index);
@@ -70,7 +70,7 @@ const HAPPENINGS: Readonly<Record<string, Happening>> = {
   },
 };
 
-/** Everything that a host receives from others, apart from ARP, IPv6's own and errors of ICMP. */
+/** A ruleset that counts all packets that a host receives from others, except ARP, IPv6 control traffic and ICMP errors. */
 const COUNTERS = `table netdev wire {
   counter encrypted { }
   counter clear { }
@@ -88,7 +88,7 @@ kernelTest(
     const mesh = new MeshBed({ hosts: HOSTS, networks: 1, internal: true });
     t.teardown(() => mesh.bed.remove());
     const counts = { encrypted: 0, clear: 0 };
-    // The rules of a host are flushed as well: what was counted is added up before.
+    // Some events flush a host's ruleset, so the counters are added up beforehand.
     const count = () => {
       for (const { namespace } of mesh.hosts) {
         const text = nft(namespace, "list ruleset");

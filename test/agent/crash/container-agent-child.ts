@@ -1,7 +1,7 @@
 /**
  * An agent whose tasks are containers, which the crash test starts and kills.
  * usage: container-agent-child.js FOLDER NODE_ID ENGINE_SOCKET NAMESPACE
- * Each line of input is what is assigned from then on: tasks as base64, apart by commas. A line of output says that it has come to that.
+ * Each input line is a complete assignment: base64-encoded tasks, separated by commas. It prints "done" when they reach their desired states.
  */
 import { join } from "node:path";
 import { createInterface } from "node:readline";

@@ -1,6 +1,6 @@
 /**
- * An agent that is killed with SIGKILL at any step of its containers' lives, again and again, leaves nothing once nothing is assigned to it.
- * SEQUENCES says how often that is tried (5), SEED chooses the tasks and the steps.
+ * Tests that an agent that is repeatedly killed with SIGKILL during its containers' life cycles leaves nothing behind once it has no tasks.
+ * SEQUENCES sets the number of runs (default 5), and SEED chooses the tasks and the kill points.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -18,7 +18,7 @@ import { randomNumbers } from "./random-state.js";
 
 const SEQUENCES = Number(process.env.SEQUENCES ?? rounds(5, 50));
 const SEED = Number(process.env.SEED ?? 1);
-/** Of one agent, before it is killed: of all requests, or of those that change something. An agent that is done earlier is killed then. */
+/** The most engine requests that an agent makes before it is killed, counting all or only mutating ones. An agent that finishes earlier is killed then. */
 const MAX_REQUESTS = { all: 20, changes: 4 };
 const MAX_LIVES = 3;
 const PATIENCE_MS = 120_000;
@@ -71,14 +71,14 @@ class Agent {
     return new Agent(spawn(process.execPath, args, { stdio: ["pipe", "pipe", "ignore"] }), proxy);
   }
 
-  /** Resolves when all tasks are as they are wanted. */
+  /** Assigns the tasks and resolves when all have reached their desired states. */
   async assign(tasks: readonly Task[]): Promise<void> {
     const line = tasks.map((task) => Buffer.from(Task.encode(task).finish()).toString("base64")).join(",");
     this.#child.stdin!.write(`${line}\n`);
     await once(this.#child.stdout!, "data");
   }
 
-  /** @returns at which of its requests to the engine */
+  /** Assigns the tasks and kills the agent at a random engine request. @returns a description of that request */
   async killedWhile(tasks: readonly Task[]): Promise<string> {
     const counted = random() < 0.5 ? "all" : "changes";
     const last = 1 + upTo(MAX_REQUESTS[counted] - 1);
@@ -118,7 +118,7 @@ function randomTask(bed: EngineBed): Task {
   return bed.task({ args, init: true, mounts }, { desiredState: TaskState.RUNNING });
 }
 
-/** A manager keeps a task, has it stopped, or takes it back. */
+/** Randomly keeps, stops or unassigns a task, as a manager might. */
 function changed(task: Task): readonly Task[] {
   const what = upTo(2);
   if (what === 0) return [];

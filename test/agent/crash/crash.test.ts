@@ -1,6 +1,6 @@
 /**
- * A data plane that is killed with SIGKILL at random points, again and again, always comes to what is wanted when it starts anew,
- * and leaves nothing extra. CRASHES says how often (8); npm run crash does it 1,000 times.
+ * Tests that a data plane that is repeatedly killed with SIGKILL at random points converges to the wanted state after a restart,
+ * and leaves nothing extra. CRASHES sets the number of kills (default 8); `npm run crash` uses 1,000.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,9 +13,9 @@ import { randomNumbers, randomState } from "./random-state.js";
 
 const CRASHES = Number(process.env.CRASHES ?? rounds(8, 100));
 const SEED = Number(process.env.SEED ?? 1);
-/** A run is checked to its end after so many crashes. */
+/** The number of crashes between two convergence checks. */
 const CHECK_EVERY = 4;
-/** The longest that a data plane lives before it is killed, ms after it said that it started. */
+/** The longest time between a data plane's start message and its kill. */
 const LIFE_MAX_MS = 120;
 
 const CHILD = join(import.meta.dirname, "data-plane-child.js");

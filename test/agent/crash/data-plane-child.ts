@@ -1,7 +1,7 @@
 /**
  * A data plane that the crash test starts in a namespace and kills.
  * usage: data-plane-child.js NODE_ID STATE_DIR SEED finish|run
- * `run` goes from state to state until it is killed; `finish` goes to the state of SEED and prints what differs from it then.
+ * `run` applies one state after another until it is killed; `finish` applies the state of SEED and prints the remaining drift.
  */
 
 import { DataPlaneClient } from "../../../src/agent/network/data-plane-client.js";

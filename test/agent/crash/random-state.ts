@@ -38,7 +38,7 @@ const INGRESS: NetworkFacts = {
 export function randomState(seed: number, nodeId: string): RandomState {
   const random = randomNumbers(seed);
   const upTo = (limit: number) => Math.floor(random() * (limit + 1));
-  // The second one is now of both families, now of one: more than a network ever does.
+  // The second network switches between dual-stack and IPv4-only, which a real network never does.
   const overlays = [overlayFacts(1, true), overlayFacts(2, random() < 0.5)];
   const tasks = Array.from({ length: upTo(3) }, () =>
     randomTask(upTo(5), overlays.slice(0, 1 + upTo(1)), random() < 0.5),

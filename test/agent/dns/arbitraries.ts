@@ -9,7 +9,7 @@ const exactBytes = (length: number) =>
 const uint16 = fc.integer({ min: 0, max: 0xffff });
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
 
-/** Labels of any bytes, escaped; a name of up to 4 of them, the root included. */
+/** Generates names of up to 4 labels of arbitrary, escaped bytes, including the root name. */
 export const anyName = fc
   .array(fc.uint8Array({ minLength: 1, maxLength: 40 }), { maxLength: 4 })
   .map((labels) => labels.map((label) => labelText(label)).join("."));
@@ -24,7 +24,7 @@ function labelText(label: Uint8Array): string {
   return text;
 }
 
-/** Names as services and tasks bear them. */
+/** Generates names like those of services and tasks. */
 export const plainName = fc
   .array(fc.stringMatching(/^[a-z0-9]([a-z0-9-]{0,10}[a-z0-9])?$/), { minLength: 1, maxLength: 3 })
   .map((labels) => nameText(labels.join(".")));

@@ -26,7 +26,7 @@ test("a name survives an encode and parse round trip", (t) => {
 });
 
 test("the answer of a Docker engine, byte by byte", (t) => {
-  // `web` asked for with RD in a sandbox of Docker 20.10; one A record, TTL 600, flags 0x8180.
+  // The response to a query for `web` with RD set, in a sandbox of Docker 20.10: one A record, TTL 600, flags 0x8180.
   const bytes = Buffer.from(
     "1a2b81800001000100000000" +
       "0377656200" +

@@ -13,7 +13,7 @@ export interface Asked {
   readonly query: DnsMessage;
 }
 
-/** @returns an answer, or undefined for silence */
+/** Chooses the response to a query, or returns undefined to send none. */
 export type Respond = (
   asked: Asked,
 ) => (Partial<Pick<DnsMessage, "answers">> & Partial<DnsMessage["header"]>) | undefined;
@@ -67,7 +67,7 @@ export class FakeUpstream {
   }
 }
 
-/** One A record for whatever was asked. */
+/** Builds an answer section with one A record for the queried name. */
 export function address(query: DnsMessage, ...bytes: number[]): DnsMessage["answers"] {
   return [
     {

@@ -37,7 +37,7 @@ export class DnsHost {
   readonly #options: Partial<NameServerOptions>;
   #server: ChildProcess;
 
-  /** With a server that knows the rows of the shop; removed with the test. */
+  /** Creates a host whose name server has the rows of the network `shop`. It is removed when the test ends. */
   static async make(t: ExecutionContext, options: Partial<NameServerOptions> = {}): Promise<DnsHost> {
     const host = new DnsHost(options);
     t.teardown(() => host.remove());
@@ -52,7 +52,7 @@ export class DnsHost {
     this.#server = this.#start();
   }
 
-  /** The host's upstream name servers. */
+  /** Writes the upstream name servers to the host's resolv.conf. */
   nameServers(...addresses: string[]): void {
     writeFileSync(this.#resolvConf, addresses.map((address) => `nameserver ${address}\n`).join(""));
   }
@@ -69,12 +69,12 @@ export class DnsHost {
     await this.order({ do: "rows", update: RowUpdate.toJSON(whole) });
   }
 
-  /** A sandbox on the shop's network, with the rule that leads port 53 to the resolver. @returns its namespace's name */
+  /** Creates a sandbox on the network `shop`, with the rule that redirects port 53 to the resolver. @returns its namespace's name */
   async sandbox(taskId: string): Promise<string> {
     const name = testNamespace(taskId);
     using namespace = createNamespace(name);
     this.#sandboxes.push(name);
-    // The C library asks for no address while the machine has none but loopback's.
+    // The C library sends no address queries while the machine has only loopback addresses.
     await run("ip", ["-n", name, "link", "add", "eth0", "type", "bridge"]);
     await run("ip", ["-n", name, "addr", "add", "10.0.1.14/24", "dev", "eth0"]);
     await run("ip", ["-n", name, "link", "set", "eth0", "up"]);
@@ -109,7 +109,7 @@ export class DnsHost {
     });
   }
 
-  /** @throws what the server threw */
+  /** Sends a command to the server process and returns its reply. @throws the server's error */
   async order(order: ToServer): Promise<FromServer> {
     this.#server.send(order);
     const [answer] = (await once(this.#server, "message")) as [FromServer];
@@ -117,7 +117,7 @@ export class DnsHost {
     return answer;
   }
 
-  /** The server is killed, and a new one started: nothing is told to it yet. */
+  /** Kills the server and starts a new one with empty state. */
   async restart(): Promise<void> {
     await this.#kill();
     this.#server = this.#start();
@@ -167,7 +167,7 @@ export async function digShort(namespace: string, ...args: string[]): Promise<st
     .sort();
 }
 
-/** getent(1) inside a sandbox, that is the C library's resolver, with `resolvConf` as its settings. */
+/** Runs getent(1) in a sandbox to query the C library's resolver, configured by `resolvConf`. */
 export async function getent(namespace: string, resolvConf: string, ...args: string[]): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-dns-"));
   try {

@@ -9,7 +9,7 @@ import { serviceRow } from "../network/rows.js";
 import { ask, BACK, query, rows, SHOP, task } from "./sandbox.js";
 
 const BOTH = { ...SHOP, subnet6: "fd00:1::/64" };
-/** Its bits end within four of a label. */
+/** A network whose IPv6 prefix does not end on a nibble boundary, and so ends inside a label of the reverse name. */
 const ODD = { id: "n3", name: "odd", subnet: "10.0.3.0/24", subnet6: "fd00:3:0:0:8000::/65", ingress: false };
 
 const dual = (slot: number, over: Parameters<typeof task>[1] = {}) =>
@@ -29,7 +29,7 @@ const ROWS = rows(
     dual(4, { state: EndpointState.ENDPOINT_CONNECTED }),
     dual(5, { state: EndpointState.ENDPOINT_DRAINING }),
     dual(6, { serviceId: "s2", taskName: "rr.1.t6", taskAliases: [] }),
-    // Its node knows no IPv6.
+    // This task's node has no IPv6.
     task(7, { serviceId: "s2", taskName: "rr.2.t7", taskAliases: [] }),
     dual(8, { serviceId: "s4", taskName: "early.1.t8", taskAliases: [] }),
   ],
@@ -66,14 +66,14 @@ const EVERYWHERE: readonly Expected[] = [
   { name: "tasks.rr", addresses: ["fd00:1::16"], ttlSeconds: 5 },
   { name: "web.2.t2", addresses: ["fd00:1::12"], ttlSeconds: 5 },
   { name: "host-2.shop", addresses: ["fd00:1::12"], ttlSeconds: 5 },
-  // Without a virtual address of IPv6 the tasks stand for the service.
+  // A service without an IPv6 virtual address resolves to its tasks' addresses.
   { name: "early", addresses: ["fd00:1::18"], ttlSeconds: 5 },
   { name: "early", type: TYPE.A, addresses: ["10.0.1.4"], ttlSeconds: 600 },
   // The task's own names.
   { name: "my-host", addresses: ["fd00:1::14"], ttlSeconds: 5 },
   { name: "web.4.t4.shop", addresses: ["fd00:1::14"], ttlSeconds: 5 },
   { name: "my-host", type: TYPE.A, addresses: ["10.0.1.14"], ttlSeconds: 5 },
-  // Known names without such an address, and nobody upstream is asked for them.
+  // Known names without an IPv6 address get an empty answer and are not forwarded.
   { name: "rr.2.t7", addresses: [] },
   { name: "db", addresses: [] },
   { name: "tasks.idle", addresses: [] },
@@ -81,9 +81,9 @@ const EVERYWHERE: readonly Expected[] = [
   { name: "tasks.nosuch", rcode: 3 },
   { name: "example.com", forward: true },
   { name: "web.5.t5", forward: true },
-  // One family is answer enough.
+  // An ANY query is answered with only one address family.
   { name: "web", type: TYPE.ANY, addresses: ["10.0.1.2"], ttlSeconds: 600 },
-  // Reverse.
+  // Reverse lookups.
   { name: host("12"), type: TYPE.PTR, pointer: "web.2.t2.shop" },
   { name: host("12").toUpperCase(), type: TYPE.PTR, pointer: "web.2.t2.shop" },
   { name: host("2"), type: TYPE.PTR, pointer: "web.shop" },
@@ -182,7 +182,7 @@ test("a long answer of IPv6 keeps what fits into the client's UDP", (t) => {
     const answer = ask(names, query("tasks.web", { type: TYPE.AAAA }), transport);
     return typeof answer === "string" ? answer : [answer.header.truncated, answer.answers.length];
   };
-  // 12 of header, 15 of question, 28 each.
+  // The header takes 12 bytes, the question 15, and each record 28.
   t.deepEqual(over("udp"), [true, 17]);
   t.deepEqual(over("tcp"), [false, 90]);
 });

@@ -1,6 +1,6 @@
 /**
- * A name server as a process of its own, so that it can stand in a namespace that plays the host. Started by {@link ./host.ts}, and told
- * what to do over IPC.
+ * Runs a name server in a separate process, so that it can live in the namespace that acts as the host. {@link ./host.ts} starts it and
+ * controls it over IPC.
  */
 import type { ClusterView } from "../../../src/agent/cluster-view.js";
 import { type NamedSandbox, NameServer, type NameServerOptions } from "../../../src/agent/dns/name-server.js";
@@ -57,5 +57,5 @@ process.on("message", (order: ToServer) => {
     (error: Error) => process.send!({ error: error.message, log } satisfies FromServer),
   );
 });
-// The test is gone.
+// Exit when the test process has gone.
 process.on("disconnect", () => process.exit());

@@ -200,7 +200,7 @@ function tcpClient(box: string): Socket {
   return inNamespace(namespace, () => connectTcp(namespace, { address: "127.0.0.11", port: 53 }));
 }
 
-/** The server looks at the host's settings once a second: until it has seen the new ones. */
+/** Waits until the server has picked up the host's new resolver settings, which it checks once a second. */
 async function settingsSeen(t: ExecutionContext, box: string): Promise<void> {
   for (let tries = 0; tries < 1000; tries++) {
     if (!(await dig(box, "probe.example.com")).includes("SERVFAIL")) return;

@@ -39,7 +39,7 @@ const table: readonly Expected[] = [
   { name: "web.2.t2.shop", ...SECOND_TASK },
   { name: "host-2", ...SECOND_TASK },
   { name: "host-2.shop", ...SECOND_TASK },
-  // A service without tasks keeps its address; one that is only its tasks is known and empty.
+  // A service without tasks keeps its virtual address; a name that resolves to task addresses gets an empty answer.
   { name: "idle", addresses: ["10.0.1.3"], ttlSeconds: 600 },
   { name: "tasks.idle", addresses: [] },
   { name: "gone", addresses: [] },
@@ -47,17 +47,17 @@ const table: readonly Expected[] = [
   { name: "db", addresses: ["10.0.2.2"], ttlSeconds: 600 },
   { name: "db.back.office", addresses: ["10.0.2.2"], ttlSeconds: 600 },
   { name: "db.shop", forward: true },
-  // Known names have no other types, and nobody upstream is asked for them.
+  // Other record types of known names get an empty answer and are not forwarded.
   { name: "web", type: TYPE.AAAA, addresses: [] },
   { name: "web", type: TYPE.MX, addresses: [] },
   { name: "tasks.web", type: TYPE.AAAA, addresses: [] },
-  // Not active: being started, being drained. The task's own names it knows before anybody else does.
+  // Tasks that are starting or draining do not resolve, but a task can resolve its own names before other tasks can.
   { name: "web.5.t5", forward: true },
   { name: "host-4", forward: true },
   { name: "web.4.t4", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "my-host", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "my-host.shop", addresses: ["10.0.1.14"], ttlSeconds: 5 },
-  // Other people's.
+  // Names outside the cluster are forwarded.
   { name: "example.com", forward: true },
   { name: "nosuch", forward: true },
   { name: "shop", forward: true },
@@ -67,10 +67,10 @@ const table: readonly Expected[] = [
   { name: "web.1", forward: true },
   { name: "", forward: true },
   { name: "tasks.example.com", forward: true },
-  // Names that could only be ours.
+  // Unknown names that could only belong to the cluster get NXDOMAIN.
   { name: "tasks.nosuch", rcode: 3 },
   { name: "tasks.nosuch.shop", rcode: 3 },
-  // Reverse.
+  // Reverse lookups.
   { name: "12.1.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "web.2.t2.shop", ttlSeconds: 5 },
   { name: "2.1.0.10.IN-ADDR.ARPA", type: TYPE.PTR, pointer: "web.shop", ttlSeconds: 5 },
   { name: "2.2.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "db.back.Office", ttlSeconds: 5 },
@@ -183,7 +183,7 @@ test("a long answer keeps what fits into the client's UDP, and is whole over TCP
     const { header, answers } = parseMessage(decision.response);
     return { bytes: decision.response.length, truncated: header.truncated, records: answers.length };
   };
-  // 12 of header, 15 of question, 11 of OPT, 16 each.
+  // The header takes 12 bytes, the question 15, the OPT record 11, and each answer 16.
   t.deepEqual(over("udp"), { bytes: 507, truncated: true, records: 30 });
   t.deepEqual(over("udp", 100), { bytes: 518 - 16, truncated: true, records: 29 });
   t.deepEqual(over("udp", 1232), { bytes: 38 + 74 * 16, truncated: true, records: 74 });

@@ -39,7 +39,7 @@ export function task(slot: number, over: Partial<Endpoint> = {}): Endpoint {
   });
 }
 
-/** What stands in most tests: `web` with VIP and three tasks, `rr` without VIP, `idle` without tasks, `db` on `back`. */
+/** The rows that most tests use: `web` with a VIP and three tasks, `rr` without a VIP, `idle` without tasks, and `db` on `back`. */
 export const SHOP_ROWS = rows(
   [
     serviceRow({ aliases: ["webalias"] }),
@@ -80,14 +80,14 @@ export function namesOf(view: Rows, networks = [INGRESS, SHOP, BACK]): SandboxNa
 
 export const shopNames = (): SandboxNames => namesOf(SHOP_ROWS);
 
-/** Randomness that keeps the order. */
+/** A stub random source that leaves the order of records unchanged. */
 export const firstOf = (): number => 0;
 
 export interface QueryOptions {
   readonly type?: number;
   readonly class?: number;
   readonly id?: number;
-  /** Speak EDNS and take answers of this size. */
+  /** If set, the query uses EDNS and advertises this UDP payload size. */
   readonly udpSizeBytes?: number;
 }
 
@@ -115,7 +115,7 @@ export function query(name: string, options: QueryOptions = {}): Buffer {
   });
 }
 
-/** The resolver's answer to bytes, read; or what it decided instead. */
+/** Passes a query to the resolver and returns the parsed response, or the decision to forward or ignore it. */
 export function ask(
   names: SandboxNames,
   bytes: Buffer,

@@ -107,7 +107,7 @@ test("incremental updates give the same zone as a full rebuild", (t) => {
   );
 });
 
-/** All that can be asked of a zone. */
+/** Collects the results of all lookups in a zone. */
 function contents(zone: NetworkZone): object {
   const keys = [...NAMES, ...NAMES.map((name) => `tasks.${name}`), ...ENDPOINTS.map((index) => `task.${index}`)];
   const addresses = [

@@ -52,7 +52,7 @@ for (const [words, reason] of refused) {
   });
 }
 
-/** A story: "x" a failed check, "." a good one; each at its time. */
+/** Plays a sequence of check results, `stepMs` apart: "x" is a failure and "." a success. */
 function live(story: string, changed: Partial<typeof times> = {}, stepMs = 1000): readonly string[] {
   let state: HealthState = { phase: "starting", failures: 0 };
   return [...story].map((sign, at) => {

@@ -3,7 +3,7 @@ import type { CheckResult } from "../../../src/agent/health/health-text.js";
 import { type HealthCheck, HealthWatch } from "../../../src/agent/health/health-watch.js";
 import type { Clock } from "../../../src/agent/worker/clock.js";
 
-/** Time that passes only when the test says so; what is due by then happens in its order. */
+/** A clock that only the test advances. Timers that become due fire in order. */
 class SimulatedClock implements Clock {
   nowMs = 0;
   #pauses: { readonly dueMs: number; readonly end: () => void }[] = [];
@@ -47,7 +47,7 @@ class SimulatedClock implements Clock {
   }
 }
 
-/** All that follows from what has happened has happened. */
+/** Lets pending promise callbacks run. */
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -55,13 +55,13 @@ async function settle(): Promise<void> {
 interface Bed {
   readonly clock: SimulatedClock;
   readonly watch: HealthWatch;
-  /** When checks began and ended, and what was said: "begin 30", "end 31", "healthy 31" … in seconds. */
+  /** The starts and ends of checks and the reported states, with times in seconds: "begin 30", "end 31", "healthy 31". */
   readonly journal: string[];
 }
 
 const times = { intervalMs: 30_000, timeoutMs: 10_000, retries: 2, startPeriodMs: 0, startIntervalMs: 5000 };
 
-/** @param answers what each check comes to, and after how many seconds; after the last it never ends by itself */
+/** Starts a health watch. @param answers the result and duration of each check; any further check hangs */
 function begin(
   answers: readonly (readonly [status: number | Error, seconds: number])[],
   options: {

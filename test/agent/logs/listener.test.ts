@@ -24,9 +24,9 @@ import { type ResponseStream, serverStream } from "../../../src/api/server-call.
 import { unavailable } from "../../../src/api/status-error.js";
 
 class FakeManager {
-  /** Each stream on which the node listened. */
+  /** The subscription streams that the node has opened. */
   readonly listening: ResponseStream<SubscriptionMessage>[] = [];
-  /** Each stream on which it published: what came, and whether it ended well, badly, or not yet. */
+  /** The publish streams that the node has opened, each with the lines received and how it ended. */
   readonly published: { readonly lines: string[]; id: string; end: "open" | "closed" | "cut" }[] = [];
   readonly #server = new Server();
   address = "";
@@ -74,7 +74,7 @@ class FakeManager {
   }
 }
 
-/** Pauses last no longer than the turn in which they begin. */
+/** A clock whose pauses end at once. */
 const hasty: Clock = {
   now: () => Date.now(),
   steady: () => performance.now(),
@@ -113,7 +113,7 @@ async function bed(t: ExecutionContext, managers: readonly FakeManager[]) {
   return {
     listener,
     folder,
-    /** The session stands with this manager. */
+    /** Makes the manager with this number the one that holds the node's session. */
     session: (number: number) => {
       at = number;
       listener.follow(managers[number]!.address);

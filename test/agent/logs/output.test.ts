@@ -30,7 +30,7 @@ interface Bed {
   readonly recorder: OutputRecorder;
   readonly folder: string;
   readonly path: string;
-  /** Another agent takes over. */
+  /** Replaces the recorder with a new one, as an agent restart does. */
   restart(): Promise<OutputRecorder>;
 }
 
@@ -61,7 +61,7 @@ async function bed(t: ExecutionContext): Promise<Bed> {
   };
 }
 
-/** All lines from there on, as text. */
+/** Reads all lines from the position `from`, as text. */
 async function read({ recorder }: Bed, from: ReadFrom = ALL): Promise<readonly string[]> {
   const file = recorder.file("task1", "stdout")!;
   const reader = (await OutputReader.open(file, from))!;
@@ -76,7 +76,7 @@ async function read({ recorder }: Bed, from: ReadFrom = ALL): Promise<readonly s
   return lines;
 }
 
-/** As if it had been written then; whoever looks finds it written and dated at once. */
+/** Appends text as if it had been written at `second`. Readers see the content and the modification time change atomically. */
 function writeAt(path: string, text: string, second: number): void {
   const before = existsSync(path) ? readFileSync(path, "utf8") : "";
   writeFileSync(`${path}.new`, before + text);

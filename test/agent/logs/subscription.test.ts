@@ -1,4 +1,4 @@
-/** Tests what a node publishes for a log subscription. The files are real; the manager's end is a list. */
+/** Tests what a node publishes for a log subscription. The files are real; a list stands in for the manager. */
 
 import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -44,7 +44,7 @@ class Published implements LogPublisher {
 interface Bed {
   tasks: Task[];
   readonly outputs: OutputRecorder;
-  /** @param second when, of a file that is new; else it is added to */
+  /** Appends to a task's output. @param second if given, a new file with this modification time is written instead */
   write(taskId: string, stream: "stdout" | "stderr", text: string, second?: number): Promise<void>;
   subscribe(message: Parameters<typeof SubscriptionMessage.fromPartial>[0]): Subscribed;
 }
@@ -82,7 +82,7 @@ async function bed(t: ExecutionContext): Promise<Bed> {
       if (second === undefined) {
         appendFileSync(path, text);
       } else {
-        // Whoever looks finds it written and dated at once.
+        // The rename makes the content and the modification time visible atomically.
         writeFileSync(`${path}.new`, text);
         utimesSync(`${path}.new`, second, second);
         renameSync(`${path}.new`, path);

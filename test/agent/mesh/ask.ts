@@ -6,16 +6,16 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { connectTcp, type Namespace, openNamespace, openUdpSocket } from "../../../netns/index.js";
 
-/** Long enough for a kernel that runs as a process. */
+/** The timeout of a request, long enough for User-Mode Linux. */
 const PATIENCE_MS = 20_000;
 
 interface Datagrams {
-  /** Source port of the first one, and of each one behind it the next. */
+  /** The source port of the first request. Each further request uses the next port. */
   readonly firstPort?: number;
   readonly bytes?: number;
 }
 
-/** @returns `count` answers, each of a connection of its own, or "error CODE" */
+/** Sends `count` requests, each on its own connection. @returns for each its answer, or "error CODE" */
 export async function ask(
   namespaceName: string,
   protocol: string,

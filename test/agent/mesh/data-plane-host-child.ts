@@ -1,5 +1,5 @@
 /**
- * A data plane that a test drives by lines of JSON: a change or a question in, the answer out.
+ * A data plane that a test drives with JSON lines: it reads a change or a query and prints the answer.
  * usage: data-plane-host-child.js NODE_ID STATE_DIR PACKET_FILTER TUNNEL_ADDRESS LOOK_INTERVAL_MS
  */
 import { createInterface } from "node:readline";
@@ -26,7 +26,7 @@ const { client, facts } = await DataPlaneClient.start(
   },
 );
 
-/** Makes a Buffer of what JSON has in its place. */
+/** A JSON reviver that restores serialised Buffers. */
 function reviveBuffer(
   _: string,
   value: { readonly type?: unknown; readonly data?: readonly number[] } | null,

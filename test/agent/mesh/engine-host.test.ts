@@ -16,13 +16,13 @@ import { SOURCE, startWeb } from "./web-mesh.js";
 
 const FILTERS = ["nftables", "iptables-nft"] as const;
 const CLIENT_PORT = 9000;
-/** Of the engine's container: one is published, at 9090, the other is not. */
+/** The ports of the engine's container. The first is published at 9090; the second is not published. */
 const [OPEN_PORT, SHUT_PORT] = [80, 81];
 
 const docker = (engine: Engine, ...args: string[]) =>
   execFileSync("docker", ["--host", `unix://${engine.socket}`, ...args], { encoding: "utf8" }).trim();
 
-/** The engine finds forwarding off, as on any host, switches it on and sets the policy of FORWARD to DROP. */
+/** Starts an engine. As on any host, it finds forwarding disabled, enables it and sets the FORWARD policy to DROP. */
 async function startEngine(
   hosts: MeshHosts,
   on: MeshHost,
@@ -54,7 +54,7 @@ async function untilHealed(t: ExecutionContext, hosts: readonly MeshHost[]): Pro
   }
 }
 
-/** The command line that asks HTTP servers, one connection each. A packet that is dropped shows as "error 28". */
+/** Builds a command line that sends HTTP requests, each on its own connection. A dropped packet shows as "error 28". */
 function get(address: string, port: number, { times = 1, patienceSeconds = 60 } = {}): readonly string[] {
   const urls = Array(times).fill(`http://${address}:${port}/`).join(" ");
   return ["sh", "-c", `curl --silent --max-time ${patienceSeconds} ${urls} || echo error $?`];
@@ -124,7 +124,7 @@ async function besideEngines(
     "what the engine does not publish is shut to tasks",
   );
 
-  // As people's scripts do it: all anew, and answers return at once.
+  // Imitate an administrator's script, which flushes the chain and returns early for established connections.
   inFirst("iptables -F DOCKER-USER; iptables -A DOCKER-USER -m conntrack --ctstate RELATED,ESTABLISHED -j RETURN");
   await Promise.all([...engines.values()].map((engine) => engine.restart()));
   for (const engine of engines.values()) docker(engine, "start", "web");

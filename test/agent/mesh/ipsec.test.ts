@@ -10,7 +10,7 @@ const KEYS = [1, 2, 3].map((lamportTime) => ({ lamportTime, key: Buffer.alloc(16
 const IPSEC_KINDS: ReadonlySet<string> = new Set(["association", "policy", "guard"]);
 /** The longest datagram that is not fragmented, on the hosts' Ethernet. */
 const LONGEST_BYTES = 1416 - 28;
-/** A flush is repaired in this time. */
+/** The time limit for repairing flushed kernel state. */
 const REPAIR_MS = 10_000;
 
 kernelTest(
@@ -23,7 +23,7 @@ kernelTest(
       await startWeb(hosts, "ipsec");
       const items = await allAnswer(t, hosts);
       const shown = items.filter(({ kind }) => IPSEC_KINDS.has(kind)).map(({ kind }: ObservedItem) => kind);
-      // A guard for what is sent, and one for what two networks receive; an association for each key, and one to send with.
+      // There is one outbound guard and an inbound one for each of the two networks; one inbound association per key, and one outbound.
       t.deepEqual(shown.sort(), [...Array(4).fill("association"), ...Array(3).fill("guard"), "policy"]);
 
       for (const bytes of [LONGEST_BYTES, LONGEST_BYTES + 1]) {

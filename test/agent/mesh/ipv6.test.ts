@@ -1,4 +1,4 @@
-/** Two hosts and a network of both families on the real kernel: virtual addresses of IPv6, as each load balancer carries them. */
+/** Tests IPv6 virtual addresses with each load balancer, on the real kernel with two hosts and a dual-stack network. */
 import { resolve } from "node:path";
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
@@ -39,7 +39,7 @@ function taskOnShop(id: string, service: string, host: number): LocalTask {
   };
 }
 
-/** One of each on each host. */
+/** Each host runs one web task and one probe task. */
 const WEB = [taskOnShop("web1", "web", 11), taskOnShop("web2", "web", 12)];
 const PROBES = [taskOnShop("probe1", "probe", 21), taskOnShop("probe2", "probe", 22)];
 
@@ -127,7 +127,7 @@ kernelTest(
           );
         }
       };
-      /** What ten callers are answered, each task as often as the other. */
+      /** Returns the expected answers to ten requests that are spread evenly over the two tasks. */
       const shares = (source: string) => WEB.flatMap(({ id }) => Array.from({ length: 5 }, () => `${id} ${source}`));
 
       for (const [index, client] of ["fd00:1::21", "fd00:1::22"].entries()) {

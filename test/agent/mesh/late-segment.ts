@@ -1,6 +1,6 @@
 /**
- * A client in whose connection one segment comes far outside of the window, as a duplicate does that a router held back. Raw sockets are beyond
- * Node; perl is on every Debian.
+ * A TCP client that sends one segment far outside the window, like a duplicate that a router delayed. It is written in Perl, which every Debian
+ * has, because Node has no raw sockets.
  */
 const SCRIPT = String.raw`
 use strict; use Socket;
@@ -39,5 +39,5 @@ my $answer = ""; 1 while sysread $client, $answer, 999, length $answer;
 print $answer =~ /\r\n\r\n.*?(web\S* \S+)/s ? $1 : "closed without an answer";
 `;
 
-/** The command line that prints the answer. */
+/** Builds the command line that runs this client and prints the server's answer. */
 export const askWithLateSegment = (address: string, port: number) => ["perl", "-e", SCRIPT, address, String(port)];

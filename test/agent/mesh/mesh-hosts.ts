@@ -18,7 +18,7 @@ import { probe } from "../../kernel/probes.js";
 
 const CHILD = join(import.meta.dirname, "data-plane-host-child.js");
 
-/** How often each host looks for what others have changed. In User-Mode Linux a look takes seconds, and would always be under way. */
+/** The interval of each host's drift check. In User-Mode Linux a check takes seconds, so a short interval would keep one running constantly. */
 const LOOK_INTERVAL_MS = probe("native-speed") === undefined ? 3000 : 600_000;
 
 export class MeshHost {
@@ -51,7 +51,7 @@ export class MeshHost {
     this.facts = JSON.parse((await this.#next()) as string) as DataPlaneFacts;
   }
 
-  /** @throws Error with what the kernel refused */
+  /** Applies changes to the host's data plane. @throws Error with the operations that the kernel refused */
   async change(...changes: readonly DataPlaneChange[]): Promise<void> {
     for (const change of changes) {
       const problems = (await this.#ask(change)) as readonly DataPlaneProblem[];
@@ -163,7 +163,7 @@ export class MeshHosts {
   }
 }
 
-/** Such hosts for one test, gone afterwards. @param tag one letter, and no other file's. @param packetFilters by host */
+/** Runs a test with mesh hosts and removes them afterwards. @param tag a letter unique to the test file @param packetFilters one per host */
 export async function withMeshHosts(
   t: { timeout(ms: number): void },
   tag: string,
@@ -171,7 +171,7 @@ export async function withMeshHosts(
   work: (hosts: MeshHosts) => Promise<void>,
   packetFilters: readonly PacketFilterSetting[] = [],
 ): Promise<void> {
-  // Every question has a limit of its own.
+  // Each request has its own timeout.
   t.timeout(900_000);
   const hosts = await MeshHosts.start(`${tag}${process.pid % 10000}`, count, packetFilters);
   try {

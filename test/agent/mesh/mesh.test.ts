@@ -71,7 +71,7 @@ kernelTest(
         }
       }
 
-      // The LAN has the addresses of the ingress network.
+      // The LAN's addresses overlap the ingress network's subnet.
       hosts.run(client.namespace, ["ip", "address", "add", "10.0.0.77/24", "dev", "eth0"]);
       for (const [index, host] of [first, second].entries()) {
         const address = `10.0.0.10${index}`;
@@ -91,14 +91,14 @@ kernelTest(
         }
       }
 
-      // The way between the hosts is narrower than their own links, which one of them has found out.
+      // The path MTU between the hosts is smaller than their link MTU, and one host has discovered it.
       hosts.run(first.host.namespace, ["ip", "route", "add", second.host.address, "dev", "eth0", "mtu", "1300"]);
       const active = [EndpointState.ENDPOINT_ACTIVE, EndpointState.ENDPOINT_ACTIVE];
       const known = rows(hosts, active, 2);
       const narrow = { ...known, endpoints: known.endpoints.map((row) => ({ ...row, pathMtu: 1300 })) };
       await Promise.all(hosts.hosts.map((host) => host.change({ kind: "rows", update: narrow })));
       const large = await ask(first.sandbox("probe"), "udp", "10.0.1.2", 80, 6, { firstPort: 32_000, bytes: 1400 });
-      // IPVS refuses the first one, from which the sender learns.
+      // IPVS rejects the first datagram, from which the sender learns the path MTU.
       const refused = probe("nftables") === undefined ? [] : ["error EMSGSIZE"];
       t.deepEqual(
         [...new Set(large)].sort(),
@@ -106,7 +106,7 @@ kernelTest(
         "datagrams that are longer reach both tasks",
       );
 
-      // Without IPVS, which has no way to end one connection of a destination.
+      // IPVS is excluded because it cannot end a single connection of a destination.
       const canMove = first.facts.loadBalancer === "nftables";
       const talk = (host: MeshHost) => ask(client.namespace, "udp", host.host.address, 8080, 8, { firstPort: 31_000 });
       const before = await talk(first);
@@ -130,7 +130,7 @@ kernelTest(
         `web.2 ${client.address}`,
         "a segment outside of the window ends no connection",
       );
-      // iptables cannot track the connections of each neighbour apart.
+      // iptables cannot track connections separately for each neighbour.
       if (probe("nftables") === undefined) {
         const samePort = [process.execPath, `${SOURCE}/same-port.mjs`, "8080", first.host.address, second.host.address];
         t.deepEqual(

@@ -24,7 +24,7 @@ function network(id: string, vni: number, base: string, ingress: boolean): Netwo
   return { id, name: id, vni, subnet: `${base}.0/24`, gatewayPrefix: `${base}.1/24`, internal: false, ingress };
 }
 
-/** web.1 on host 1 and web.2 on host 2, published 8080 → 80 on TCP and UDP, on network shop too; each host's 8081 is its own task's. */
+/** The tasks web.1 on host 1 and web.2 on host 2, attached to `shop`. They publish 8080 → 80 on TCP and UDP; port 8081 of each host reaches its local task. */
 export const WEB: readonly LocalTask[] = [1, 2].map((slot) => ({
   id: `web${slot}`,
   name: `web.${slot}`,
@@ -40,7 +40,7 @@ export const WEB: readonly LocalTask[] = [1, 2].map((slot) => ({
   hostPorts: [{ protocol: "tcp", targetPort: 80, publishedPort: 8081 }],
 }));
 
-/** On host 1. */
+/** The client task, which runs on host 1. */
 const PROBE: LocalTask = {
   id: "probe",
   name: "probe.1",
@@ -119,7 +119,7 @@ export function rows(hosts: MeshHosts, states: readonly EndpointState[], revisio
   });
 }
 
-/** Tells both data planes of it, and starts the tasks' servers. @param encryption of both networks */
+/** Configures both data planes for the service and starts the tasks' servers. @param encryption applies to both networks */
 export async function startWeb(hosts: MeshHosts, encryption?: NetworkFacts["encryption"]): Promise<void> {
   const networks = [INGRESS, SHOP].map((facts) => ({ ...facts, encryption }));
   const active = [EndpointState.ENDPOINT_ACTIVE, EndpointState.ENDPOINT_ACTIVE];
@@ -145,8 +145,8 @@ export async function startWeb(hosts: MeshHosts, encryption?: NetworkFacts["encr
 }
 
 /**
- * Asks each host's published port, and a virtual address from a task, and looks for differences in the first host's kernel.
- * @returns what that host has
+ * Checks that each host's published port answers, that a task reaches a virtual address, and that the first host's kernel has no drift.
+ * @returns the items observed on the first host
  */
 export async function allAnswer(t: ExecutionContext, { hosts, client }: MeshHosts): Promise<readonly ObservedItem[]> {
   const [first, second] = hosts as readonly [MeshHost, MeshHost];

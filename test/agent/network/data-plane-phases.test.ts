@@ -33,12 +33,12 @@ const ENCRYPTED: NetworkFacts = {
   encryption: "ipsec",
 };
 
-/** A kernel that holds sandboxes and nothing else; an earlier run left "earlier" in it. */
+/** Creates a data plane on a fake kernel that holds only sandboxes, starting with "earlier" from a previous run. */
 function planeOver(t: ExecutionContext) {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-phases-"));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const held = new Set(["earlier"]);
-  /** What the kernel refuses of IPsec. */
+  /** The IPsec failures that the fake kernel reports. */
   const refused: string[] = [];
   const kernel: KernelPort = {
     facts: {

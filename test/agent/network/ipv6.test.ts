@@ -48,7 +48,7 @@ const BACK: Attachment = {
   spec: { ipv6Enabled: false },
 };
 
-/** A node with this task, and a row of another node on each of its networks. */
+/** Computes the wanted state of a node that runs this task and has one remote endpoint on each of its networks. */
 function wantedOf(task: Task, means: { readonly hasIpv6?: boolean; readonly underlayMtu?: number } = {}) {
   const { task: local, networks } = readTask(task);
   const rows = new RowTable();

@@ -10,7 +10,7 @@ const network = (id: string, mtu = 1450) => ({ id, name: id, mtu }) as unknown a
 const taskOn = (...ids: string[]) =>
   ({ attachments: ids.map((networkId) => ({ networkId, addressPrefix: "10.0.1.4/24" })) }) as unknown as LocalTask;
 
-/** What the data plane and the other nodes are told, in the order in which they are. */
+/** Creates a fixture that records, in order, what is sent to the data plane and to the other nodes. */
 function world() {
   const told: string[] = [];
   const directory = {

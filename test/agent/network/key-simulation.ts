@@ -1,6 +1,6 @@
 /**
- * A simulation of the keys of encrypted networks: nodes with a task each, managers that turn the keys and relay the nodes' rows, and everything that
- * delays, reorders or loses what they tell each other. The rules and the relay are the product's own; kernels and links are simulated.
+ * Simulates key rotation on encrypted networks: nodes with one task each, managers that rotate the keys and relay the nodes' rows, and faults that
+ * delay, reorder or lose their messages. The key rules and the relay are product code; kernels and links are simulated.
  */
 import { AgentRelayMachine } from "../../../src/agent/link/agent-relay-machine.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../../../src/agent/network/ipsec-wanted.js";
@@ -22,7 +22,7 @@ import { endpoint } from "./rows.js";
 const NETWORK = { id: "n1", vni: 4097, encryption: "ipsec" } as NetworkFacts;
 /** Managers declare a node down that is silent for this long, and remove its rows. */
 const DOWN_AFTER_MS = 40_000;
-/** After this time, each node that has a link has heard of the last turn. */
+/** After this time, every linked node has learned of the latest rotation. */
 const HEARD_AFTER_MS = 120_000;
 /** A new leader waits this long for the rows of all nodes. */
 const TAKEOVER_PATIENCE_MS = 15_000;
@@ -30,13 +30,13 @@ const TAKEOVER_PATIENCE_MS = 15_000;
 export interface SimulationSettings {
   readonly nodes: number;
   readonly steps: number;
-  /** The mean time between two turns of the keys, in milliseconds. */
+  /** The mean time between two key rotations. */
   readonly turnEveryMs: number;
-  /** The most turns that follow each other at once, before any node hears of them. */
+  /** The maximum number of back-to-back rotations before any node learns of them. */
   readonly burst: number;
   /**
    * Whether nodes come and go: they are declared down, or their hosts join as other nodes. Two nodes that are new to each other, one of them three
-   * turns behind, have no key in common until it has heard of the last turn.
+   * rotations behind, have no key in common until that one has learned of the latest rotation.
    */
   readonly hasJoins: boolean;
 }
@@ -46,7 +46,7 @@ interface Change {
   readonly keys?: readonly NetworkKey[];
 }
 
-/** What a node's kernel sends and receives with, by the other node's address. */
+/** The tags of the keys with which a node's kernel sends and receives, by peer address. */
 type Kernel = ReadonlyMap<string, { readonly sendTag: number; readonly receiveTags: ReadonlySet<number> }>;
 
 class SimulatedNode {
@@ -57,13 +57,13 @@ class SimulatedNode {
   known: ReadonlySet<string> = new Set();
   ring: NetworkKeyRing = NO_KEYS;
   table = new RowTable();
-  /** What the data plane has not been told yet. */
+  /** The changes that the data plane has not applied yet. */
   changes: Change[] = [];
   toManager: AgentMessage[] = [];
   fromManager: ManagerMessage[] = [];
   isLinked = false;
   lostAtMs = 0;
-  /** It was declared down, and has not heard of the others since. */
+  /** Whether the node was declared down and has not received the other nodes' rows since. */
   isForgotten = false;
   disk: { readonly ring: NetworkKeyRing; readonly rows: RowUpdate | undefined } = { ring: NO_KEYS, rows: undefined };
   #revision = 0;
@@ -78,7 +78,7 @@ class SimulatedNode {
   }
 
   /**
-   * The agent applies what it was told to the kernel, and announces a key with which the kernel receives now. @param isCutShort it ends before that
+   * Applies the pending changes to the kernel and announces the newest receive key. @param isCutShort the agent dies before it changes the kernel
    */
   pass(nowMs: number, isCutShort = false): void {
     for (const { rows, keys } of this.changes.splice(0)) {
@@ -108,7 +108,7 @@ class SimulatedNode {
     this.take(this.relay.publish(row));
   }
 
-  /** The agent ends and starts again: it knows what it had written, and its kernel still does what it did. */
+  /** Restarts the agent from the state on its disk. The kernel state is unchanged. */
   restart(): void {
     this.changes = [];
     this.ring = this.disk.ring;
@@ -119,7 +119,7 @@ class SimulatedNode {
     this.announce(0);
   }
 
-  /** Another node takes the host's place. */
+  /** Gives the host a new node identity. */
   becomeNew(id: string): void {
     this.id = id;
     this.kernel = new Map();
@@ -154,7 +154,7 @@ export class KeySimulation {
   #leaderSinceMs = 0;
   #lamportTime = 100;
   #nextTurnMs = HEARD_AFTER_MS;
-  /** What happened last, for whoever reads of a failure. */
+  /** The most recent events, for failure messages. */
   readonly #events: string[] = [];
   readonly counts = { turns: 0, restarts: 0, cuts: 0, pairs: 0 };
 
@@ -171,7 +171,7 @@ export class KeySimulation {
     }
   }
 
-  /** @returns what went wrong first; undefined when every node could read at every moment what every other one sent */
+  /** Runs the simulation. @returns the first violation, or undefined if every node could always decrypt what every other node sent */
   run(): string | undefined {
     for (let step = 0; step < this.#settings.steps; step++) {
       this.#step();
@@ -181,7 +181,7 @@ export class KeySimulation {
     return undefined;
   }
 
-  /** Lets everything arrive, and says how many keys the nodes receive with. */
+  /** Delivers all pending messages and returns the number of keys that each node then holds. */
   settle(): readonly number[] {
     for (let round = 0; round < 400; round++) {
       this.#nowMs += 5000;
@@ -211,7 +211,7 @@ export class KeySimulation {
     if (random.chance(0.01)) this.#restart(node);
     if (hasJoins && random.chance(0.002)) this.#replace(node);
     this.#watchLink(node);
-    // The session may lead to a manager that has not heard of the last turns.
+    // The session may be with a manager that has not seen the latest rotations.
     const behind = random.chance(0.3) ? random.int(hasJoins ? 2 : burst) : 0;
     if (node.isLinked && random.chance(0.2)) this.#tellKeys(node, behind);
     this.#deliver(node, random.int(4));
@@ -224,7 +224,7 @@ export class KeySimulation {
       for (const receiver of this.#nodes) {
         const sent = sender.kernel.get(receiver.address);
         const read = receiver.kernel.get(sender.address);
-        // Where one does not know the other yet, no packet finds its way without encryption either.
+        // Nodes that do not know each other yet could not exchange packets without encryption either.
         if (!sent || !read || !sender.known.has(receiver.id) || sender.isForgotten) continue;
         this.counts.pairs++;
         if (read.receiveTags.has(sent.sendTag)) continue;
@@ -243,7 +243,7 @@ export class KeySimulation {
     this.#note(`the keys turn to ${this.#lamportTime}`);
   }
 
-  /** Nothing happens for a while, in which old keys fall out of use. */
+  /** Lets idle time pass, during which old keys fall out of use. */
   #rest(): void {
     this.#note("nothing happens for a while");
     for (let left = this.#random.int(300); left > 0; left--) {
@@ -264,7 +264,7 @@ export class KeySimulation {
     this.counts.cuts++;
     node.isLinked = false;
     node.lostAtMs = this.#nowMs;
-    // Some of what was under way arrives nevertheless.
+    // Some in-flight messages still arrive.
     node.toManager.splice(this.#random.int(node.toManager.length + 1));
     this.#deliver(node, Number.POSITIVE_INFINITY);
     node.fromManager = [];
@@ -272,7 +272,7 @@ export class KeySimulation {
     this.#relay.linkDown(node.id);
   }
 
-  /** Connects a node again after a while, or has the managers give it up first. */
+  /** Reconnects a disconnected node after a while. The managers may declare it down first. */
   #watchLink(node: SimulatedNode): void {
     if (node.isLinked) return;
     const isLate = this.#nowMs - node.lostAtMs > DOWN_AFTER_MS;
@@ -283,7 +283,7 @@ export class KeySimulation {
       this.#relay.nodeGone(node.id);
     }
     if (!this.#random.chance(isDown ? 0.02 : 0.1) && isLate === isDown) return;
-    // A link begins after the session, which brings the keys.
+    // The link is opened after the session, which delivers the keys.
     this.#tellKeys(node);
     // To the others, a node that was down is a new one. Its rows take longer to reach them than its own keys to reach its kernel.
     if (isDown) node.pass(this.#nowMs);
@@ -305,7 +305,7 @@ export class KeySimulation {
     this.#leaderSinceMs = this.#nowMs;
   }
 
-  /** The agent ends at any point, alone or with its host. */
+  /** Restarts the agent, or its whole host, at a random point. */
   #restart(node: SimulatedNode): void {
     const isHost = this.#random.chance(0.3);
     this.#note(`${isHost ? "the host of " : ""}${node.id} restarts`);
@@ -328,7 +328,7 @@ export class KeySimulation {
     this.#linkUp(node);
   }
 
-  /** @param behind how many turns the manager has not heard of */
+  /** Sends a manager's key ring to a node. @param behind the number of rotations that this manager has missed */
   #tellKeys(node: SimulatedNode, behind = 0): void {
     // The first two rings were not full yet, and no node has heard of them.
     const keys = this.#rings[Math.max(this.#rings.length - 1 - behind, 2)]!;
@@ -336,7 +336,7 @@ export class KeySimulation {
     this.#note(`${node.id} hears of the keys ${keys.map(({ lamportTime }) => lamportTime).join()}`);
   }
 
-  /** Hands over some messages between a node and the manager, in their order. */
+  /** Delivers some of the queued messages between a node and the manager, in order. */
   #deliver(node: SimulatedNode, most: number): void {
     for (const { message } of node.toManager.splice(0, most)) {
       if (message?.$case === "subscription") this.#relay.subscribe(node.id, message.value.networkIds);

@@ -21,7 +21,7 @@ test("listening sockets count, connections and those on loopback do not", (t) =>
   t.deepEqual(parseSockets("", "0A"), []);
 });
 
-/** A server whose own client closes its connection when it is told to. */
+/** A script that runs a server and a client connected to it. The client disconnects on request. */
 const SERVER = `const { createServer, connect } = require("node:net");
 createServer((socket) => { console.log("open"); socket.on("end", () => console.log("closed")); }).listen(80, () => {
   console.log("listens");

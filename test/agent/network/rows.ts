@@ -2,7 +2,7 @@ import type { Endpoint, ServiceRow } from "../../../src/agent/cluster-view.js";
 import type { RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
 import { EndpointKind, EndpointState, ServiceResolution } from "../../../src/api/generated/tswarm/v1/link.js";
 
-/** An endpoint of a task on network `n1`, with what a test says. */
+/** Builds a task's endpoint on network `n1`, with the given overrides. */
 export function endpoint(over: Partial<Endpoint> & { readonly id: string }): Endpoint {
   return {
     kind: EndpointKind.ENDPOINT_TASK,

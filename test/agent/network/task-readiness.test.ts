@@ -5,7 +5,7 @@ import { untilListening, untilServed } from "../../../src/agent/network/task-rea
 const PORT: PublishedPort = { protocol: "tcp", targetPort: 80, publishedPort: 8080 };
 const task = { id: "t1", ingressPorts: [PORT], hostPorts: [] } as unknown as LocalTask;
 
-/** A sandbox whose program listens, and has answered its clients, at the look of this number. */
+/** Fakes a sandbox whose program is listening, and has finished serving its clients, from poll number `readyAt` on. */
 function sockets(readyAt: number) {
   let looks = 0;
   return {

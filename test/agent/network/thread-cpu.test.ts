@@ -2,13 +2,13 @@ import { Worker } from "node:worker_threads";
 import test from "ava";
 import { threadCpuMs } from "../../../src/agent/network/thread-cpu.js";
 
-/** At 100 Hz. */
+/** The length of a kernel tick at 100 Hz. */
 const TICK_MS = 10;
 
 test("thread CPU time counts only this thread's work and never exceeds the elapsed time", async (t) => {
   const [wall, cpu] = [performance.now(), threadCpuMs()];
   while (threadCpuMs() - cpu < 50);
-  // The kernel counts at its ticks.
+  // The kernel accounts CPU time in whole ticks.
   t.true(threadCpuMs() - cpu <= performance.now() - wall + TICK_MS);
 
   const before = threadCpuMs();

@@ -11,7 +11,7 @@ import { endpoint, serviceRow, update } from "./rows.js";
 
 const SIX = new Map([["n1", "fd00:1::4"]]);
 
-/** One sandbox on n1 (of both families where `sources6` says so) and n2, and all that it is made from. */
+/** One sandbox on the networks n1 (dual-stack if `sources6` says so) and n2, with the inputs from which its services are computed. */
 class Bed {
   readonly rows = new RowTable();
   readonly shared = new SharedDestinations(this.rows);
@@ -28,7 +28,7 @@ class Bed {
     this.services.update(serviceKeys);
   }
 
-  /** The same from nothing. */
+  /** Computes the sandbox's services from scratch instead of incrementally. */
   afresh(): readonly VirtualService[] {
     const fresh = this.#sandbox(new SharedDestinations(this.rows));
     fresh.rebuild();

@@ -10,7 +10,7 @@ function keyFile(t: ExecutionContext): string {
   return join(folder, "network", "wireguard.json");
 }
 
-/** The key of a node that uses it at this time. */
+/** Returns the key that a node uses at the time `nowMs`. */
 function keyAt(path: string, nodeId: string, nowMs: number) {
   const key = new WireguardKey(path, nodeId, nowMs);
   key.use(nowMs);

@@ -8,7 +8,7 @@ import { Lifeline } from "../../../src/agent/runtime/process/lifeline.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { cgroupPids, makeTaskBed, processTask, runs, type TaskBed, until } from "./task-bed.js";
 
-/** Starts tasks from another agent process and kills that. @returns the commands' pids */
+/** Starts tasks from a separate agent process, then kills that agent. @returns the commands' pids */
 async function startAndKillAgent(bed: TaskBed, commands: Readonly<Record<string, readonly string[]>>) {
   const order = {
     stateDir: bed.stateDir,
@@ -44,7 +44,7 @@ test("tasks survive a killed agent and are adopted by the next one", async (t) =
 test("the next agent reports the exit of a task that ended while no agent ran", async (t) => {
   const bed = makeTaskBed(t);
   await startAndKillAgent(bed, { one: up("exit 6") });
-  // Its supervisor notes the end a moment after the task's own processes are gone, and who started that one a moment later.
+  // The supervisor records the exit shortly after the task's processes are gone, and its parent notices a moment later.
   await until(() => cgroupPids(bed.nodeId, "one").length === 0 && !isAlive(supervisorOf(bed)));
   await Lifeline.attach(join(bed.stateDir, "tasks", "one", "lifeline"))?.ended;
   const task = bed.executor.controller(processTask("one", ["sh"]));

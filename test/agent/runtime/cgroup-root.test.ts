@@ -5,7 +5,7 @@ import { kernelTest } from "../../kernel/kernel-test.js";
 
 const MODULE = new URL("../../../src/agent/runtime/process/", import.meta.url).href;
 
-/** Makes the groups of a task with a limit, and prints what is divided and who is where. */
+/** A script that creates a task's cgroups with a pids limit, then prints the root's enabled controllers, the root's processes and the limit. */
 const LIMIT = `
 const { createCgroups, readHierarchies } = await import("${MODULE}task-cgroup.js");
 const { planCgroups } = await import("${MODULE}cgroup-plan.js");

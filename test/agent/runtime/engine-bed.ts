@@ -34,7 +34,7 @@ export class EngineBed {
     readonly remove: () => Promise<void>,
   ) {}
 
-  /** @param settings of the engine's daemon.json, beside the runtime */
+  /** Starts an engine on a new host. @param settings entries for its daemon.json, in addition to the runtime */
   static async start(settings: EngineSettings = {}): Promise<EngineBed> {
     const tag = `d${randomBytes(2).toString("hex")}`;
     const fabric = HostFabric.create({ tag, hosts: ["a"] });
@@ -76,7 +76,7 @@ export class EngineBed {
     }
   }
 
-  /** Another one each time, as of an agent that starts anew. */
+  /** Creates a new NodeVolumes, like that of a restarted agent. */
   volumes(): NodeVolumes {
     const { nodeId, folder: stateDir, engine } = this;
     const volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: engine.socket });
@@ -84,7 +84,7 @@ export class EngineBed {
     return volumes;
   }
 
-  /** The same. */
+  /** Creates a new executor, like that of a restarted agent. */
   agent(log: (line: string) => void = () => {}, options: Partial<DockerExecutorOptions> = {}): DockerExecutor {
     const executor = new DockerExecutor({ ...this.agentOptions, log, ...options });
     executor.start();
@@ -92,7 +92,7 @@ export class EngineBed {
     return executor;
   }
 
-  /** All but what to do with lines for people; with volumes of its own each time. */
+  /** The executor's options except `log`, with a new NodeVolumes on each access. */
   get agentOptions() {
     const { nodeId, folder, engine } = this;
     return {
@@ -114,7 +114,7 @@ export class EngineBed {
     });
   }
 
-  /** The docker command against the bed's engine. */
+  /** Runs the docker CLI against this engine. */
   docker(...args: readonly string[]): string {
     const all = ["--host", `unix://${this.engine.socket}`, ...args];
     return execFileSync("docker", all, { encoding: "utf8", stdio: "pipe" }).trim();

@@ -1,4 +1,4 @@
-/** Other commands in running tasks, as real processes. */
+/** Tests executing commands in running tasks, with real processes. */
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -44,7 +44,7 @@ test("checks leave the task's own descriptors and standard input alone", async (
   t.teardown(() => health.close());
   await bed.said(task.id, "end");
   t.is(bed.output(task.id).stdout, "0\nend\n");
-  // What ls writes goes to grep; its errors, and nothing else, go the way of the check's output.
+  // The stdout of ls goes to grep, so only its stderr points to the check's output.
   t.is((await health.check(never())).output, "1\nend\n");
 });
 

@@ -7,7 +7,7 @@ import { cgroupFolders, makeTaskBed, type TaskBed } from "./task-bed.js";
 const hierarchies = readHierarchies();
 const MIB = 2 ** 20;
 
-/** The limit file of a task on whichever version has the controller. */
+/** Looks up a task's limit file in whichever cgroup version has the controller. */
 function limitFile(bed: TaskBed, taskId: string, controller: string, v1: string, v2: string): string {
   const hierarchy = hierarchies.find(({ controllers }) => controllers.has(controller));
   if (!hierarchy) throw new Error(`this kernel has no cgroup controller ${controller}`);

@@ -1,6 +1,6 @@
 /**
- * Runs as an agent on a host with nscd(8), in a mount namespace whose /run/nscd is its own: see sandbox.test.ts. Prints what the host and a task
- * find of a name that stands in the task's /etc/hosts alone.
+ * Runs as an agent on a host with nscd(8), in a mount namespace with a private /run/nscd: see sandbox.test.ts. Prints how the host and a task
+ * resolve a name that is only in the task's /etc/hosts.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -23,7 +23,7 @@ const secret = (name: string) => ({
 });
 const FILES = readPayloadFiles([secret("one"), secret("two")], [], fail);
 
-/** A folder with the FIFO, and the set-up's shell in it. */
+/** Creates a folder with the FIFO, and a function that runs the set-up shell in it. */
 function begin(t: ExecutionContext, sizes: readonly number[]) {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-payloads-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
@@ -69,7 +69,7 @@ test("an agent that exits during the transfer makes the set-up fail instead of l
   const { path, run } = begin(t, [3, 200_000]);
   const feed = new PayloadFeed(path, [Buffer.from("abc"), Buffer.alloc(1000, "x")]);
   const { over, reads } = run();
-  // What was written stays in the pipe for who reads: the end comes after it.
+  // Written data stays in the pipe once a reader has it open, so the reader gets the data before EOF.
   await until(reads);
   feed.close();
   const { status, out, errors } = await over;

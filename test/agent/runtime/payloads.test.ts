@@ -141,7 +141,7 @@ test("nothing of a secret is in the folders of the task, or in what anybody can 
     try {
       return [["cmdline", "environ"].map((name) => readFileSync(`/proc/${pid}/${name}`, "latin1")).join()];
     } catch (error) {
-      // A health check ends at any moment.
+      // A health check's process can exit at any moment.
       if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code!)) return [];
       throw error;
     }

@@ -28,7 +28,7 @@ test("a host's name service does not answer a task", async (t) => {
   const isNew = !existsSync(folder);
   mkdirSync(folder, { recursive: true });
   t.teardown(() => isNew && rmSync(folder, { recursive: true }));
-  // Other tests look names up as well.
+  // A private mount keeps this nscd away from other tests, which also resolve names.
   const script = `mount -t tmpfs tmpfs ${folder} && exec "$@"`;
   const args = ["--mount", "sh", "-c", script, "sh", process.execPath, program, order];
   const { stdout } = await promisify(execFile)("unshare", args, { timeout: 60_000 });
@@ -151,7 +151,7 @@ test("arguments arrive as they are", async (t) => {
 
 test("no descriptor of the agent's is open but the standard ones, and nothing can be read", async (t) => {
   const bed = makeTaskBed(t);
-  // What whoever started this process left open in it, nobody can close; 3 is the folder that ls reads.
+  // Descriptors that this process inherited cannot be closed. Descriptor 3 is the directory that ls reads.
   const inherited = spawnSync("ls", ["/proc/self/fd"], { encoding: "utf8" }).stdout;
   for (const user of ["", "nobody"]) {
     const task = await bed.started(["ls", "/proc/self/fd"], { user });

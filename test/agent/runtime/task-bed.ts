@@ -34,7 +34,7 @@ export function processTask(id: string, command: readonly string[], spec: Spec =
 }
 
 export interface TaskBed {
-  /** What the node has of secrets and configs, by id; not all that it is to have while `isComplete` is false. */
+  /** The node's secrets and configs, by id. Some may still be missing while `isComplete` is false. */
   readonly payloads: {
     readonly secrets: Map<string, Buffer>;
     readonly configs: Map<string, Buffer>;
@@ -50,7 +50,7 @@ export interface TaskBed {
     spec?: Spec,
     resources?: Resources,
   ): ProcessController & { readonly id: string };
-  /** Prepares and starts it too. */
+  /** Like `controller`, but also prepares and starts the task. */
   started(
     command: readonly string[],
     spec?: Spec,
@@ -136,7 +136,7 @@ export function cgroupPids(nodeId: string, taskId: string): readonly number[] {
   return [...new Set(files.flatMap(linesOf).map(Number))];
 }
 
-/** A task's cgroups, one of each hierarchy: beside the agent's, or under systemd in a unit of its own. */
+/** Returns a task's cgroup folder in each hierarchy: next to the agent's or, under systemd, in the task's own unit. */
 export function cgroupFolders(nodeId: string, taskId: string): readonly string[] {
   const node = nodeId.slice(0, 8);
   const places = [join("tswarm", node, taskId), join("tswarm.slice", `tswarm-${node}-${taskId}.service`, "task")];
@@ -145,13 +145,13 @@ export function cgroupFolders(nodeId: string, taskId: string): readonly string[]
   );
 }
 
-/** Whether there is such a process, other than as an entry that its parent has not read yet. */
+/** Whether the process exists and is not a zombie. */
 export function runs(pid: number): boolean {
   const stat = readStat(pid);
   return stat !== undefined && stat.state !== "Z";
 }
 
-/** Resolves once the condition holds. @throws when it never does, with its text */
+/** Resolves once the condition holds. @throws on timeout, with the condition's source text */
 export function until(condition: () => boolean): Promise<void> {
   return untilSo(String(condition), condition, { intervalMs: 5 });
 }

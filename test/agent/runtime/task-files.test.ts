@@ -7,7 +7,7 @@ import { TaskFiles } from "../../../src/agent/runtime/process/task-files.js";
 test("a task whose output is older than the host's start ended with the host", (t) => {
   const run = mkdtempSync(join(tmpdir(), "tswarm-task-files-"));
   t.teardown(() => rmSync(run, { recursive: true, force: true }));
-  // A folder that was there before this machine was started.
+  // /usr serves as a folder that is older than the last boot.
   t.true(new TaskFiles({ run, state: "/" }, "usr").isFromBeforeBoot());
   mkdirSync(join(run, "young"));
   t.false(new TaskFiles({ run, state: run }, "young").isFromBeforeBoot());

@@ -10,7 +10,7 @@ test("all that a program wrote at a terminal is read, however soon it ends after
   t.teardown(() => streams.close());
   const program = openSync(streams.terminal!, constants.O_RDWR | constants.O_NOCTTY);
   streams.taken();
-  // More than the kernel hands over with one read, and less than it keeps.
+  // Write more than one read returns, but less than the kernel buffers.
   for (let part = 0; part < PARTS; part++) writeSync(program, PART);
   closeSync(program);
   let seen = "";

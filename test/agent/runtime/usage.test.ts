@@ -1,4 +1,4 @@
-/** What tasks use, and which processes they have. */
+/** Tests the resource usage and process lists of tasks. */
 import { join } from "node:path";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -34,7 +34,7 @@ test("usage and the process list include exec commands and exclude the agent's h
   const bed = makeTaskBed(t);
   const file = join(bed.stateDir, "blob");
   const work = `head -c 30000000 /dev/urandom >${file}; sync ${file}; i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; echo done`;
-  // A shell holds a text of 20 MB. What it waits for has begun before it says so.
+  // The shell holds a 20 MB string. Its background `sleep` starts before it prints "held".
   const isLimited = readHierarchies().some(({ controllers }) => controllers.has("memory"));
   const task = await bed.started(
     ["sh", "-c", `sleep 620 & ${work}; x=$(head -c 20000000 /dev/zero | tr '\\0' x); echo held; wait`],
@@ -60,7 +60,7 @@ test("usage and the process list include exec commands and exclude the agent's h
     return rows.map((row) => [row[titles.indexOf("UID")], row[titles.indexOf("CMD")]]);
   };
   let seen = await commands();
-  // Until a program runs, its process has the command of the one that starts it.
+  // Between fork and exec, a process shows its parent's command line.
   await until("both commands run", async () => {
     seen = await commands();
     return seen.filter(([, command]) => /^sleep 62[01]$/.test(command!)).length === 2;

@@ -20,7 +20,7 @@ import { makeTaskBed, type TaskBed, until } from "./task-bed.js";
 
 const { VOLUME } = MountType;
 
-/** A folder of the host's to mount over. */
+/** Creates a temporary folder on the host to use as a mount target. */
 function hostFolder(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-target-"));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -27,7 +27,7 @@ import {
 import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 
-/** Real time, but long pauses are short: the order stays what it was. */
+/** A real-time clock that shortens long pauses while preserving their order. */
 const hastyClock: Clock = {
   now: () => Date.now(),
   steady: () => performance.now(),
@@ -45,7 +45,7 @@ const hastyClock: Clock = {
 
 type Stream<Request, Message> = ServerWritableStream<Request, Message>;
 
-/** A dispatcher on a real gRPC server; what it hears is kept, what it says the test decides. */
+/** A fake dispatcher on a real gRPC server. It records requests, and the test chooses its responses. */
 class FakeDispatcher {
   readonly sessions: Stream<SessionRequest, SessionMessage>[] = [];
   readonly assignments: Stream<AssignmentsRequest, AssignmentsMessage>[] = [];

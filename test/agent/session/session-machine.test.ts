@@ -6,7 +6,7 @@ import { TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmki
 const message = (sessionId: string) => SessionMessage.fromPartial({ sessionId });
 const status = (state: TaskState) => TaskStatus.fromPartial({ state });
 
-/** A machine and its clock; `at` gives it an input at a time and returns the commands. */
+/** Creates a session state machine. `at` feeds it an input at a given time and returns the resulting commands. */
 function machine(random = 0.5) {
   const core = new SessionMachine(() => random);
   return {
@@ -16,7 +16,7 @@ function machine(random = 0.5) {
   };
 }
 
-/** Open since 0 with session "s", first heartbeat answered with a period of 5 s. */
+/** Creates a state machine whose session "s" opened at time 0 and whose first heartbeat was answered with a period of 5 s. */
 function registered() {
   const bed = machine();
   bed.at(0, { kind: "start" });
@@ -56,7 +56,7 @@ test("the dispatcher's period rules the heartbeats, one at a time", (t) => {
   t.is(core.wakeAtMs, 9600, "0 is no period");
 });
 
-/** Breaks the first session at 0 and each try as it begins. @returns the pauses, in ms */
+/** Breaks the first session at time 0 and fails each retry at once. @returns the back-off delays in ms */
 function pausesAfterLoss(tries: number, random: number): readonly number[] {
   const { at, core } = machine(random);
   at(0, { kind: "start" });

@@ -22,7 +22,7 @@ import { NodeOrder, type NodeReport, NodeSessionService } from "../../../src/api
 
 type Stream = ServerDuplexStream<NodeReport, NodeOrder>;
 
-/** A manager that says what the test has it say, and keeps what it hears. */
+/** Starts a fake manager that sends the test's messages and records those it receives. */
 async function makeBed(t: ExecutionContext, knowsStream: boolean) {
   const server = new Server();
   const heard: NodeReport["report"][] = [];

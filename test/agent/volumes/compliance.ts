@@ -18,7 +18,7 @@ export const draft = (name: string, more: Partial<VolumeDraft> = {}): VolumeDraf
   labels: {},
   ...more,
 });
-/** All but the time of its creation: for an engine that is when the volume's folder last changed. */
+/** Omits a volume's creation time, for which an engine reports the last change of the volume's folder. */
 const lasting = ({ createdMs: _, ...volume }: Volume) => volume;
 export const uniqueName = () => `data-${randomBytes(4).toString("hex")}`;
 
@@ -34,7 +34,7 @@ export function testVolumeStore(kind: string, open: (t: ExecutionContext) => Vol
     const before = Date.now();
     const made = await store.create(draft(name, { labels: { tier: "db" } }));
     t.like(made, { name, driver: "local", labels: { tier: "db" }, options: {}, users: [] });
-    // Docker tells whole seconds.
+    // Docker reports whole seconds.
     t.true(made.createdMs >= before - 1000 && made.createdMs <= Date.now());
     const { uid, gid, mode } = statSync(made.mountpoint);
     t.deepEqual([uid, gid, mode & 0o7777], [0, 0, 0o755]);

@@ -26,7 +26,7 @@ test.after.always(async () => {
 
 testVolumeStore("engine", () => new EngineVolumes(client, bed.nodeId, join(bed.folder, "held")));
 
-/** What a host's other programs see of a path. */
+/** Returns the file system type at a path, as other programs on the host see it. */
 const fileSystemAt = (path: string) => {
   const [program, ...args] = bed.engine.hostCommand(["stat", "--file-system", "--format=%T", path]);
   return execFileSync(program!, args, { encoding: "utf8" }).trim();
@@ -108,7 +108,7 @@ test.serial("no volume is created in the folder while the engine that may have i
   const { volumes: found, problem } = await volumes.list();
   t.false(found.some((volume) => volume.name === name));
   t.regex(problem!, /Docker Engine at .* does not run/);
-  // What the engine has not got needs no engine.
+  // A volume that is not stored in the engine works without the engine.
   const [own] = (await volumes.hold({ taskId: "own", name: "db.2" }, [draft("")])) as [string];
   t.true(existsSync(own));
   await volumes.release("own");

@@ -1,4 +1,4 @@
-/** Volumes in a folder of the node's own. */
+/** Tests volumes that are stored in the node's own folder. */
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -73,17 +73,17 @@ export class FakeNetwork implements TaskNetwork {
   }
 }
 
-/** Its tasks live as long as the executor object: an agent that starts again is given the same one. */
+/** A fake executor whose tasks live as long as this object, so a restarted agent is given the same instance. */
 export class FakeExecutor implements Executor {
   readonly faults: Faults = {};
   readonly running = new Map<string, { readonly exit: Promise<TaskExit>; readonly end: (exit: TaskExit) => void }>();
   readonly traces = new Set<string>();
   readonly #exits = new Map<string, TaskExit>();
-  /** Gives tasks a health check. */
   readonly describe = PLAIN_RUNTIME.describe;
   readonly onChange = PLAIN_RUNTIME.onChange;
-  /** How tasks end that end by themselves, as soon as they have started. */
+  /** Chooses the exit of tasks that end by themselves right after they start. */
   ownExit: ((task: Task) => TaskExit | undefined) | undefined;
+  /** Gives tasks a health check. */
   health: ((task: Task) => HealthCheck | undefined) | undefined;
   starting = 0;
   mostStarting = 0;
@@ -164,7 +164,7 @@ export class FakeExecutor implements Executor {
   }
 }
 
-/** Pauses end when the test says so, or when they are broken off. */
+/** A fake clock whose pauses end only when the test ends them or they are aborted. */
 export class FakeClock implements Clock {
   nowMs = 1_700_000_000_000;
   readonly pauses: { readonly durationMs: number; readonly end: () => void }[] = [];
@@ -186,7 +186,7 @@ export class FakeClock implements Clock {
     });
   }
 
-  /** Lets so much time pass: every pause that is over by then ends. */
+  /** Advances the clock and ends every pause that is due. */
   advance(durationMs: number): void {
     this.nowMs += durationMs;
     for (const pause of this.pauses.splice(0)) pause.end();

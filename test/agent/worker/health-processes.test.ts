@@ -10,7 +10,7 @@ import { startWorker } from "./process-worker.js";
 
 const ms = (count: number) => ({ seconds: 0, nanos: count * 1_000_000 });
 
-/** Healthy while the file is there. */
+/** Builds a task that is healthy while the file `flag` exists. */
 const checkedTask = (flag: string, more: object = {}): Task => ({
   ...processTask("one", ["sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.05; done"], {
     healthcheck: {
@@ -66,7 +66,7 @@ test("a check that hangs is killed at its timeout, and the task fails by it", as
   const hanging = { test: ["CMD-SHELL", "echo asked; sleep 611"], timeout: ms(100), retries: 2 };
   worker.apply(complete([checkedTask("", hanging)]));
   await journal.seen("FAILED one");
-  // On a busy machine it may not have come to its first word.
+  // On a busy machine the check may not have printed anything yet.
   t.regex(
     statuses.get("one")!.err,
     /^task: unhealthy: 2 checks in a row failed, the last took longer than 100ms(: asked)?$/,

@@ -26,7 +26,7 @@ async function makeBed(t: ExecutionContext, stateDir = mkdtempSync(join(tmpdir()
   if (running) executor.begin("one");
   const clock = new FakeClock();
   const statuses = new Map<string, TaskStatus>();
-  /** What the checks that are under way wait for. */
+  /** The resolvers of the checks in progress. */
   const checks: ((result: CheckResult) => void)[] = [];
   executor.health = ({ id }) => ({
     times,
@@ -57,7 +57,7 @@ async function makeBed(t: ExecutionContext, stateDir = mkdtempSync(join(tmpdir()
     await worker.stop();
     rmSync(stateDir, { recursive: true, force: true });
   });
-  /** Lets the next check come, and end so. */
+  /** Waits for the next check and completes it with this result. */
   const check = async (status: number, output = "") => {
     while (checks.length === 0) {
       clock.pauses.shift()?.end();

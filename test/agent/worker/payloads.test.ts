@@ -27,7 +27,7 @@ const task = (desiredState = TaskState.RUNNING): Task => ({
   desiredState,
 });
 
-/** A complete message, with the secret before the tasks. */
+/** Builds a complete assignment that lists the secret before the tasks. */
 function given(tasks: readonly Task[]): AssignmentsMessage {
   const secret = { id: "id", spec: { annotations: { name: "password" }, data: Buffer.from(PASSWORD) } };
   const message = complete(tasks);

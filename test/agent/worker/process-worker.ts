@@ -6,7 +6,7 @@ import type { TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/t
 import type { TaskBed } from "../runtime/task-bed.js";
 import { FakeNetwork, Journal, stateName } from "./fakes.js";
 
-/** @param connect in place of the sandbox for everybody */
+/** Starts a worker. @param connect replaces the default, which gives every task the same sandbox */
 export async function startWorker(t: ExecutionContext, bed: TaskBed, connect?: FakeNetwork["connect"]) {
   const journal = new Journal();
   const statuses = new Map<string, TaskStatus>();

@@ -87,7 +87,7 @@ function report(
   return { controller_calls, state: TaskState[status.state], message: status.message, result, err: status.err };
 }
 
-/** "prepare returns fatal error" concerns the call of that name; every other call succeeds. */
+/** Derives a call's outcome from a text such as "prepare returns fatal error". Calls that the text does not name succeed. */
 function outcomeOf(controller: string, call: string): CallOutcome {
   const [failing, what] = controller.split(" returns ");
   if (failing !== call || !what || what.startsWith("already-")) return { kind: "done" };

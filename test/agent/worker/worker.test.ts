@@ -27,7 +27,7 @@ interface Bed {
   readonly clock: FakeClock;
   readonly stateDir: string;
   readonly statuses: Map<string, TaskStatus>;
-  /** The agent starts anew on the same disk and with the same executor. */
+  /** Restarts the agent with the same disk and the same executor. */
   again(networkFaults?: Faults): Promise<Bed>;
 }
 
@@ -76,7 +76,7 @@ async function makeBed(t: ExecutionContext, before?: Bed, startsAtOnce?: number,
   return bed;
 }
 
-/** Resolves when something waits for time to pass. */
+/** Resolves when the worker is waiting on the fake clock. */
 async function paused({ clock }: Bed): Promise<void> {
   await until("the worker pauses", () => clock.pauses.length > 0);
 }

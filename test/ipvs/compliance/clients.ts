@@ -1,4 +1,4 @@
-/** Clients in a test host. Errors come as their codes, so that tests can say what they expect. */
+/** Clients that run in a test host. Errors are reported by code, so that tests can assert on them. */
 
 import type { Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
@@ -8,12 +8,12 @@ import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
 import { anyAddress } from "./servers.js";
 import type { TestHost } from "./test-network.js";
 
-/** Long enough for a kernel that runs as a process, twenty times slower than the machine. */
+/** The timeout is long enough for User-Mode Linux, which is twenty times slower than the machine. */
 const ANSWER_TIMEOUT_MS = 20_000;
 
 /**
- * Each connection has a source port of its own. Of two that come from one port, by two virtual addresses, to one backend, a kernel with IPVS
- * lets only the first pass, until it has forgotten that: a port that the kernel picks is now and then such a one.
+ * Each connection takes its own source port from this range. If two connections from one port reach one backend through two virtual addresses,
+ * IPVS passes only the first until its entry expires. Ports that the kernel picks occasionally collide in this way.
  */
 const SOURCE_PORTS = { first: 10_000, last: 32_000 };
 let sourcePort = SOURCE_PORTS.first;
@@ -30,7 +30,7 @@ export interface Answer {
   readonly saw: string;
 }
 
-/** One connection: its greeting. @throws Error with `code` */
+/** Opens one connection and returns the server's greeting. @throws Error with `code` */
 export async function ask(from: TestHost, address: string, port: number): Promise<Answer> {
   const conversation = await Conversation.open(from, address, port);
   conversation.close();
@@ -110,7 +110,7 @@ export class Conversation {
   }
 }
 
-/** A UDP socket with one peer, as a resolver or a game uses it: errors of the peer come back to it. */
+/** A connected UDP socket, which also receives the errors that its peer causes. */
 export class UdpCaller {
   private constructor(readonly socket: UdpSocket) {}
 
@@ -147,7 +147,7 @@ export function codeOf(error: unknown): string {
   return (error as { code?: string }).code ?? String(error);
 }
 
-/** Waits until the condition holds, looking again and again. */
+/** Polls until the condition holds. */
 export async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
   const deadline = new LoadAwareDeadline(ANSWER_TIMEOUT_MS);
   while (!(await condition())) {

@@ -6,22 +6,22 @@ import type { ProbeName } from "../../kernel/probes.js";
 
 export interface DriverUnderTest {
   readonly name: LoadBalancer["name"];
-  /** What a kernel must have to run it, by family. */
+  /** The kernel features that the driver needs, by address family. */
   readonly needs: Readonly<Record<Family, readonly ProbeName[]>>;
   create(): LoadBalancer;
   /** Ways to damage what the driver wrote for {@link TAMPERED} in one family, run in its namespace. */
   readonly tampering: Readonly<Record<Family, Readonly<Record<string, () => void>>>>;
-  /** Writes objects of somebody else into the thread's namespace; the driver must leave them alone. */
+  /** Creates foreign objects in the thread's namespace, which the driver must leave alone. */
   addForeign(): void;
-  /** What the namespace has of rules, maps, services and routes, as text: the driver's and others'. */
+  /** Dumps all of the namespace's rules, maps, services and routes as text, including foreign ones. */
   dump(): string;
-  /** What is established through a published port ends when the port is taken back, though the backend stays. */
+  /** Whether unpublishing a port ends its established connections even though the backend remains. */
   readonly endsUnpublished: boolean;
-  /** What comes of a datagram longer than a frame, and of a second one: the backend's name, or the error's code. */
+  /** The expected outcomes of two successive datagrams that exceed the MTU: the backend's name or an error code. */
   readonly longDatagrams: Readonly<Record<Family, readonly [string, string]>>;
-  /** Random sequences of changes to try. */
+  /** The number of random change sequences to test. */
   readonly sequences: number;
-  /** Services in the test of many. */
+  /** The number of services in the scale test. */
   readonly many: number;
 }
 
@@ -29,12 +29,12 @@ export interface DriverUnderTest {
 export type Declare = (title: string, run: (t: ExecutionContext) => Promise<void>) => void;
 
 /**
- * Where the tampering happens: the cast's `VIP` with three backends, mark 300; beside it `OTHER_VIP`, mark 301; with IPv4 tcp port
- * 8080 published.
+ * The services that tests tamper with: the fixture's `VIP` with three backends and mark 300, and `OTHER_VIP` with mark 301. With IPv4, TCP port
+ * 8080 is published.
  */
 export const TAMPERED = { mark: 300, otherMark: 301, port: 8080 } as const;
 
-/** The parts that are not as wanted, as `web/shop 10.77.0.11 missing`. */
+/** Formats the entries that differ from the wanted state, such as `web/shop 10.77.0.11 missing`. */
 export function drifted(drifts: readonly DestinationDrift[]): string[] {
   return drifts
     .filter(({ state }) => state !== "present")

@@ -9,16 +9,16 @@ import { wantedLists } from "./random-services.js";
 import { type TestHost, TestNetwork } from "./test-network.js";
 
 const { ip, ip6 } = FAMILY_FIXTURES;
-/** How a TCP connection ends that was cut. */
+/** The error codes with which a cut TCP connection can end. */
 const ENDED = ["ECONNRESET", "EPIPE", "END"];
 const prefixOf = ({ prefixLength }: FamilyFixture, address: string) => `${address}/${prefixLength}`;
 
 interface Town extends AsyncDisposable {
-  /** With an address of each family. */
+  /** The client host, which has an IPv4 and an IPv6 address. */
   readonly client: TestHost;
 }
 
-/** One backend of each family. */
+/** Creates a network with the client, one IPv4 backend and one IPv6 backend. */
 async function openTown(): Promise<Town> {
   const network = new TestNetwork();
   const client = network.host("client", prefixOf(ip6, ip6.CLIENT));

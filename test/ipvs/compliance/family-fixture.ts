@@ -4,30 +4,30 @@ import type { VirtualService } from "../../../ipvs/load-balancer.js";
 
 export interface FamilyFixture {
   readonly family: Family;
-  /** Begins the titles of tests. */
+  /** The prefix of test titles. */
   readonly title: string;
-  /** Of the wire that all are on. */
+  /** The prefix length of the subnet that all hosts share. */
   readonly prefixLength: number;
   readonly CLIENT: string;
   readonly WEB: readonly [string, string, string];
-  /** On the wire, but no host has it. */
+  /** An unused address in the hosts' subnet. */
   readonly NOBODY: string;
   readonly STRANGER: string;
-  /** Outside of the wire's subnet. */
+  /** A virtual address outside the hosts' subnet. */
   readonly VIP: string;
   readonly OTHER_VIP: string;
-  /** Virtual addresses within the wire's subnet. */
+  /** Virtual addresses inside the hosts' subnet. */
   readonly NEAR_VIPS: readonly [string, string];
-  /** A destination, 11…99. */
+  /** Returns the backend address that ends in `last`, from 11 to 99. */
   web(last: number): string;
-  /** Many virtual addresses. */
+  /** Returns a distinct virtual address for each index, with its source address. */
   virtual(index: number): { readonly address: string; readonly sourceAddress: string };
   /** A service that the client calls by {@link VIP}. */
   service(
     destinations: readonly string[] | Readonly<Record<string, number>>,
     over?: Partial<VirtualService>,
   ): VirtualService;
-  /** For ports that are published beside a virtual address; IPv6 has none. */
+  /** The ports to publish in addition to a virtual address. IPv6 has none. */
   readonly PUBLISHED: VirtualService["published"];
 }
 

@@ -18,12 +18,12 @@ interface Mesh extends AsyncDisposable {
   apply(...wanted: readonly VirtualService[]): void;
 }
 
-/** A client in another subnet that knows the ingress alone, and backends that answer it by way of the ingress. */
+/** Creates a client in another subnet that can reach only the ingress, and backends that reply through the ingress. */
 async function openMesh(driver: DriverUnderTest): Promise<Mesh> {
   const network = new TestNetwork();
   const ingress = network.host("ingress", `${INGRESS}/24`);
   writeSysctl(ingress.namespace, "net/ipv4/ip_forward", 1);
-  // Client and backends share a wire here: the ingress must not tell them to leave it out.
+  // Client and backends share a link here, so the ingress must not send ICMP redirects that would let them bypass it.
   writeSysctl(ingress.namespace, "net/ipv4/conf/all/send_redirects", 0);
   writeSysctl(ingress.namespace, "net/ipv4/conf/eth0/send_redirects", 0);
   ingress.route(`${OUTSIDE}/32`);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import type { FamilyFixture } from "./family-fixture.js";
 
-/** Up to four services, of the casts in turn, that may share marks and ports from one list to the next. */
+/** Generates lists of up to four services, using the fixtures in turn. Successive lists may reuse marks and ports. */
 export function wantedLists(casts: readonly FamilyFixture[]): fc.Arbitrary<readonly VirtualService[]> {
   const one = (index: number) => oneService(casts[index % casts.length]!, index);
   return fc.tuple(one(0), one(1), one(2), one(3)).chain((services) => fc.shuffledSubarray(services));

@@ -34,7 +34,7 @@ export async function serveTcp({ name, address, namespace }: Place, port: number
   };
 }
 
-/** Answers every datagram with one. */
+/** Starts a UDP server that replies to every datagram. */
 export async function serveUdp({ name, address: own, namespace }: Place, port: number): Promise<Server> {
   const socket = await openUdpSocket(namespace, { address: anyAddress(own), port });
   socket.on("message", (_, { address, port: from }) => socket.send(`${name} ${address}`, from, address));
@@ -43,7 +43,7 @@ export async function serveUdp({ name, address: own, namespace }: Place, port: n
   return { close: () => new Promise((resolve) => socket.close(() => resolve())) };
 }
 
-/** What a socket of the address's family binds to. */
+/** Returns the wildcard address of the given address's family. */
 export function anyAddress(address: string): string {
   return address.includes(":") ? "::" : "0.0.0.0";
 }

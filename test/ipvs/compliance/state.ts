@@ -180,7 +180,7 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Fami
   });
 }
 
-/** What a driver finds extra in the namespace now. */
+/** Counts the leftover objects that a driver finds in the namespace. */
 function leftBehind(balancer: LoadBalancer): number {
   return balancer.observe([]).filter(({ state }) => state !== "present").length;
 }

@@ -7,9 +7,9 @@ import { publishedTests } from "./published.js";
 import { stateTests } from "./state.js";
 import { trafficTests } from "./traffic.js";
 
-/** @param kernelTest imported by the test file itself, by which the test bed knows that it runs on every kernel */
+/** Declares the suite for a driver. @param kernelTest must be imported by the test file itself, since the test bed selects files by that import */
 export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnderTest): void {
-  // One after the other: each has its own namespaces, but the machine's two cores are shared.
+  // The tests run serially: each has its own namespaces, but they share the machine's two cores.
   for (const cast of Object.values(FAMILY_FIXTURES)) {
     const declare: Declare = (title, run) =>
       kernelTest.serial(

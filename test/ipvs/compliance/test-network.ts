@@ -20,22 +20,22 @@ export class TestHost {
 
   constructor(
     readonly name: string,
-    /** Bare. */
+    /** The host's address, without a prefix length. */
     readonly address: string,
     readonly namespace: Namespace,
   ) {}
 
-  /** Runs synchronous work inside. */
+  /** Runs synchronous work in the host's namespace. */
   inside<T>(work: () => T): T {
     return inNamespace(this.namespace, work);
   }
 
-  /** One more address. */
+  /** Adds another address to the host. */
   carry(addressPrefix: string): void {
     this.inside(() => addPrefix(addressPrefix));
   }
 
-  /** A route straight onto the wire, without a gateway. */
+  /** Adds an on-link route, without a gateway. */
   route(destination: string): void {
     this.inside(() => {
       using socket = RouteSocket.open();
@@ -115,7 +115,7 @@ export class TestNetwork implements AsyncDisposable {
   }
 }
 
-/** To `eth0` of the thread's namespace. */
+/** Adds an address to `eth0` in the thread's namespace. */
 function addPrefix(addressPrefix: string): void {
   const [address = "", length] = addressPrefix.split("/");
   const flags = address.includes(":") ? { flags: rt.IFA_F_NODAD } : {};

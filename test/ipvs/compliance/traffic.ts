@@ -13,7 +13,7 @@ export interface TrafficBed extends AsyncDisposable {
   readonly client: TestHost;
   readonly webs: readonly TestHost[];
   readonly balancer: LoadBalancer;
-  /** Applies in the client's namespace. @returns objects written */
+  /** Applies the services in the client's namespace. @returns the number of objects written */
   apply(...wanted: readonly VirtualService[]): number;
 }
 
@@ -41,7 +41,7 @@ export async function openTrafficBed(
   };
 }
 
-/** More than one frame holds. */
+/** A payload that does not fit into one frame. */
 const LONG = "x".repeat(5000);
 
 export function trafficTests(declare: Declare, driver: DriverUnderTest, cast: FamilyFixture): void {

@@ -17,7 +17,7 @@ const ipvsadm = run("ipvsadm");
 const iptables = run("iptables-legacy");
 const ip6tables = run("ip6tables-legacy");
 const legacy = findIptables("legacy");
-/** In the bed that `npm test` boots, where each program takes a second. */
+/** Whether this runs in the User-Mode Linux bed of `npm test`, where each program takes a second. */
 const isShort = process.env.TSWARM_KERNEL_ADDS !== undefined;
 
 complianceSuite(kernelTest, {
@@ -97,13 +97,13 @@ function tampering({ family, VIP, web }: FamilyFixture): Readonly<Record<string,
   };
 }
 
-/** Rules without the counters, and without built-in chains that only an earlier use of the table shows. */
+/** Dumps the rules without counters, and without built-in chains that appear only because the table was used earlier. */
 function rules(tables: typeof iptables): string {
   if (tables === ip6tables && probe("ipvs-ipv6") !== undefined) return "";
   return ["mangle", "filter"].map((table) => tables("-t", table, "-S")).join("");
 }
 
-/** Of IPv6 only what the driver or somebody else made: the kernel's own come and go with addresses. */
+/** Lists the local IPv6 routes except the kernel's own, which come and go with addresses. */
 function routes6(): string {
   const lines = ip("-6", "route", "show", "table", "local").split("\n");
   return lines.filter((line) => !line.includes(" proto kernel ")).join("\n");

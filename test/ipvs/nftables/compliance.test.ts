@@ -6,7 +6,7 @@ import { TAMPERED } from "../compliance/driver.js";
 import { FAMILY_FIXTURES, type FamilyFixture } from "../compliance/family-fixture.js";
 import { complianceSuite } from "../compliance/suite.js";
 
-/** By its path: a package of the same name puts another program in front when tests run by npx. */
+/** Runs nft by its absolute path, because under npx an npm package's program of the same name comes first in PATH. */
 const nft = (...words: string[]) => execFileSync("/usr/sbin/nft", words, { encoding: "utf8" });
 const ip = (...words: string[]) => execFileSync("ip", words, { encoding: "utf8" });
 const chain = `service-${TAMPERED.mark}`;
@@ -43,7 +43,7 @@ complianceSuite(kernelTest, {
         const prefix = `${FAMILY_FIXTURES.ip6.CLIENT}/64`;
         ip("addr", "del", prefix, "dev", "eth0");
         ip("addr", "add", prefix, "dev", "eth0", "nodad");
-        // Linux 6.1 does not forget it by itself.
+        // Linux 6.1 does not clear the route's source address by itself.
         ip("-6", "route", "replace", ...localRoute(FAMILY_FIXTURES.ip6.VIP));
       },
       "the family's table was deleted": () => nft("delete", "table", "ip6", "tswarm-lb"),
@@ -89,7 +89,7 @@ function tampering({ family, VIP, web }: FamilyFixture): Readonly<Record<string,
   };
 }
 
-/** Of IPv6 only what the driver or somebody else made: the kernel's own come and go with addresses. */
+/** Lists the local IPv6 routes except the kernel's own, which come and go with addresses. */
 function ownRoutes6(): string {
   const lines = ip("-6", "route", "show", "table", "local").split("\n");
   return lines.filter((line) => !line.includes(" proto kernel ")).join("\n");

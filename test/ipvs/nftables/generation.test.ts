@@ -1,4 +1,4 @@
-/** What the ruleset's generation tells the nf_tables driver. */
+/** Tests how the nf_tables driver uses the ruleset's generation number. */
 import { execFileSync } from "node:child_process";
 import { NftablesLoadBalancer } from "../../../ipvs/nftables/driver.js";
 import { addAddress, RouteSocket, setLink } from "../../../native-bindings/route/index.js";
@@ -7,7 +7,7 @@ import { kernelTest } from "../../kernel/kernel-test.js";
 import { drifted } from "../compliance/driver.js";
 import { A, B, SOURCE, web } from "../services.js";
 
-/** By its path: a package of the same name puts another program in front when tests run by npx. */
+/** Runs nft by its absolute path, because under npx an npm package's program of the same name comes first in PATH. */
 const nft = (...words: string[]) => execFileSync("/usr/sbin/nft", words, { encoding: "utf8" });
 
 function inBox(work: () => void): void {

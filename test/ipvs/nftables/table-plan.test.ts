@@ -13,7 +13,7 @@ const plan = (before: readonly VirtualService[], after: readonly VirtualService[
   planTable(wantedTable(before), wantedTable(after), new Set(shards)).map(text);
 const ALL = Array.from({ length: 64 }, (_, index) => index);
 
-/** `add-elements 44: 65536 = 10.77.0.11`. */
+/** Formats an operation, such as `add-elements 44: 65536 = 10.77.0.11`. */
 function text(operation: TableOperation): string {
   const { kind, ...rest } = operation;
   if ("elements" in operation) {

@@ -1,4 +1,4 @@
-/** Connections are told to the kernel by netlink, so that no traffic and no rules are needed to have some. */
+/** Tests conntrack on the real kernel. Entries are created through netlink, so no traffic or rules are needed. */
 import test from "ava";
 import * as ct from "../../../native-bindings/conntrack/constants.js";
 import {
@@ -17,7 +17,7 @@ import { kernelTest } from "../../kernel/kernel-test.js";
 const NEEDS = { needs: ["conntrack"] } as const;
 const VIP = "10.9.9.9";
 
-/** A flow from 10.0.0.2 to the VIP that was led to the backend. */
+/** Builds a flow from 10.0.0.2 to the VIP whose destination was translated to the backend. */
 function flow(backend: string, sourcePort: number, protocol = ct.IPPROTO_UDP, backendPort = 5353): ConntrackEntry {
   return {
     original: { source: "10.0.0.2", destination: VIP, protocol, sourcePort, destinationPort: 53 },

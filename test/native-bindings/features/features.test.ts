@@ -6,7 +6,7 @@ import { RouteSocket } from "../../../native-bindings/route/socket.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { type ProbeName, probe as systemProbe } from "../../kernel/probes.js";
 
-/** The same question, asked with the system's own tools. */
+/** Maps each feature to the equivalent probe that uses the system's own tools. */
 const COUNTERPARTS: Readonly<Record<string, ProbeName>> = {
   netns: "network-namespaces",
   bridge: "bridge",

@@ -1,4 +1,4 @@
-/** Requests as ipvsadm sent them, and the kernel's answers, against this codec. */
+/** Tests the codec against captured ipvsadm requests and the kernel's replies. */
 import { readFileSync } from "node:fs";
 import test from "ava";
 import { beginGeneric, parseGeneric } from "../../../native-bindings/generic/family.js";
@@ -22,7 +22,7 @@ interface Case {
 }
 
 const captures = JSON.parse(readFileSync("test/data/ipvs/ipvs_genl_bytes.json", "utf8")) as { cases: readonly Case[] };
-/** The family's id where the captures were made. */
+/** The generic netlink family id of IPVS on the machine where the captures were made. */
 const FAMILY = 0x20;
 const IPVS = {
   begin: (writer: MessageWriter, command: number, flags = 0) => beginGeneric(writer, FAMILY, command, 1, flags),

@@ -1,4 +1,4 @@
-/** Answers of a real kernel to dumps, with what ipvsadm was told to make. */
+/** Tests the parsing of a real kernel's dumps of objects that were created with ipvsadm. */
 import { readFileSync } from "node:fs";
 import test from "ava";
 import { parseFamily, parseGeneric } from "../../../native-bindings/generic/family.js";

@@ -1,4 +1,4 @@
-/** A kernel that answers by script, for the netlink socket's own logic. */
+/** A fake kernel with scripted replies, for testing the netlink socket's own logic. */
 import { NLM_F_ACK, NLMSG_DONE, NLMSG_ERROR } from "../../../native-bindings/netlink/constants.js";
 import { type NetlinkMessage, parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import type { NetlinkTransport } from "../../../native-bindings/netlink/transport.js";
@@ -10,7 +10,7 @@ export class ScriptedKernel implements NetlinkTransport {
   readonly fd = -1;
   readonly portId = 77;
   readonly received: NetlinkMessage[] = [];
-  /** Messages of each `send`. */
+  /** The number of messages in each `send` call. */
   readonly sends: number[] = [];
   waits = 0;
   #queue: (Buffer | Error)[] = [];
@@ -43,7 +43,7 @@ export class ScriptedKernel implements NetlinkTransport {
   }
 }
 
-/** What a kernel does with a batch: errors for the refused, an acknowledgement where one is asked for. */
+/** Builds the kernel's replies to a batch: an error for each rejected message, and an acknowledgement where one was requested. */
 export function acknowledge(messages: readonly NetlinkMessage[], errnoOf: (index: number) => number): Buffer[] {
   return messages.flatMap((message, index) => {
     const errno = errnoOf(index);

@@ -30,7 +30,7 @@ const u64 = fc.bigInt({ min: 0n, max: 0xffffffffffffffffn });
 const bytes = (maxLength: number) => fc.uint8Array({ minLength: 1, maxLength }).map((value) => Buffer.from(value));
 const name = fc.stringMatching(/^[a-zA-Z_][a-zA-Z0-9/\-_.]{0,40}$/);
 
-/** Without the two flag bits that follow from the registers, and a range's end that differs from its start. */
+/** Generates NAT flags without the two lowest bits, which follow from the registers. */
 const natFlags = fc.option(
   fc.integer({ min: 1, max: 31 }).map((bits) => bits << 2),
   { nil: undefined },

@@ -12,7 +12,7 @@ const l4protocol = (number: number): Expression[] => [
   { kind: "cmp", source: 1, operator: "eq", value: Buffer.from([number]) },
 ];
 
-/** Each rule of the captures, by hand, in the words of this codec. */
+/** The captured rules, written out as this codec's objects. */
 export const CAPTURED_RULES: Readonly<Record<string, Rule>> = {
   rule_dnat: {
     ...T1,

@@ -160,7 +160,7 @@ test("an element list larger than an attribute travels in several messages", (t)
   t.deepEqual(read, elements);
 });
 
-/** Deletions by name alone have no reader: nothing dumps them. */
+/** These deletion messages have no decoder, because they never appear in dumps. */
 const REMOVALS_BY_NAME = new Set([nft.NFT_MSG_DELCHAIN, nft.NFT_MSG_DELRULE, nft.NFT_MSG_DELSET]);
 
 function requestOf(name: string): NetlinkMessage[] {
@@ -174,8 +174,8 @@ function messageOf(text: string): NetlinkMessage {
 }
 
 /**
- * Compares message by message. Only the wish for an acknowledgement differs; and nft names a bitwise operation's default (0) in
- * some rules and not in others, so rules with it are compared as they read.
+ * Compares a batch with a capture message by message, ignoring the ACK flag. nft includes the default bitwise operation (0) in
+ * some rules but not in others, so rules that contain it are compared after decoding.
  */
 function sameMessages(t: ExecutionContext, batch: NftBatch, request: readonly NetlinkMessage[], name = ""): void {
   const written = parseMessages(batch.finish().bytes());
@@ -231,7 +231,7 @@ function rewrite(batch: NftBatch, message: NetlinkMessage): void {
   }
 }
 
-/** What of a rule the kernel returns as it was given: not the counters, nor the code of a reset, which has none. */
+/** Strips the fields that the kernel does not return as given: counter values, and the code of a TCP reset, which has none. */
 function withoutUnreturned(rule: Rule): unknown {
   return rule.expressions.map((expression) => {
     if (expression.kind === "counter") return { kind: "counter" };

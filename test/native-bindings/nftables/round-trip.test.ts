@@ -75,7 +75,7 @@ function onlyMessage(batch: NftBatch): NetlinkMessage {
   return message;
 }
 
-/** Equal but for fields that are there with the value `undefined`. */
+/** Compares deeply, ignoring fields whose value is `undefined`. */
 function same(actual: unknown, expected: unknown): boolean {
   return isDeepStrictEqual(plain(actual), plain(expected));
 }

@@ -126,7 +126,7 @@ kernelTest("a refused message is named with its place in the request, and nothin
   t.is(error?.code, "ENOENT");
   t.regex(error?.message ?? "", /add rule ip t nowhere: .*ENOENT.*1 more/);
   t.deepEqual([...(error?.failures.keys() ?? [])], [3, 5]);
-  // 16 bytes header, 4 bytes nfgenmsg, 8 bytes table: the chain's name.
+  // The chain's name follows 16 bytes of header, 4 of nfgenmsg and 8 of the table attribute.
   t.is(error?.first.offset, 28);
   t.deepEqual(socket.tables(), []);
   t.is(socket.generation(), generation);

@@ -1,4 +1,4 @@
-/** Random objects of rtnetlink, in the form in which the kernel would tell them: every field that it always tells is there. */
+/** Generates rtnetlink objects as the kernel would report them, with every field that it always includes. */
 import fc from "fast-check";
 import { AF_INET, AF_INET6 } from "../../../native-bindings/libc.js";
 import type { Address } from "../../../native-bindings/route/address.js";
@@ -23,7 +23,7 @@ export const mac = fc
   .map((bytes) => bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(":"));
 const linkName = fc.string({ unit: fc.constantFrom(..."abz09_-."), minLength: 1, maxLength: 15 });
 
-/** An object with any of the fields. */
+/** Generates objects with any subset of the fields. */
 function some<T extends object>(fields: { [K in keyof T]-?: fc.Arbitrary<NonNullable<T[K]>> }): fc.Arbitrary<T> {
   return fc.record(fields, { requiredKeys: [] }) as unknown as fc.Arbitrary<T>;
 }
@@ -81,7 +81,7 @@ const vxlanOptions: fc.Arbitrary<VxlanOptions> = some<VxlanOptions>({
   udpChecksum: flag,
   udpZeroChecksum6Tx: flag,
   udpZeroChecksum6Rx: flag,
-  // False is not written: the kernel knows the attribute as one that is there or not.
+  // This is a flag attribute, which is either present or absent, so false is never encoded.
   groupPolicy: fc.constant(true),
   collectMetadata: flag,
   dontFragment: u8,
@@ -114,7 +114,7 @@ export const linkSpec: fc.Arbitrary<LinkSpec> = fc.oneof(
   fc.tuple(newLink, u32).map(([end, interfaceId]) => ({ ...end, kind: "xfrm" as const, interfaceId })),
 );
 
-/** IPv4 or IPv6 with the longest prefix. */
+/** Generates an IPv4 or IPv6 address with its family's maximum prefix length. */
 const addressOfFamily = fc.oneof(
   ipv4.map((address) => [address, 32] as const),
   ipv6.map((address) => [address, 128] as const),
@@ -137,7 +137,7 @@ export const address: fc.Arbitrary<Address> = addressOfFamily.chain(([text, bits
   );
 });
 
-/** Prefixes as the kernel tells them: a length of 0 leaves no address over. */
+/** Generates prefixes as the kernel reports them: a prefix of length 0 has the all-zero address. */
 const prefix = addressOfFamily.chain(([text, bits]) =>
   fc.nat(bits).map((length) => `${length === 0 ? (bits === 32 ? "0.0.0.0" : "::") : text}/${length}`),
 );

@@ -1,4 +1,4 @@
-/** What iproute2 sends for a command, and what is sent here for the same purpose, mean the same to the kernel. */
+/** Tests that this codec's requests are equivalent to those captured from iproute2. */
 import { readFileSync } from "node:fs";
 import test from "ava";
 import { NLM_F_ACK, NLM_F_REQUEST, NLMSG_ERROR } from "../../../native-bindings/netlink/constants.js";
@@ -46,13 +46,13 @@ const HEADER_BYTES: Readonly<Record<number, number>> = { 16: 16, 20: 8, 24: 12, 
 const KIND = `${rt.IFLA_LINKINFO}.${rt.IFLA_INFO_KIND}`;
 const VETH_PEER = `${rt.IFLA_LINKINFO}.${rt.IFLA_INFO_DATA}.${rt.VETH_INFO_PEER}`;
 
-/** Attributes with others inside, by their path: the flag that says so is optional and not compared. */
+/** Whether the attribute at this path is nested. The NLA_F_NESTED flag is optional, so it is not compared. */
 function isNest(path: string, isVeth: boolean): boolean {
   const nests = [`${rt.IFLA_LINKINFO}`, `${rt.IFLA_LINKINFO}.${rt.IFLA_INFO_DATA}`, `${rt.IFLA_PROTINFO}`];
   return nests.includes(path) || (path === VETH_PEER && isVeth);
 }
 
-/** Type, flags, header and the set of attributes: their order does not count. */
+/** Reduces a message to its type, flags, header and attributes, ignoring the attributes' order. */
 function meaning(message: NetlinkMessage): unknown {
   const headerBytes = HEADER_BYTES[message.type - (message.type % 4)]!;
   const attributes: string[] = [];
@@ -153,7 +153,7 @@ test("a route lookup is encoded like the captured request", (t) => {
 });
 
 test("every change of the capture has its counterpart here", (t) => {
-  // link_get, link_dump, link_del_missing and fdb_dump are looks with other filters than ours; route_get stands above.
+  // link_get, link_dump, link_del_missing and fdb_dump are queries with different filters from ours; route_get is tested above.
   const looks = ["link_get", "link_dump", "link_del_missing", "fdb_dump", "route_get"];
   t.deepEqual(
     captures

@@ -8,7 +8,7 @@ import { kernelTest } from "../../kernel/kernel-test.js";
 
 const { rt } = nb;
 
-/** Runs with a socket in a namespace that goes with it. */
+/** Runs `work` with a route socket in a temporary network namespace. */
 function inScratch(work: (socket: nb.RouteSocket) => void): void {
   inNewNetworkNamespace(() => {
     using socket = nb.RouteSocket.open();
@@ -276,7 +276,7 @@ kernelTest(
 
       for (const value of ["02:42:0a:00:01:05", "02:42:0a:00:01:07"])
         socket.execute(nb.replaceNeighbour({ linkIndex, address: "10.0.1.5", mac: value }));
-      // The kernel adds multicast ones of its own when it speaks IGMP.
+      // The kernel adds its own multicast neighbour entries when it sends IGMP.
       const unicast = (index: number) =>
         socket.neighbours({ linkIndex: index }).filter(({ state }) => ((state ?? 0) & rt.NUD_NOARP) === 0);
       t.deepEqual(unicast(linkIndex), [

@@ -20,7 +20,7 @@ kernelTest("notices of what changed, and nothing of what did not", { needs: ["vx
     );
     t.true(take(monitor).some((one) => one.object === "link" && !one.removed && one.linkIndex === 30));
     socket.execute(nb.replaceFdbEntry({ linkIndex: 30, mac: "02:42:0a:00:01:05", tunnelAddress: "192.168.56.12" }));
-    // Some kernels tell of an entry that replaces nothing twice.
+    // Some kernels send two notifications for a new entry.
     const entry = { object: "neighbour", removed: false, family: AF_BRIDGE, linkIndex: 30 } as const;
     const told = take(monitor);
     t.deepEqual(
@@ -39,7 +39,7 @@ kernelTest("notices of what changed, and nothing of what did not", { needs: ["vx
   });
 });
 
-/** The kernel has queued its notices when the request returns. */
+/** Reads the pending notifications, which the kernel has queued by the time a request returns. */
 function take(monitor: nb.RouteMonitor): readonly nb.ChangeNotice[] {
   const notices = monitor.wait(1000);
   if (notices === "overrun") throw new Error("overrun");

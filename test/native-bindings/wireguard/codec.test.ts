@@ -89,7 +89,7 @@ test("an encoded peer change parses back to the same peer", (t) => {
     fc.property(fc.uniqueArray(peer, { selector: ({ publicKey }) => publicKey, minLength: 1 }), (peers) => {
       const bytes = message((writer) => {
         writeChange(writer, "wg0", { peers });
-        // A report has an index, without which none is read.
+        // The decoder requires the interface index, which the kernel's replies include.
         writer.attrU32(1, 7);
       });
       const read = parseDevice([attributesOf(bytes)]).peers;

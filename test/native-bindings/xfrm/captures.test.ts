@@ -1,4 +1,4 @@
-/** What iproute2 sends for a command is sent here byte for byte, and what Linux answers is understood. */
+/** Tests that requests match those captured from iproute2 byte for byte, and that the kernel's replies are parsed. */
 import { readFileSync } from "node:fs";
 import test from "ava";
 import { NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST } from "../../../native-bindings/netlink/constants.js";
@@ -65,7 +65,7 @@ const policy: Policy = {
   ],
 };
 
-/** @param flags which a socket adds when it sends */
+/** Encodes a request as it would be sent. @param flags the flags that a socket adds when it sends */
 function sent(write: (writer: MessageWriter) => void, flags: number): string {
   const writer = new MessageWriter();
   write(writer);

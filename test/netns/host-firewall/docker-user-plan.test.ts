@@ -20,7 +20,7 @@ function table(forward: readonly string[], dockerUser: readonly string[], accept
   return parseIptablesSave(text).get("filter")!;
 }
 
-/** Each with the place at which the jumps are made again; undefined where nothing is to be done. */
+/** Observed tables, each with the positions in DOCKER-USER and FORWARD at which the jumps are reinserted, or undefined if nothing is to be done. */
 const STATES: readonly (readonly [title: string, found: SavedTable, inUser: number | undefined, inForward?: number])[] =
   [
     ["as wanted", table(FORWARD, ["-j TSWARM-ACCEPT", "-j RETURN"]), undefined],

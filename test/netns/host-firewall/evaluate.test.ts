@@ -12,7 +12,7 @@ const PUBLISHED: ProbePacket = {
   translated: true,
 };
 
-/** FORWARD with the policy DROP, and who stops a first packet to a published port; undefined: it may pass. */
+/** Rule sets for a FORWARD chain with policy DROP, each with what blocks the first packet to a published port, or undefined if it may pass. */
 const RULES: readonly (readonly [title: string, rules: readonly string[], stop: string | undefined])[] = [
   ["nothing accepts it", ["FORWARD -o docker0 -j ACCEPT"], "policy"],
   ["its link is accepted", ["FORWARD -o tswarm0 -j ACCEPT"], undefined],

@@ -1,4 +1,4 @@
-/** Firewalls as people keep them, on the real kernel: each that stops packets is named, and the command that is named lets them pass. */
+/** Tests typical firewall set-ups on the real kernel: each one that blocks packets is reported, and the suggested command unblocks them. */
 
 import { checkTrafficPaths } from "../../../netns/host-firewall/traffic-paths.js";
 import { inNamespace } from "../../../netns/namespace.js";
@@ -8,7 +8,7 @@ import type { ProbeName } from "../../kernel/probes.js";
 import { ADDRESS, makeNetwork, SERVER, shell } from "../packet-filter/network.js";
 import { askUdp, serve } from "../packet-filter/traffic.js";
 
-/** The router is the host, the server a task behind its bridge. */
+/** The traffic to check. The router namespace acts as the host, and the server as a task behind its bridge. */
 const TRAFFIC = { bridge: "s0", vxlanPort: 4789, managerPort: 2377, esp: true, wireguardPort: 4788 };
 
 const FIREWALLS: readonly (readonly [title: string, needs: ProbeName, script: string, found: readonly string[]])[] = [

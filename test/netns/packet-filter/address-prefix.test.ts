@@ -10,7 +10,7 @@ import {
 } from "../../../netns/packet-filter/address-prefix.js";
 
 const anyAddress = fc.nat({ max: 0xffffffff });
-/** Near each other, so that they overlap often. */
+/** Generates prefixes that are close together, so that they often overlap. */
 const anyPrefix = fc
   .tuple(fc.constantFrom(0x0a000000, 0x0a000080, 0x0a0000ff, 0x0a400000, 0xffffffff), fc.nat({ max: 32 }))
   .map(([address, length]) => parsePrefix(`${dotted(address)}/${length}`)!);

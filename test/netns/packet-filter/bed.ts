@@ -4,11 +4,11 @@ import type { PacketFilter, PacketRules } from "../../../netns/packet-filter/rul
 import type { Network } from "./network.js";
 import type { Responder } from "./traffic.js";
 
-/** What every test of the suite works with. */
+/** The fixture of every test in the packet filter suite. */
 export interface Bed {
   readonly network: Network;
   readonly filter: PacketFilter;
-  /** Each answers by its name on port 80. */
+  /** The servers on port 80, each of which answers with its name. */
   readonly responders: Readonly<Record<"server" | "router" | "client" | "aside", Responder>>;
   apply(namespace: Namespace, rules: PacketRules): number;
 }

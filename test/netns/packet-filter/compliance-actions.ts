@@ -99,7 +99,7 @@ export function declareActionTests(declare: Declare): void {
     const second = (mask?: number) =>
       ({ key: "high", hook: "prerouting", match: {}, action: { kind: "mark", value: 0x100, mask } }) as const;
     apply(network.router, [first, second(0xff02)]);
-    // 3 with bits 0xff02 set to 0x100 is 0x101, which no rule routes.
+    // Setting 0x100 under the mask 0xff02 turns mark 3 into 0x101, which no routing rule matches.
     t.is(await askTcp(network.client, SERVER), `server ${ADDRESS.client}`);
     apply(network.router, [first, second(0xff00)]);
     t.is(await askTcp(network.client, SERVER), "EHOSTUNREACH");

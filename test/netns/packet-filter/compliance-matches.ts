@@ -8,7 +8,7 @@ interface MatchCase {
   readonly title: string;
   readonly match: PacketMatch;
   readonly hook?: PacketHook;
-  /** From the client; refused when the rule matches. */
+  /** The client's requests that the rule must match, and so reject. */
   readonly refused: readonly Question[];
   readonly answered: readonly Question[];
 }
@@ -29,7 +29,7 @@ const FIRST = ADDRESS.client;
 const SECOND = ADDRESS.clientSecond;
 const FAR = { address: ADDRESS.serverFar, port: 80 };
 
-/** Each as a rejecting rule in the router, where the client's packets are forwarded or arrive. */
+/** Each case is installed as a reject rule in the router, which forwards or receives the client's packets. */
 const CASES: readonly MatchCase[] = [
   { title: "protocol", match: { protocol: "udp" }, refused: [udp(SERVER)], answered: [tcp(SERVER)] },
   { title: "source", match: { source: SECOND }, refused: [tcp(SERVER, SECOND)], answered: [tcp(SERVER, FIRST)] },
@@ -203,7 +203,7 @@ export function declareMatchTests(declare: Declare): void {
   });
 
   declare("match: connectionState tells a connection's first packets from the rest", async (t, { network, apply }) => {
-    // The kernel follows connections only while a rule asks for their state.
+    // The kernel tracks connections only while a rule matches on their state.
     apply(network.router, [
       { key: "follow", hook: "forward", match: { connectionState: ["new"] }, action: { kind: "accept" } },
     ]);

@@ -170,7 +170,7 @@ export function declareUpkeepTests(declare: Declare): void {
         apply(network.router, [other(round + 2), stays]);
         t.true(flood.isRunning());
       }
-      // Answered by the same path, so all that was sent before has arrived or been dropped.
+      // This request takes the same path, so once it is answered all earlier packets have arrived or been dropped.
       t.is(await askUdp(network.client, SERVER), `server ${ADDRESS.client}`);
       t.deepEqual(dropped.received, []);
     } finally {
@@ -192,7 +192,7 @@ function states({ network, filter }: Pick<Bed, "network" | "filter">, wanted: Pa
   return inNamespace(network.router, () => filter.observe(wanted).map(({ key, state }) => `${key} ${state}`)).sort();
 }
 
-/** Everything that any of the programs shows in the router. */
+/** Dumps the router's rules with each of the firewall tools. */
 function ruleset({ network }: Pick<Bed, "network">): string {
   return shell(
     network.router,
@@ -204,7 +204,7 @@ function ourLines(text: string): string[] {
   return text.split("\n").filter((line) => /tswarm/i.test(line));
 }
 
-/** Without our own rules, counters, and the tables' time stamps. */
+/** Strips our own rules, the counters and the time stamps from a dump. */
 function foreignOnly(text: string): string {
   return text
     .split("\n")
@@ -294,7 +294,7 @@ function damage(name: Bed["filter"]["name"]): Damage[] {
   ];
 }
 
-/** A process of its own sends without pause from the client, so that packets flow while rules are written. */
+/** Sends UDP continuously from a separate process, so that packets flow while rules are written. */
 function floodUdp(
   from: Namespace,
   address: string,

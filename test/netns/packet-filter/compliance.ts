@@ -1,4 +1,4 @@
-/** One suite for every back-end: what each action and match does to real packets, and how the rules are kept. */
+/** The compliance suite for packet filter back-ends: the effect of each action and match on real packets, and the maintenance of rules. */
 import test from "ava";
 import { inNamespace, type Namespace } from "../../../netns/namespace.js";
 import { choosePacketFilter, type PacketFilterName } from "../../../netns/packet-filter/choose.js";

@@ -1,12 +1,12 @@
 /**
- * Namespaces in a row, for traffic through every hook, and one aside:
+ * Three namespaces in a row, so that traffic passes every hook, and a fourth named `aside`:
  *
  * ```
  * client eth0 10.77.1.2, .3 ── c0 10.77.1.1 router s0 10.77.2.1, .9 ── eth0 10.77.2.2 server
  *        │    fd77:1::2           fd77:1::1        fd77:2::1                fd77:2::2 · 10.99.0.1
  *        └ eth1 10.77.3.2 ── eth0 10.77.3.3 aside · 10.99.0.1
  * ```
- * A packet marked 0x100 or 0x103 finds no way in the router. From the client a packet for 10.99.0.1 goes to the server, but to
+ * A packet marked 0x100 or 0x103 has no route in the router. From the client a packet for 10.99.0.1 goes to the server, but to
  * `aside` when it is marked 0x100.
  */
 import { execFileSync } from "node:child_process";
@@ -37,7 +37,7 @@ export const ADDRESS = {
 export const SERVER = { address: ADDRESS.server, port: 80 } as const;
 export const ROUTER = { address: ADDRESS.router, port: 80 } as const;
 
-/** Not the caller's: npm puts folders in front that hold another program named nft. */
+/** Replaces the caller's PATH, to which npm prepends folders that hold another program named nft. */
 const SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
 export const HAS_IPV6 = existsSync("/proc/sys/net/ipv6");
@@ -76,7 +76,7 @@ export function shell(namespace: Namespace, script: string): string {
   );
 }
 
-/** Otherwise the kernel sends few ICMP errors a second, and a test waits for one in vain. */
+/** Disables the ICMP rate limit, which could suppress an error that a test is waiting for. */
 const ALL_ICMP_ERRORS = "echo 0 > /proc/sys/net/ipv4/icmp_ratelimit";
 
 function connect(client: Namespace, router: Namespace, server: Namespace, aside: Namespace): void {

@@ -1,10 +1,10 @@
-/** Questions and answers over TCP and UDP between namespaces: who answered, and whom it saw. */
+/** TCP and UDP requests between namespaces. Each answer names the server and the client address that it saw. */
 import { once } from "node:events";
 import type { Socket as TcpSocket } from "node:net";
 import type { Namespace } from "../../../netns/namespace.js";
 import { connectTcp, type LocalAddress, listenTcp, openUdpSocket } from "../../../netns/sockets.js";
 
-/** Far beyond what any answer takes, on an emulated machine too, where each SYN that is sent again adds its pause; a test that meets it fails. */
+/** The timeout that fails a test. It is far longer than any answer takes, even on an emulated machine with SYN retransmissions. */
 const SILENCE_MS = 60_000;
 
 export interface Target {
@@ -38,7 +38,7 @@ export async function serve(namespace: Namespace, name: string, port: number, ad
 }
 
 export interface Responder {
-  /** UDP messages so far. */
+  /** The UDP messages received so far. */
   readonly received: readonly string[];
   close(): void;
 }
@@ -98,7 +98,7 @@ export async function askUdp(namespace: Namespace, to: Target, from?: LocalAddre
 
 /**
  * Sends one message to each port, in this order, from one socket, and waits for an answer from the last.
- * @returns when it came: what was sent before it has arrived by then, or never will
+ * By the time it resolves, the earlier messages have either arrived or been dropped.
  */
 export async function sendInOrder(namespace: Namespace, address: string, ports: readonly number[]): Promise<void> {
   const socket = await openUdpSocket(namespace, { address: "0.0.0.0", port: 0 });

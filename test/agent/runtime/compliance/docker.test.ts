@@ -1,4 +1,4 @@
-/** Containers of a real Docker Engine. */
+/** Runs the runtime compliance suite against containers of a real Docker Engine. */
 import test from "ava";
 import { EngineBed } from "../engine-bed.js";
 import { type Behaviour, testRealRuntime } from "./suite.js";
@@ -10,7 +10,7 @@ test.before(async (t) => {
 });
 test.after.always(async () => bed?.remove());
 
-/** The first process of a container ignores the signals for which it has no handler, unless it has an init before it. */
+/** The command for each behaviour. Unless it runs under an init, a container's first process ignores signals for which it has no handler. */
 const ARGUMENTS: Readonly<Record<Behaviour, readonly string[]>> = {
   runs: ["sleep", "1000000"],
   ends: ["sh", "-c", "exit 3"],

@@ -1,4 +1,4 @@
-/** Processes on the host's files. */
+/** Runs the runtime compliance suite against processes on the host's file system. */
 import type { ExecutionContext } from "ava";
 import { ProcessExecutor } from "../../../../src/agent/runtime/process/process-executor.js";
 import { makeTaskBed, processTask } from "../task-bed.js";

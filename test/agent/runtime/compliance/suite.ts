@@ -10,28 +10,28 @@ import {
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 
 export type Behaviour =
-  /** It runs until it is told to stop, and then ends at once. */
+  /** The task runs until it is told to stop, then exits at once. */
   | "runs"
-  /** It ends by itself soon. */
+  /** The task soon exits by itself. */
   | "ends"
-  /** There is nothing that could be run. */
+  /** The task cannot start, because there is nothing to run. */
   | "impossible"
-  /** Only SIGKILL ends it. */
+  /** Only SIGKILL ends the task. */
   | "stubborn";
 
 export interface RuntimeBed {
   readonly sandbox: TaskSandbox;
-  /** Another one each time, as of an agent that starts anew on the same host. */
+  /** Creates a new executor, like that of an agent that restarts on the same host. */
   agent(): Executor;
-  /** A new task each time. */
+  /** Creates a new task with this behaviour. */
   task(behaviour: Behaviour): Task;
-  /** Of a task that ends by itself. */
+  /** The exit status of a task that ends by itself. */
   readonly ownStatus: number;
-  /** Lets time pass until the work is done, where time is simulated. */
+  /** Waits for the work, advancing the clock if time is simulated. */
   until<Result>(work: Promise<Result>): Promise<Result>;
 }
 
-/** Guards against hanging alone: an engine on a busy machine takes its time. */
+/** This timeout only catches hangs, since an engine on a busy machine is slow. */
 const LIMIT_MS = 300_000;
 const never = () => new AbortController().signal;
 
@@ -127,7 +127,7 @@ export function testRuntime(title: string, makeBed: MakeBed<RuntimeBed>): void {
   });
 }
 
-/** All of that, and what only real tasks have: signals, a sandbox, other commands beside their own. */
+/** Declares the tests of {@link testRuntime}, plus those that need real tasks: signals, the sandbox and exec. */
 export function testRealRuntime(title: string, makeBed: MakeBed<RealRuntimeBed>): void {
   testRuntime(title, makeBed);
   const check = checker(title, makeBed);

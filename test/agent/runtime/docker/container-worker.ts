@@ -51,12 +51,12 @@ export class ContainerWorker {
     return worker;
   }
 
-  /** These tasks are the node's from now on, and no others. */
+  /** Replaces the node's assignment with these tasks. */
   assign(...tasks: readonly Task[]): void {
     this.#worker.apply(complete(tasks, String(++this.#messages)));
   }
 
-  /** Resolves with the first status that fits, whether it was told already or comes later. */
+  /** Resolves with the task's first matching status, whether it has already been reported or comes later. */
   async told({ id }: Task, fits: (status: TaskStatus) => boolean): Promise<TaskStatus> {
     for (;;) {
       const now = this.#worker.statuses().get(id);

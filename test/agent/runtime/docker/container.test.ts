@@ -97,7 +97,7 @@ check("a name that somebody has taken does not keep a task from running", async 
 });
 
 check("a task that exceeds its memory limit is reported as out of memory", async (t) => {
-  // Each half of what dd holds at once is written, and so needed.
+  // dd writes to its whole buffer, so the memory is really allocated.
   const args = ["dd", "if=/dev/zero", "of=/dev/null", "bs=256M"];
   const { controller } = await begin({ args }, { memoryBytes: 32 * 1024 * 1024 });
   t.deepEqual(await controller.wait(), { code: 137, signal: "SIGKILL", message: "out of memory: killed at 32 MiB" });

@@ -3,23 +3,23 @@ import { type ClientRequest, createServer, type IncomingMessage, request, type S
 import { connect, type Socket } from "node:net";
 
 export type Treatment =
-  /** It is answered with status 500. */
+  /** The request is answered with status 500. */
   | "error"
-  /** It never reaches the engine, and is never answered. */
+  /** The request never reaches the engine and is never answered. */
   | "silence"
-  /** The engine does it when {@link EngineProxy.release} is called, whether anybody waits for the answer by then or not. */
+  /** The request reaches the engine when {@link EngineProxy.release} is called, even if the client has gone by then. */
   | "late";
 
-/** @param request "POST /containers/create", without the version of the API @param query what follows in the address */
+/** Chooses the fault for a request. @param request such as "POST /containers/create", without the API version @param query the query string */
 export type FaultInjector = (request: string, query: string) => Treatment | undefined;
 
 const NO_TROUBLE: FaultInjector = () => undefined;
 
 export class EngineProxy {
-  /** What was asked, in order. */
+  /** The requests received, in order. */
   readonly requests: string[] = [];
   trouble = NO_TROUBLE;
-  /** The version of the API that it pretends to have, such as "1.51"; undefined for the engine's own. */
+  /** The API version that the proxy reports, such as "1.51", or undefined for the engine's own. */
   version: string | undefined;
   readonly #late: Promise<() => Promise<void>>[] = [];
   readonly #server: Server;
@@ -72,19 +72,19 @@ export class EngineProxy {
     });
   }
 
-  /** @param path of its own socket @param engine of the engine's */
+  /** Starts a proxy. @param path the socket to listen on @param engine the engine's socket */
   static async start(path: string, engine: string): Promise<EngineProxy> {
     const proxy = new EngineProxy(path, engine);
     await new Promise<void>((resolve) => proxy.#server.listen(path, resolve));
     return proxy;
   }
 
-  /** Resolves when the engine has done all that is late. */
+  /** Forwards the requests that were held back and resolves when the engine has handled them. */
   async release(): Promise<void> {
     for (const held of this.#late.splice(0)) await (await held)();
   }
 
-  /** Breaks off all that is under way, as an engine that is killed does. */
+  /** Drops all open connections, as a killed engine does. */
   disconnect(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
@@ -100,19 +100,19 @@ export class EngineProxy {
     return what;
   }
 
-  /** An engine knows its own versions, and no newer ones. */
+  /** Rewrites the faked API version in a request's path, because the real engine does not accept versions newer than its own. */
   #path({ url = "" }: IncomingMessage): string {
     return this.version === undefined ? url : url.replace(`/v${this.version}/`, "/v1.41/");
   }
 }
 
-/** @returns has the engine do it */
+/** Buffers a request. @returns a function that sends it to the engine */
 async function holdBack(incoming: IncomingMessage, call: ClientRequest): Promise<() => Promise<void>> {
   const parts: Buffer[] = [];
   try {
     for await (const part of incoming) parts.push(part);
   } catch {
-    // Of half a request an engine does nothing.
+    // An engine does not act on an incomplete request.
     call.destroy();
     return async () => {};
   }

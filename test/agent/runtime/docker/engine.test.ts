@@ -18,7 +18,7 @@ test.before(async (t) => {
 test.after.always(async () => bed?.remove());
 
 const never = new AbortController().signal;
-/** Ends well when it is told to end, and with 3 when there is a file /end. */
+/** A command that exits with 0 on SIGTERM, and with 3 once the file /end exists. */
 const OBEDIENT = ["sh", "-c", "trap 'exit 0' TERM; until [ -e /end ]; do sleep 0.1; done; exit 3"];
 const LIVE_RESTORE = /its setting live-restore keeps them$/;
 
@@ -39,7 +39,7 @@ check(
       await bed.engine[end]();
       await bed.engine.restart();
       const { code, message } = await ended;
-      // An engine in a hurry kills what has not ended yet.
+      // The engine may send SIGKILL to a container that has not exited yet.
       t.true(code === 143 || code === 137, `${end}: ${code}`);
       t.regex(message!, LIVE_RESTORE, end);
       await controller.remove();
@@ -60,7 +60,7 @@ check("tasks that an engine restart ended are reported so, even before its event
   let isInspected = false;
   let isRefused = false;
   proxy.trouble = (request, query) => {
-    // Of the past, not to follow them.
+    // Let queries for past events through. Only requests that follow the event stream fail.
     if (request === "GET /events" && query.includes("until=")) return undefined;
     if (request === "GET /events") {
       const isEnough = isRefused;
@@ -184,7 +184,7 @@ async function endByItself(controller: TaskController): Promise<void> {
   await session.exit;
 }
 
-/** Looks again after each change that the executor tells of, and now and then. */
+/** Waits for a condition, checking it periodically and after each change that the executor reports. */
 async function until(executor: DockerExecutor, isSo: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await isSo())) {
     await new Promise<void>((resolve) => {

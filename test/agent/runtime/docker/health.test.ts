@@ -1,4 +1,4 @@
-/** The health of containers, as the engine checks it, and where it does not. */
+/** Tests the health of containers, with and without the engine's own health checks. */
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
@@ -9,7 +9,7 @@ import { EngineBed } from "../engine-bed.js";
 const never = new AbortController().signal;
 const IMAGE = "checked:1";
 const MILLISECOND = 1e6;
-/** Healthy once there is a file /good. */
+/** A health check that passes once the file /good exists. */
 const OWN_CHECK = {
   Test: ["CMD-SHELL", "cat /good"],
   Interval: 200 * MILLISECOND,
@@ -54,7 +54,7 @@ async function begin(t: ExecutionContext, fields: Parameters<EngineBed["task"]>[
   return { controller, monitor, notYet, run: (command) => bed.docker("exec", containerId!, "sh", "-c", command) };
 }
 
-/** In a row, of the one container that runs. */
+/** Returns the number of consecutive failed checks of the only running container. */
 function failures(): number {
   return Number(bed.docker("inspect", "--format", "{{.State.Health.FailingStreak}}", bed.docker("ps", "--quiet")));
 }

@@ -41,11 +41,11 @@ function check(title: string, body: (t: ExecutionContext) => Promise<void>): voi
   });
 }
 
-/** Another image each time, with a layer that the engine does not have. @returns its name */
+/** Pushes a new image with a layer that the engine does not have. @returns its name */
 async function published(to = way, config = bed.folder): Promise<string> {
   const image = `${to.address}/${randomBytes(4).toString("hex")}:1`;
   await bed.engine.load(makeImage({ tags: [image], files: { "/data": randomBytes(MEBIBYTE).toString("latin1") } }));
-  // Not synchronously: the way to the registry is this process.
+  // The push must be asynchronous, because the registry proxy runs in this process.
   const docker = ["--host", `unix://${bed.engine.socket}`, "--config", config];
   await promisify(execFile)("docker", [...docker, "push", "--quiet", image]);
   bed.docker("rmi", image);
@@ -134,7 +134,7 @@ check("tasks that want the same image share one pull, and it ends when none want
     over.abort(reason);
     t.is(await done, reason);
   }
-  // The engine, too, gives up.
+  // The engine abandons the pull too.
   await until("the engine cancels the pull", () =>
     /Not continuing with pull .* context canceled/.test(readFileSync(bed.engine.logFile, "utf8")),
   );
@@ -157,7 +157,7 @@ check("a pull that stalls half-way fails after a while", async (t) => {
   );
   way.heal();
   await store.ensure({ image, auth: "", policy: "missing" }, never, () => {});
-  // What is there will do when there is nothing better.
+  // The local image is used when the pull fails.
   void way.stallAfter(0);
   await store.ensure({ image, auth: "", policy: "always" }, never, () => {});
 });

@@ -1,4 +1,4 @@
-/** The logs of containers, as a node publishes them. */
+/** Tests how a node publishes the logs of containers. */
 import { EventEmitter } from "node:events";
 import test, { type ExecutionContext } from "ava";
 import type { LogPublisher } from "../../../../src/agent/logs/log-publisher.js";
@@ -26,11 +26,11 @@ test.after.always(async () => bed?.remove());
 const joined = (messages: readonly LogMessage[]) => messages.map(({ data }) => String(data)).join("");
 const never = new AbortController().signal;
 
-/** A manager's end, as a list. */
+/** Stands in for a manager and collects the published messages. */
 class Reader implements LogPublisher {
   readonly messages: LogMessage[] = [];
   batches = 0;
-  /** What is sent waits for it. */
+  /** Sending waits for this promise, which lets a test apply back-pressure. */
   brake: Promise<void> = Promise.resolve();
   readonly #changed = new EventEmitter();
 
@@ -93,7 +93,7 @@ interface Written {
   readonly controller: TaskController;
 }
 
-/** A container that runs the shell's command; it is removed with the test. */
+/** Prepares a container that runs a shell command. It is removed when the test ends. */
 async function prepare(
   t: ExecutionContext,
   command: string,
@@ -121,7 +121,7 @@ function check(title: string, body: (t: ExecutionContext) => Promise<void>): voi
 check(
   "a container that has ended: both streams in order, one of them, the newest lines, and since a time",
   async (t) => {
-    // The engine reads the two streams side by side: what comes at once may change places.
+    // The engine reads stdout and stderr concurrently, so lines written at the same time may be reordered.
     const command = "for i in 1 2 3; do echo out $i; sleep 0.02; echo error $i >&2; sleep 0.02; done; printf 'no end'";
     const { executor, task, controller } = await prepare(t, command);
     await controller.start(bed.sandbox);

@@ -1,12 +1,12 @@
 /**
- * The way from an engine's host to a registry on this machine's loopback: a port of the host's own loopback, to which engines need no TLS.
- * It can stop to carry anything half-way, as a network that fails silently does.
+ * A TCP proxy from an engine's host to a registry on this machine's loopback. It listens on the host's own loopback, where engines need no TLS.
+ * It can stall in mid-transfer, like a network that fails silently.
  */
 import { connect, type Server, type Socket } from "node:net";
 import { listenTcp, openNamespace, portOf } from "../../../../netns/index.js";
 
 export class RegistryProxy {
-  /** So many bytes pass from the registry, on all connections together; then nothing more does. */
+  /** The number of bytes that may still pass from the registry, over all connections, before the proxy stalls. */
   #left = Number.POSITIVE_INFINITY;
   #stall = () => {};
   readonly #sockets = new Set<Socket>();
@@ -14,7 +14,7 @@ export class RegistryProxy {
 
   private constructor(private readonly registry: string) {}
 
-  /** @param namespace the host's, by name @param registry "127.0.0.1:40123" */
+  /** Starts a proxy. @param namespace the name of the host's namespace @param registry an address such as "127.0.0.1:40123" */
   static async open(namespace: string, registry: string): Promise<RegistryProxy> {
     const way = new RegistryProxy(registry);
     const host = openNamespace(namespace);
@@ -26,12 +26,12 @@ export class RegistryProxy {
     return way;
   }
 
-  /** As it stands before the names of images. */
+  /** The registry address to use in image names. */
   get address(): string {
     return `127.0.0.1:${portOf(this.#server)}`;
   }
 
-  /** @returns when it has stalled */
+  /** Lets this many more bytes pass and resolves when the proxy has stalled. */
   async stallAfter(bytes: number): Promise<void> {
     this.#left = bytes;
     await new Promise<void>((resolve) => {
@@ -39,7 +39,7 @@ export class RegistryProxy {
     });
   }
 
-  /** What is stuck on the way is lost; new connections work. */
+  /** Ends the stall. Stalled data is lost, and new connections work. */
   heal(): void {
     this.#left = Number.POSITIVE_INFINITY;
     for (const socket of this.#sockets) socket.destroy();
