@@ -1,6 +1,6 @@
 /**
- * The allocator: addresses a second out of a /16 that is empty, half full and nearly full, whether it costs the same in each, and what
- * a leader's first look and ten thousand new tasks cost with the store (a log in memory). CPU is this process's, with all its threads.
+ * Measures the allocator: addresses per second from an empty, a half full and a nearly full /16, and the cost of a new leader's first resync and of ten
+ * thousand new tasks, with the store's log in memory. CPU time covers all threads of this process.
  */
 import { Network, Service, Task } from "../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
@@ -17,17 +17,17 @@ import { type Figure, printFigures, spread } from "./table.js";
 
 const ROUNDS = 5;
 const OPERATIONS = 100_000;
-/** Between an operation and the next: some 600 addresses rest at any time. */
+/** The simulated time between two operations, which keeps about 600 addresses in quarantine. */
 const PAUSE_MS = 100;
 const SIZE = 2 ** 16;
-/** Per cent of a pool that were given out once. */
+/** The percentage of a pool that is allocated first, so that releasing a part leaves the free addresses scattered. */
 const SCATTERED = 95;
-/** Addresses that come and go. */
+/** The number of addresses that are released and replaced in rotation. */
 const PASSING = 600;
 const HELD = 50_000;
 const NEW = 10_000;
 
-/** After a change of the leader most addresses rest for a minute: that is over here. */
+/** How far the clock is set forward, to skip the minute for which most addresses are quarantined after a leader change. */
 let aheadMs = 0;
 const clock: Clock = { now: () => systemClock.now() + aheadMs, after: (ms, action) => systemClock.after(ms, action) };
 
@@ -69,7 +69,7 @@ function mapFloor(): number {
   return OPERATIONS / (cpuMs() - start);
 }
 
-/** What is free is scattered; whoever goes came some hundred operations before. @returns per millisecond */
+/** Allocates and releases addresses in a fragmented pool, holding each for some hundred operations. @returns operations per millisecond */
 function takeAndRelease(percent: number, operations: number, subnet: string): number {
   const { pools, held } = filled(Math.max(percent, SCATTERED), subnet);
   for (let at = 0; held.length > (percent / 100) * SIZE; at = (at + 7919) % held.length) {
@@ -156,7 +156,7 @@ async function allocate(store: Store): Promise<{ readonly wallMs: number; readon
   return took;
 }
 
-/** The same objects, written in the same portions, with the same parts. */
+/** Measures the baseline: the store alone writes the same task updates in the same batches. */
 async function updateFloor(): Promise<number> {
   const store = await storeWith(0);
   const all = tasks(NEW, "new");
@@ -172,7 +172,7 @@ async function updateFloor(): Promise<number> {
   return cpuMs() - start;
 }
 
-/** A network of a /16 with so many tasks, all of which have their addresses. */
+/** Creates a store with a /16 network and `held` tasks that already have their addresses. */
 async function storeWith(held: number): Promise<Store> {
   const store = new Store(new MemoryProposer(), clock);
   const configs = [{ subnet: "10.9.0.0/16" }];
@@ -211,7 +211,7 @@ function tasks(length: number, name: string): readonly Task[] {
   return Array.from({ length }, (_, i) => ({ ...template, id: `${name}${i}`.padStart(25, "0"), slot: i + 1 }));
 }
 
-/** @param measure per millisecond */
+/** Formats the rate per second over several rounds. @param measure returns operations per millisecond */
 function rate(rounds: number, measure: () => number): string {
   const perSecond = Array.from({ length: rounds }, () => measure() * 1000).sort((a, b) => a - b);
   const [least, middle, most] = [perSecond[0]!, perSecond[rounds >> 1]!, perSecond.at(-1)!].map((one) => count(one));

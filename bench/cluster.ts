@@ -1,4 +1,4 @@
-/** Figures of a whole cluster of three hosts: from create to the first answers, a task's end under load, memory of an agent. */
+/** Measures a cluster of three hosts: the time from creating a service to its first responses, a task's exit under load, and an agent's memory. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -14,7 +14,7 @@ const HERE = resolve(import.meta.dirname, "../../bench");
 const SERVER = resolve(import.meta.dirname, "../../scripts/demo/web-server.mjs");
 const RUNS = 7;
 const TASKS = 100;
-/** Of the kernel's interface, whatever its own clock has. */
+/** The unit of CPU times in /proc (USER_HZ), which does not depend on the kernel's timer frequency. */
 const TICK_MS = 10;
 
 const cluster = await Cluster.start({
@@ -72,7 +72,7 @@ async function nodeStart(): Promise<number[]> {
   return times;
 }
 
-/** The first answer is the one to "tsctl info". */
+/** Measures the wall time and CPU time from the daemon's start until it answers "tsctl info". */
 async function daemonStarts(): Promise<{ readonly ms: number[]; readonly cpuMs: number[] }> {
   const folder = join(cluster.directory, "alone");
   const control = join(folder, "run", "swarmd.sock");
@@ -98,7 +98,7 @@ async function daemonStarts(): Promise<{ readonly ms: number[]; readonly cpuMs: 
   return { ms, cpuMs };
 }
 
-/** What the process has had of the processors until now, in steps of a clock's tick. */
+/** Returns the CPU time that the process has used, with the resolution of one clock tick. */
 function processorMs(pid: number): number {
   const [user, system] = readFileSync(`/proc/${pid}/stat`, "utf8")
     .replace(/^.*\) /, "")
@@ -152,7 +152,7 @@ function agentMb(node: string): number {
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)![1]) / 1024;
 }
 
-/** Pages that several processes share count by their share. */
+/** Returns the proportional set size (PSS), which divides shared pages among the processes that use them. */
 function proportionalMb(pid: number): number {
   return Number(/^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))![1]) / 1024;
 }

@@ -1,6 +1,6 @@
 /**
- * Containers on three nodes with a real Docker Engine each, beside Docker's own Swarm on the same engines in the same run.
- * Parts, all unless some are named: start, tasks, memory, logs, update.
+ * Measures containers on three nodes with a real Docker Engine each, compared with Docker Swarm on the same engines in the same run. Arguments select parts
+ * (default: all): start, tasks, memory, logs, update.
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -19,7 +19,7 @@ import { updateUnderLoad } from "./containers/update-load.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
-/** One for each host: where one client uses a port towards two nodes at once, it is that which would be measured. */
+/** Each host has its own client, because a client that uses one source port for two nodes at once would distort the measurement. */
 const CLIENTS = ["client1", "client2", "client3"];
 const CONTROL = resolve(import.meta.dirname, "../src/cli/main.js");
 const IMAGE = "bench:1";
@@ -55,7 +55,7 @@ try {
 }
 printFigures(figures);
 
-/** What the way from the assignment to "running" takes beyond the engine's own work: sandbox, addresses, reports. */
+/** Measures the time from assignment to "running" beyond the engine's own work: sandbox, addresses and status reports. */
 async function start(_: Cluster, operator: Operator): Promise<readonly Figure[]> {
   const engine = new EngineClient(cluster.engines.of("host1").socket);
   const watch = new TaskWatch(cluster.socket);
@@ -81,7 +81,7 @@ async function start(_: Cluster, operator: Operator): Promise<readonly Figure[]>
   }
   engine.close();
   watch.close();
-  // The first one is to warm up.
+  // The first run is a warm-up.
   const [engineOnly, whole] = [own.slice(1), ours.slice(1)];
   return [
     { what: "floor: the engine's create + start, ms", value: spread(engineOnly, 0) },
@@ -90,7 +90,7 @@ async function start(_: Cluster, operator: Operator): Promise<readonly Figure[]>
   ];
 }
 
-/** The same containers, by nobody but the engines: all at once, a third on each. @returns seconds */
+/** Measures the baseline: starts the same containers directly on the engines, all at once, a third on each. @returns seconds */
 async function enginesAlone(): Promise<number> {
   const engines = HOSTS.map((name) => new EngineClient(cluster.engines.of(name).socket));
   const body = { Image: IMAGE, HostConfig: { NetworkMode: "none" } };
@@ -113,7 +113,7 @@ async function enginesAlone(): Promise<number> {
   return seconds;
 }
 
-/** In turns with Docker's Swarm, which has the same engines to itself meanwhile. */
+/** Measures many tasks, alternating with Docker Swarm so that each has the engines to itself. */
 async function tasks(_: Cluster, operator: Operator): Promise<readonly Figure[]> {
   const floor = await enginesAlone();
   const peer = await SwarmPeer.begin(cluster, IMAGE);
@@ -163,7 +163,7 @@ async function memory(_: Cluster, operator: Operator): Promise<readonly Figure[]
   return [{ what: `the agent's memory for ${TASKS} containers, MiB`, value: grown.toFixed(1), beside: "bar ≤ 30" }];
 }
 
-/** The container writes as fast as it can while somebody follows; the engine's own command reads the same log afterwards. */
+/** Measures following the log of a container that writes at full speed. For comparison, docker reads the same log afterwards. */
 async function logs(_: Cluster, operator: Operator): Promise<readonly Figure[]> {
   const writer = `sleep 5; yes 'a line such as programs write, of some length' | head -n ${LOG_LINES}; echo last; sleep 1000000`;
   const { id } = await operator.create("writer", { image: IMAGE, args: ["sh", "-c", writer] }, replicas(1));
@@ -198,7 +198,7 @@ async function readLines(child: ChildProcess) {
   return { lines, perSecond: lines / seconds };
 }
 
-/** @returns when it was so, ms since 1970 */
+/** Waits for a condition. @returns when it became true, in ms since the epoch */
 async function when(holds: () => Promise<boolean>): Promise<number> {
   const end = Date.now() + PATIENCE_MS;
   while (!(await holds())) {

@@ -1,6 +1,6 @@
 /**
- * A whole cluster but for the tasks themselves: real managers, real protocol, agents that run nothing and say so at once. All of it shares
- * the cores of one machine; the managers' CPU is their own.
+ * Measures real managers with agents that speak the real protocol but run nothing and report success at once. All share the cores of one machine; the
+ * managers' CPU time is counted separately.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -78,7 +78,7 @@ async function createAndRemove(
   }
 }
 
-/** What waits in a leader that has a core of its own, as it has on a host of its own. */
+/** Measures the event loop delay of a leader that has a dedicated core, as it would on its own host. */
 async function eventLoop(agents: number, tasks: number): Promise<void> {
   const cluster = await EndToEnd.start(folder, 3);
   const note = (what: string, value: string, beside = "") =>

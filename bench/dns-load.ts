@@ -1,16 +1,16 @@
-/** Asks a resolver as fast as it answers, or at a rate, and prints what it saw as JSON. Started by dns.ts inside a sandbox. */
+/** Queries a resolver at full speed or at a fixed rate, and prints the results as JSON. dns.ts starts it inside a sandbox. */
 import dgram from "node:dgram";
 import { once } from "node:events";
 import { query } from "../test/agent/dns/sandbox.js";
 
 export interface Load {
   readonly port: number;
-  /** Asked for in turn. */
+  /** The names to query, in rotation. */
   readonly names: readonly string[];
   readonly seconds: number;
-  /** Queries under way at once … */
+  /** The number of queries to keep in flight. An alternative to `perSecond`. */
   readonly outstanding?: number;
-  /** … or sent each second, whatever comes back. */
+  /** The number of queries to send per second, regardless of responses. */
   readonly perSecond?: number;
 }
 
@@ -23,7 +23,6 @@ export interface LoadResult {
 }
 
 const IDS = 0x10000;
-/** Before the count begins. */
 const WARM_UP_MS = 500;
 const LOST_AFTER_MS = 1000;
 

@@ -1,6 +1,6 @@
 /**
- * The resolver through real sockets in a sandbox: queries a second and waiting times, beside a UDP echo of the same sizes in the same
- * place. The questions come from a process of its own, by the way that a task's do: 127.0.0.11:53, led to the resolver by a rule.
+ * Measures the resolver's throughput and latency over real sockets in a sandbox, compared with a UDP echo of the same packet sizes. A separate process sends
+ * the queries as a task does: to 127.0.0.11:53, which a rule redirects to the resolver.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -28,10 +28,10 @@ const SERVICES = 500;
 const TASKS = 3;
 const OUTSTANDING = 32;
 const PACED = 20_000;
-/** Queries a second beside a busy data plane. */
+/** The queries per second that are sent while the data plane is busy. */
 const CALM = 2000;
 const ECHO_PORT = 61_054;
-/** As an answer with one address to a query for `service123`. */
+/** The size of a response with one address to a query for `service123`. */
 const ECHO_BYTES = 28 + 16;
 
 const name = `tsw-bench${process.pid}-dns`;
@@ -45,7 +45,7 @@ process.on("exit", () => {
 
 const rows = new RowTable();
 interface Round extends LoadResult {
-  /** Of this process, for one query. */
+  /** The CPU time of this process per query. */
   readonly cpuUs: number;
 }
 
@@ -66,7 +66,7 @@ async function measure(load: Load): Promise<Round> {
   return { ...result, cpuUs: (user + system) / result.answers };
 }
 
-/** With a data plane at its busiest beside it. */
+/** Measures the resolver while a worker thread programs the data plane at full speed. */
 async function measureWhileProgramming(load: Load): Promise<Round> {
   const worker = new Worker(new URL("./programming-worker.js", import.meta.url), {
     workerData: { namespace: busy.name },

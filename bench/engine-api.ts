@@ -1,6 +1,6 @@
 /**
- * The Docker Engine API of three managers, beside Docker's own Swarm on the engines of the same hosts in the same run.
- * Parts, all unless some are named: memory, events, lists, creates.
+ * Measures the Docker Engine API of three managers, compared with Docker Swarm on the engines of the same hosts in the same run. Arguments select parts
+ * (default: all): memory, events, lists, creates.
  */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -42,10 +42,10 @@ const ours = localSockets(cluster.socket).docker;
 const loadBefore = loadavg()[0]!;
 try {
   await cluster.begin();
-  // Before anything else uses the API.
+  // Memory is measured before anything else uses the API.
   if (parts.includes("memory")) figures.push(...(await memory()));
   if (parts.includes("events")) figures.push(...(await besidePeer(HOSTS, events)));
-  // The API's answers have what the host's own engine says of itself, which takes long when that lists a thousand nodes.
+  // The first host stays out of Docker's swarm: API responses include the local engine's info, which is slow when that engine knows a thousand nodes.
   if (parts.includes("lists")) figures.push(...(await besidePeer(HOSTS.slice(1), lists)));
   if (parts.includes("creates")) figures.push(...(await besidePeer(HOSTS, creates)));
 } finally {
@@ -76,7 +76,7 @@ async function docker(socketPath: string, ...args: readonly string[]): Promise<n
   return performance.now() - begunMs;
 }
 
-/** Of every host, since one alone says little of memory. */
+/** Measures the daemon's memory on every host, because a single sample says little. */
 async function memory(): Promise<readonly Figure[]> {
   const rssMb = (name: string) => {
     const status = readFileSync(`/proc/${cluster.pid(name)}/status`, "utf8");

@@ -1,4 +1,4 @@
-/** Identity: what a connection, and each call, costs a manager. */
+/** Measures what authenticating a connection, and each call, costs a manager. */
 import { fork } from "node:child_process";
 import { createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
 import { once } from "node:events";
@@ -44,7 +44,7 @@ async function ask(message: object | "look"): Promise<ServerReply> {
   return reply;
 }
 
-/** Resolves once the server has let it in, with a ticket for the next connection where there is one by then. */
+/** Resolves once the server has accepted the connection, with a TLS session ticket if one has arrived by then. */
 function handshake(port: number, secureContext: SecureContext, session?: Buffer): Promise<Buffer | undefined> {
   const servername = "swarm-manager";
   const socket = connect({ port, secureContext, servername, ALPNProtocols: ["h2"], ...(session ? { session } : {}) });
@@ -53,7 +53,7 @@ function handshake(port: number, secureContext: SecureContext, session?: Buffer)
     socket.on("session", (one: Buffer) => {
       ticket = one;
     });
-    // The server's settings: it speaks first.
+    // The first data is the server's HTTP/2 SETTINGS frame.
     socket.once("data", () => {
       const isAsWanted = socket.isSessionReused() === (session !== undefined);
       socket.destroy();
@@ -64,7 +64,7 @@ function handshake(port: number, secureContext: SecureContext, session?: Buffer)
   });
 }
 
-/** So many, some at a time. */
+/** Calls `run` `count` times, with at most `atOnce` calls in flight. */
 async function inParallel(count: number, atOnce: number, run: () => Promise<unknown>): Promise<void> {
   let left = count;
   const lane = async () => {
@@ -99,7 +99,7 @@ function rows(what: string, { perSecond, serverUs }: Rate, beside = ""): Figure[
   ];
 }
 
-/** Microseconds of each, of a loop in this process. */
+/** Calls `run` in a loop and formats the microseconds per call. */
 function timeOf(count: number, run: () => void): string {
   const rounds = Array.from({ length: ROUNDS }, () => {
     const start = performance.now();

@@ -1,8 +1,8 @@
 /**
- * Networks encrypted by IPsec: traffic beside the same tunnel made by hand with ip(8), which takes and sends clear text too, and beside Docker's; and
- * the time that 200 peers take beside `ip -batch`. All traffic stays in namespaces that are made here and removed.
+ * Measures IPsec networks. Traffic is compared with Docker's tunnel and with one set up by ip(8), which also passes clear text; programming 200 peers is
+ * compared with `ip -batch`. All traffic stays in temporary namespaces.
  *
- * Where the kernel lacks ESP, it runs on Debian's own kernel in QEMU, by a clock that counts instructions: a nanosecond each.
+ * If the kernel lacks ESP, the benchmark runs on Debian's kernel in QEMU, whose clock then counts one nanosecond per instruction.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ const PEERS = 200;
 const ROUNDS = 5;
 const PLAN_ROUNDS = 50;
 const TAG = 5;
-/** By a clock that counts, a second round only shows that the first one can be repeated. */
+/** The environment variable that is set when the clock counts instructions. Results are then repeatable, so one round is enough. */
 const COUNTED = "IPSEC_BENCH_COUNTED";
 const TRAFFIC_ROUNDS = process.env[COUNTED] ? 1 : 9;
 const MACHINE_MB = 2048;
@@ -62,7 +62,7 @@ async function inMachine(): Promise<void> {
   mkdirSync(`${project}/build`, { recursive: true });
   const share = mkdtempSync(`${project}/build/bed-${process.pid}-`);
   try {
-    // On a whole system, udev loads the module with the processor's AES instructions.
+    // On a full system, udev would load the module for the processor's AES instructions.
     const command = `modprobe aesni_intel; ${COUNTED}=1 '${process.execPath}' build/bench/ipsec.js >/run/share/figures`;
     const signal = AbortSignal.timeout(MACHINE_LIMIT_MS);
     const options = { command, share, project, memoryMb: MACHINE_MB, signal };
@@ -104,7 +104,7 @@ async function traffic(): Promise<readonly Figure[]> {
   }
 }
 
-/** Measures the tunnels in turn, each round in another order, so that what else the machine does strikes all alike. */
+/** Measures the tunnels in a different order each round, so that background load affects all equally. */
 async function compare(what: string, paths: readonly Path[], measure: (path: Path) => Promise<number>) {
   const rates = paths.map((): number[] => []);
   for (let round = 0; round < TRAFFIC_ROUNDS; round++) {
@@ -154,7 +154,7 @@ function manyPeers(): readonly Figure[] {
   }
 }
 
-/** The part that needs no kernel: where it is measured twice, it tells how fast the one machine is beside the other. */
+/** Measures planning, which needs no kernel. Run on both the host and the virtual machine, it shows their relative speed. */
 function planAlone(): Figure {
   const wanted = wantsPeers("192.0.2.1");
   const times = Array.from({ length: PLAN_ROUNDS }, () =>

@@ -1,4 +1,4 @@
-/** Load balancing: services programmed, one endpoint changed, everything looked at; in one namespace and in a hundred. */
+/** Measures the load balancer in one namespace and in a hundred: programming services, changing one endpoint, and a full resync. */
 import { readFileSync } from "node:fs";
 import { chooseLoadBalancer, type LoadBalancerChoice } from "../ipvs/choose.js";
 import { closePending } from "../ipvs/deferred-close.js";
@@ -193,7 +193,7 @@ function timed(work: () => void): number {
   return performance.now() - start;
 }
 
-/** Bytes; the kernel's slabs as a whole, so other work on the machine shows in it. */
+/** Returns memory usage in bytes. The slab figure covers the whole kernel, so it includes other work on the machine. */
 function memory(): { heap: number; rss: number; slab: number } {
   globalThis.gc?.();
   const slab = /^Slab:\s+(\d+) kB$/m.exec(readFileSync("/proc/meminfo", "utf8"))?.[1];

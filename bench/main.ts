@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
 
-/** In the order in which they run. */
+/** The benchmark groups, in the order in which they run. */
 const GROUPS = [
   "netlink",
   "load-balancer",

@@ -10,11 +10,11 @@ import {
 } from "../native-bindings/index.js";
 
 export interface NetlinkFigures {
-  /** One request and its answer at a time. */
+  /** The rate with only one request in flight. */
   readonly singleRequestsPerSecond: number;
   readonly neighbourReplacesPerSecond: number;
   readonly fdbReplacesPerSecond: number;
-  /** Neighbours and FDB entries of a dump, parsed. */
+  /** The rate at which neighbours and FDB entries are dumped and parsed. */
   readonly dumpedEntriesPerSecond: number;
 }
 
@@ -52,7 +52,7 @@ export function measureNetlink(): NetlinkFigures {
   });
 }
 
-/** Making the operations is part of the work. */
+/** Returns the operations applied per second, including the time to build them. */
 function applyRate(socket: RouteSocket, make: () => RouteOperation[]): number {
   return perSecond(ENTRIES, () => {
     for (const error of socket.executeAll(make()).values()) throw error;

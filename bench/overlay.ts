@@ -1,6 +1,6 @@
 /**
- * The overlay: how long a look with nothing to do takes, and throughput and round trips beside a VXLAN that ip(8) made by hand,
- * of the same shape, over the same wire. All traffic stays in namespaces that are made here and removed.
+ * Measures the overlay: the duration of a resync without changes, and throughput and round trips compared with an equivalent VXLAN that ip(8) sets up on the
+ * same underlay. All traffic stays in temporary namespaces.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -44,7 +44,7 @@ try {
 
 interface Shape {
   readonly networks: number;
-  /** On each network. */
+  /** The number of remote endpoints on each network. */
   readonly remotes: number;
   readonly sandboxes: number;
 }
@@ -128,7 +128,7 @@ function wantedOf({ networks, remotes, sandboxes }: Shape): NodeWanted {
   };
 }
 
-/** Where a stream goes from and to. */
+/** The endpoints of a measured stream. */
 interface Path {
   readonly client: string;
   readonly server: string;
@@ -161,7 +161,7 @@ async function traffic(): Promise<readonly Figure[]> {
   ];
 }
 
-/** One after the other, the first of a pair in turn, so that what else the machine does strikes both alike. */
+/** Measures two paths in pairs, alternating which goes first, so that background load affects both equally. */
 async function pairs(ours: Path, handMade: Path, measure: (path: Path) => Promise<number>) {
   const figures = { ours: [] as number[], handMade: [] as number[], percent: [] as number[] };
   for (let pair = 0; pair < PAIRS; pair++) {
@@ -214,7 +214,7 @@ async function output(namespace: string, file: string, ...args: readonly string[
   return text;
 }
 
-/** A bridge, a VXLAN device of the host's underlay and a sandbox on each host, with what a careful person would type. */
+/** Sets up the baseline with ip(8): on each host a bridge, a VXLAN device on the underlay, and a sandbox. */
 function handMadeVxlan(): Path {
   const path = bed.hosts.map((host, index) => {
     const [network, sandbox] = ["net", "sbx"].map((kind) => `${host.namespace}-${kind}`) as [string, string];

@@ -1,6 +1,6 @@
 /**
- * Real tasks on three nodes: how long until all run, until nothing of them is left, and until a dead node's run elsewhere. Three hosts,
- * real managers and agents; a task counts as running when the managers say so.
+ * Measures process tasks on three hosts with real managers and agents: the time until all run, until all are removed, and until those of a dead node are
+ * rescheduled. A task counts as running when the managers report it so.
  */
 import { randomInt } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -16,7 +16,7 @@ const KILLS = 3;
 const KILLED_TASKS = 30;
 const LOOK_MS = 50;
 const PATIENCE_MS = 120_000;
-/** A heartbeat's period, and more. */
+/** The longest random delay before a node is killed. It exceeds one heartbeat period. */
 const MAX_PHASE_MS = 6000;
 const IDLE = { command: ["sleep", "infinity"], env: [] };
 const replicas = (count: number) => ({ mode: { $case: "replicated", value: { replicas: count } } }) as const;
@@ -61,7 +61,7 @@ async function withCluster(
 async function createAndRemove(_: Cluster, operator: Operator): Promise<void> {
   const created: number[] = [];
   const removed: number[] = [];
-  // The first one is to warm up: programs are read from the disk, and code is compiled.
+  // The first run is a warm-up, in which programs are read from disk and code is compiled.
   for (let run = 0; run <= RUNS; run++) {
     const began = Date.now();
     const { id } = await operator.create(`many${run}`, IDLE, replicas(TASKS));
@@ -80,7 +80,7 @@ async function createAndRemove(_: Cluster, operator: Operator): Promise<void> {
   );
 }
 
-/** It dies at any moment between two heartbeats. Nothing moves back by itself, so each time is with a service of its own. */
+/** Measures failover when a node dies at a random time between two heartbeats. Each run uses a new service, because tasks never move back. */
 async function loseNode(cluster: Cluster, operator: Operator, what: string, beside: string): Promise<void> {
   const victim = HOSTS.at(-1)!;
   const nodeId = cluster.nodeId(victim);
@@ -109,7 +109,7 @@ async function loseNode(cluster: Cluster, operator: Operator, what: string, besi
   figures.push({ what: `${name}, ${what}, s`, value: spread(took, 1), beside });
 }
 
-/** @returns when it was so, ms since 1970 */
+/** Waits for a condition. @returns when it became true, in ms since the epoch */
 async function when(holds: () => Promise<boolean>): Promise<number> {
   const end = Date.now() + PATIENCE_MS;
   while (!(await holds())) {

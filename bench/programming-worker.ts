@@ -1,4 +1,4 @@
-/** Programs 5,000 services cold, again and again, in a namespace of its own, until the Worker is ended: what a data plane does at its busiest. */
+/** Simulates a data plane at full load: programs 5,000 services from scratch in its own namespace, repeatedly, until the Worker is terminated. */
 import { setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
 import { chooseLoadBalancer } from "../ipvs/choose.js";
@@ -8,7 +8,7 @@ import { inNamespace, openNamespace } from "../netns/index.js";
 
 const SERVICES = 5000;
 
-// As the data plane's own Worker.
+// The data plane's Worker has the same priority.
 setPriority(5);
 
 using namespace = openNamespace((workerData as { readonly namespace: string }).namespace);

@@ -1,6 +1,6 @@
 /**
- * What it costs that connections through a published port are told apart, answered by the way they came, and kept from the host's table: the same
- * cluster with those rules and without them, in turn.
+ * Measures the cost of the rules that separate connections to a published port, route replies back the way they came, and keep them out of the host's
+ * conntrack table. The same cluster is measured alternately with and without them.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -13,10 +13,10 @@ const PAIRS = 12;
 const STREAM_PORT = "5201";
 const CONNECTION_PORT = "5202";
 const CONNECTIONS = join(import.meta.dirname, "new-connections.js");
-/** By their keys, which stand in the rules' comments. */
+/** Matches the measured rules by the keys in their comments. */
 const RULES = /comment "(?:return\/zone|return\/note\/gateway|mesh\/back|tunnel\/untracked\/\w+)"/;
 
-/** Runs a program in a namespace. @throws with what it says */
+/** Runs a program in a namespace. @throws with the program's output when it fails */
 function run(namespace: string, command: readonly string[], input = ""): string {
   const [program, ...args] = inNamespaceCommand(namespace, command);
   const { status, stdout, stderr } = spawnSync(program!, args, { encoding: "utf8", input });
@@ -24,7 +24,7 @@ function run(namespace: string, command: readonly string[], input = ""): string 
   return stdout;
 }
 
-/** The rules of a namespace, whole and without those. */
+/** The ruleset of a namespace, with and without the measured rules. */
 class Rules {
   readonly #namespace: string;
   readonly #whole: string;
@@ -56,7 +56,7 @@ try {
   const namespaces = run(client, ["ls", "/run/netns"]).split("\n");
   const own = ["host1", "host2"].map((host) => cluster.nodeId(host).slice(0, 8));
   const sandboxes = namespaces.filter((name) => own.some((id) => name.startsWith(`tsw-${id}-sbx-`)));
-  // Nobody mends what is taken away.
+  // Stop the daemons so that they do not restore the removed rules.
   for (const host of ["host1", "host2"]) await cluster.stopDaemon(host);
   const rules = [...cluster.hosts.map(({ namespace }) => namespace), ...sandboxes].map((name) => new Rules(name));
 

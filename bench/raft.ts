@@ -1,6 +1,6 @@
 /**
- * Figures of the replicated log: three members or managers on loopback with TLS, logs on disk and sealed, tswarm's own times (100 ms tick,
- * election after 1 to 2 s); and etcd in the same run, on the same disk, by the same generator.
+ * Measures the replicated log: three members or managers on loopback with TLS, encrypted logs on disk and the default timing (100 ms tick, election after 1
+ * to 2 s). etcd is measured in the same run, on the same disk, with the same load generator.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -88,7 +88,7 @@ async function insideTheLeader(): Promise<void> {
   }
 }
 
-/** As SwarmKit's figures were taken: no message has to wake another process, and all share one core. */
+/** Measures all members in one process, as SwarmKit's figures were taken: no message has to wake another process, and all share one core. */
 async function allInOneProcess(): Promise<void> {
   const one: WritersResult[] = [];
   const many: WritersResult[] = [];
@@ -108,7 +108,7 @@ async function allInOneProcess(): Promise<void> {
   figures.push({ what: "the same: a batch of 10,000 tasks", value: spread(batches, 0), beside: "SwarmKit 7172" });
 }
 
-/** Turn by turn, each alone on the machine: their idle peers take next to nothing. */
+/** Measures tswarm and etcd alternately. The idle one uses almost no resources meanwhile. */
 async function besideEtcd(): Promise<void> {
   const etcd = await Etcd.start(folder);
   const managers = await Managers.start(folder, 3).catch(async (error: unknown) => {
@@ -162,7 +162,7 @@ async function throughTheApi(): Promise<void> {
   }
 }
 
-/** SIGKILL; a client tries to write at each of the other managers, over and over. The killed one comes back before the next turn. */
+/** Measures failover: kills the leader with SIGKILL while a client retries writes at the other managers. It is restarted before the next round. */
 async function leaderKilled(): Promise<void> {
   const managers = await Managers.start(folder, 3);
   const timesMs: number[] = [];

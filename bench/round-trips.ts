@@ -1,6 +1,6 @@
 /**
- * Request and answer of one byte over one TCP connection, as often as it goes. A program of its own, for a namespace:
- * `server ADDRESS PORT` answers until it is killed; `client ADDRESS PORT SECONDS` prints the round trips a second.
+ * Measures one-byte round trips over one TCP connection. It is a separate program so that it can run in a namespace:
+ * `server ADDRESS PORT` answers until it is killed; `client ADDRESS PORT SECONDS` prints the round trips per second.
  */
 import { connect, createServer } from "node:net";
 

@@ -1,7 +1,6 @@
 /**
- * All that a leader does for services, at growing sizes, and nothing else: orchestrators, allocator, scheduler and dispatcher over a log in
- * memory, with agents in the same process that read what they are sent and say at once that it runs. Does any step's cost for each task grow with
- * the cluster? Each size has a process of its own; CPU is all of that process's, the agents' share included.
+ * Measures whether a leader's cost per task grows with the cluster. Orchestrators, allocator, scheduler and dispatcher run over an in-memory log, with
+ * simulated agents that report every task as running at once. Each size runs in its own process, whose CPU time includes the agents.
  */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -1,7 +1,7 @@
 /**
- * The scheduler: how long it takes to place tasks. "Alone" is what its decisions cost when it knows the nodes; with the store, all from
- * a new leader's first look at the nodes to the last task's ASSIGNED in a log in memory, as SwarmKit's own benchmark counts it. CPU is
- * this process's, with all its threads: what others do on the machine does not count, but for the caches.
+ * Measures how long the scheduler takes to place tasks. "Alone" covers its decisions once it knows the nodes. With the store, the time runs from a new
+ * leader's first read of the nodes until the last task is ASSIGNED in an in-memory log, as in SwarmKit's benchmark. CPU time covers all threads of this
+ * process, so other load affects it only through the caches.
  */
 import { Node, Task } from "../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
@@ -18,7 +18,7 @@ const WARM_UP = 4;
 interface Case {
   readonly nodes: number;
   readonly tasks: number;
-  /** 0 for one-off tasks: every one of a service of its own. */
+  /** The number of services, or 0 to give every task its own service. */
   readonly services: number;
   readonly more?: Parameters<typeof Task.fromPartial>[0];
   readonly what?: string;
@@ -51,7 +51,7 @@ const CASES: readonly Case[] = [
   { nodes: 100_000, tasks: 1000, services: 0, bar: "bar ≤ 100 [72,000]" },
 ];
 
-// A manager that leads for a while has all of this compiled. A forced collection of garbage would undo that.
+// Warm up the JIT compiler, as in a long-running leader. A forced garbage collection would undo that.
 for (let round = 0; round < WARM_UP; round++) {
   for (const more of [RESERVED, CONSTRAINED, SPREAD]) await decide({ nodes: 1000, tasks: 5000, services: 10, more });
   await decide({ nodes: 1000, tasks: 2000, services: 0 });
@@ -88,7 +88,7 @@ interface Alone {
   readonly intervalMs: number;
 }
 
-/** Slice after slice, nothing written. */
+/** Measures the scheduler's decisions over all time slices, without writing them to the store. */
 async function decide(one: Case): Promise<Alone> {
   const store = new Store(new MemoryProposer(), systemClock);
   await store.batch(nodesOf(one), (tx, node) => tx.create("node", node));

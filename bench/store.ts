@@ -1,4 +1,4 @@
-/** The store: single operations with the log in memory, and what 100,000 tasks take. */
+/** Measures the store: single operations with an in-memory log, and the cost of 100,000 tasks. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -79,7 +79,7 @@ async function operations(): Promise<readonly Figure[]> {
   return figures;
 }
 
-/** Microseconds of CPU of this process, all threads: what others do on the machine does not count. */
+/** Returns the CPU time of all threads of this process, which excludes other load on the machine. */
 function cpuUs(): number {
   const { user, system } = process.cpuUsage();
   return user + system;

@@ -1,4 +1,4 @@
-/** How every bench prints its figures: a name, the median, its spread, and the bar or floor that it stands beside. */
+/** Prints benchmark results: a name, the median, its range, and the target or baseline to compare with. */
 export interface Figure {
   readonly what: string;
   readonly value: string;

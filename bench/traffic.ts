@@ -1,15 +1,15 @@
-/** Streams and round trips between two namespaces that a bench made: iperf3, and one byte there and back. */
+/** Measures throughput (iperf3) and one-byte round trips between two namespaces of a benchmark. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 
-/** Where a stream goes from and to: names in /run/netns, and the address that is called. */
+/** The endpoints of a stream: namespace names in /run/netns, and the destination address. */
 export interface Path {
   readonly client: string;
   readonly address: string;
 }
 
-/** What iperf3 says of one end. */
+/** iperf3's summary for the sender or the receiver. */
 interface StreamSum {
   readonly bytes: number;
   readonly seconds: number;
@@ -39,11 +39,11 @@ export class Traffic {
     return received.bits_per_second / 1e9;
   }
 
-  /** Sends UDP datagrams with so many bytes as fast as it can. @returns thousands received a second */
+  /** Sends UDP datagrams of the given size at full speed. @returns thousands of datagrams received per second */
   async datagramRate({ client, address }: Path, bytes: number): Promise<number> {
     const args = ["-u", "-b", "0", "-l", String(bytes), "-t", String(DATAGRAM_SECONDS)];
     const { sent, received } = await this.#stream(client, address, ...args);
-    // The receiver counts the time until it is told of the end.
+    // Use the sender's duration, because the receiver's includes the wait for the end-of-test message.
     return received.bytes / bytes / sent.seconds / 1e3;
   }
 
@@ -85,7 +85,7 @@ export class Traffic {
   }
 }
 
-/** Measures two paths in turn, the first of a pair now the one and now the other, so that what else the machine does strikes both alike. */
+/** Measures two paths in pairs, alternating which goes first, so that background load affects both equally. */
 export async function pairs(count: number, first: () => Promise<number>, second: () => Promise<number>) {
   const figures = { first: [] as number[], second: [] as number[], percent: [] as number[] };
   for (let pair = 0; pair < count; pair++) {

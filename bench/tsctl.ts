@@ -1,4 +1,4 @@
-/** How long a person waits for tsctl: whole runs of the program, beside a Node that does nothing. The manager answers from memory. */
+/** Measures complete runs of tsctl, compared with an empty Node program. The manager answers from memory. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -18,7 +18,7 @@ peer.manager = { nodeId: HOST1.id };
 const few = [HOST1];
 const many = Array.from({ length: NODES }, (_, at) => Node.fromPartial({ ...HOST1, id: id(`n${at}`) } as never));
 
-/** Milliseconds of each run; one before them warms the file cache. */
+/** Returns the milliseconds of each run, after one run that warms the file cache. */
 async function measure(...args: string[]): Promise<number[]> {
   const times: number[] = [];
   for (let at = 0; at <= RUNS; at++) {

@@ -4,7 +4,7 @@ import { ENCRYPT_MARK, REQUEST_ID } from "../ipsec/identity.js";
 import { spiOf } from "../ipsec/spi.js";
 import { ip, keyOf, nft, VNI, VXLAN_PORT, type Wire, type WiredHost } from "../test/ipsec/wire.js";
 
-/** One policy and one association in each direction, for all VXLAN datagrams, without a guard. */
+/** Sets up one policy and one security association per direction for all VXLAN datagrams, with no rule that drops clear text. */
 export function tunnelByHand({ hosts }: Wire, tag: number): void {
   connect(hosts, tag, "");
 }
@@ -28,7 +28,7 @@ export function association(from: string, to: string, tag: number): string {
   return `xfrm state add ${id} mode transport aead rfc4106(gcm(aes)) 0x${key} 64`;
 }
 
-/** What every node has: rules that translate addresses, because of which the kernel tracks connections. */
+/** Adds NAT rules as on every real node, which make the kernel track connections. */
 export function translateAddresses({ hosts }: Wire): void {
   for (const { host } of hosts) {
     nft(

@@ -1,6 +1,6 @@
 /**
- * The way by a service's virtual address beside the direct way to its task, with few and with many services in the caller's sandbox.
- * Two namespaces, one wire between them.
+ * Compares traffic through a service's virtual address with traffic directly to its task, with few and with many services in the caller's sandbox. It uses
+ * two namespaces connected by one link.
  */
 import { execFileSync } from "node:child_process";
 import { chooseLoadBalancer } from "../ipvs/choose.js";
@@ -75,7 +75,7 @@ async function measure(what: string): Promise<Figure[]> {
   ];
 }
 
-/** The measured service in the middle of the others. */
+/** Returns `count` services, with the measured one in the middle. */
 function services(count: number): readonly VirtualService[] {
   return Array.from({ length: count }, (_, index) => {
     const measured = index === count >> 1;

@@ -1,4 +1,4 @@
-/** Networks that WireGuard encrypts: traffic beside the same tunnel made by hand with wg(8), and the device of a node with many peers. */
+/** Measures WireGuard networks: traffic compared with the same tunnel set up by wg(8), and the device of a node with many peers. */
 import { execFileSync } from "node:child_process";
 import { wireguardFeature } from "../native-bindings/features/index.js";
 import { removeNamespace } from "../netns/namespace.js";
@@ -61,7 +61,7 @@ async function measure(): Promise<void> {
   }
 }
 
-/** What a careful person would type: on each host WireGuard, VXLAN over it, a bridge and a sandbox. */
+/** Sets up the baseline with standard tools: on each host WireGuard, VXLAN over it, a bridge and a sandbox. */
 function makeByHand({ hosts }: MeshBed, made: string[]): Path & { readonly server: string } {
   const keys = hosts.map(() => {
     const privateKey = execFileSync("wg", ["genkey"], { encoding: "utf8" }).trim();

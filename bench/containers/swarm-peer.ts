@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { EngineClient } from "../../src/agent/runtime/docker/engine-client.js";
 
-/** Where its managers listen for nodes. */
+/** The port on which Docker's managers listen for nodes. */
 export const PORT = 2399;
 const DATA_PORT = 4790;
 const LOOK_MS = 50;
@@ -23,7 +23,7 @@ export class SwarmPeer {
     this.#image = image;
   }
 
-  /** The first host manages, the others join it. @param role of the others @param hosts all of the cluster's unless said otherwise */
+  /** Creates a swarm on the first host and joins the others. @param role the role of the joining hosts @param hosts defaults to all hosts */
   static async begin(
     cluster: Cluster,
     image: string,
@@ -48,7 +48,7 @@ export class SwarmPeer {
     return new SwarmPeer(engines, image);
   }
 
-  /** Until all tasks of a service run, and then until nothing of them is left on any engine. */
+  /** Measures the time until all tasks of a new service run, and the time until they are removed from every engine. */
   async createAndRemove(count: number): Promise<{ readonly createdMs: number; readonly removedMs: number }> {
     const [manager] = this.#engines;
     const name = `peer${++this.#services}`;

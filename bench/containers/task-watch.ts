@@ -1,4 +1,4 @@
-/** When each task of a cluster got into each state, as the manager tells it: asking again and again would slow down what is measured. */
+/** Records when tasks reach each state by watching the manager, because polling would slow down what is measured. */
 import type { Client } from "@grpc/grpc-js";
 import { openChannel } from "../../src/api/client-call.js";
 import type { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -12,12 +12,12 @@ import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.
 
 export class TaskWatch {
   readonly #client: Client;
-  /** By service, then state: ms of performance.now(). */
+  /** When each state was first seen (performance.now()), by service and then by state. */
   readonly #seen = new Map<string, Map<TaskState, number>>();
   #wake: () => void = () => {};
   #failure: Error | undefined;
 
-  /** @param socket of a manager */
+  /** @param socket the control socket of a manager */
   constructor(socket: string) {
     this.#client = openChannel(grpcTarget(socket), skipVerifyCredentials(), true);
     const { path, requestSerialize, responseDeserialize } = WatchService.watch;
@@ -41,7 +41,7 @@ export class TaskWatch {
     });
   }
 
-  /** Of the first task of a service to get so far. */
+  /** Waits until the first task of a service reaches the state, and returns when it did. */
   async reached(serviceId: string, state: TaskState): Promise<number> {
     for (;;) {
       const at = this.#seen.get(serviceId)?.get(state);

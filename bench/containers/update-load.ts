@@ -1,4 +1,4 @@
-/** An image is updated while clients ask all the time, by the published port of every host and by the service's virtual address. */
+/** Updates an image while clients send requests continuously, to the published port of every host and to the service's virtual address. */
 import { RequestStream } from "../../scripts/demo/request-stream.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";

@@ -1,4 +1,4 @@
-/** Light agents, a process of their own, driven over its channel. */
+/** Runs light agents in a child process that the parent controls over IPC. */
 import { createSecureContext, type SecureContext } from "node:tls";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
@@ -7,17 +7,17 @@ import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.
 import { type AgentCounts, LightAgent } from "./light-agent.js";
 
 export type AgentsOrder =
-  /** New nodes of the cluster, by its token. */
+  /** Joins new nodes to the cluster with its token. */
   | { readonly kind: "join"; readonly address: string; readonly token: string; readonly count: number }
-  /** Those that have no session yet, spread over managers. */
+  /** Opens sessions for the nodes that have none, spread over the managers. */
   | { readonly kind: "connect"; readonly addresses: readonly string[] }
-  /** Answered when the manager has written down so many running tasks, and no more are assigned. */
+  /** Waits until the manager has stored `count` tasks as running and no others are assigned. */
   | { readonly kind: "running"; readonly count: number }
   | { readonly kind: "counts" };
 
 export interface AgentsReply {
   readonly counts: AgentCounts;
-  /** When it was so, ms since 1970. */
+  /** When the request was fulfilled, in ms since the epoch. */
   readonly atMs: number;
   /** CPU time of this process so far, ms. */
   readonly cpuMs: number;
@@ -39,7 +39,7 @@ async function inLanes(count: number, run: (index: number) => Promise<void>): Pr
   await Promise.all(Array.from({ length: AT_ONCE }, lane));
 }
 
-/** All with one key: making one takes longer than signing a certificate. */
+/** Joins nodes. They share one key, because generating a key takes longer than signing a certificate. */
 async function join(address: string, token: string, count: number): Promise<void> {
   const client = openChannel(grpcTarget(address), skipVerifyCredentials(), true);
   const { csrPem, keyPem } = makeCsr();

@@ -1,4 +1,4 @@
-/** Real managers, a process each, and light agents in one process more. */
+/** Runs real managers, one process each, and light agents in one more process. */
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -19,7 +19,7 @@ import { loopDelays, withProbes } from "./probes.js";
 
 const AGENTS = resolve(import.meta.dirname, "agents.js");
 const CALL_TIMEOUT_MS = 120_000;
-/** Of the kernel's accounts (USER_HZ). */
+/** The unit of CPU times in /proc (USER_HZ). */
 const TICK_MS = 10;
 
 type Member = Managers["all"][number];
@@ -35,7 +35,7 @@ export class EndToEnd {
     this.#agents = fork(AGENTS, [], { stdio: ["ignore", "inherit", "inherit", "ipc"] });
   }
 
-  /** @param folder on the disk that is measured */
+  /** @param folder a folder on the disk to measure */
   static async start(folder: string, managers: number): Promise<EndToEnd> {
     const probes = join(folder, `probes-${process.hrtime.bigint()}`);
     mkdirSync(probes, { recursive: true });
@@ -54,7 +54,7 @@ export class EndToEnd {
     return this.#managers.leader();
   }
 
-  /** So many nodes join and begin their sessions, spread over all managers. @returns seconds for the sessions alone */
+  /** Joins `count` nodes and opens their sessions, spread over all managers. @returns the seconds that opening the sessions took */
   async addAgents(count: number): Promise<number> {
     const leader = await this.leader();
     const tokens = await joinTokens(leader.socket);
@@ -65,7 +65,7 @@ export class EndToEnd {
     return (atMs - begunMs) / 1000;
   }
 
-  /** @returns seconds until all run, as the managers have written it down */
+  /** Creates a service. @returns the seconds until the managers have stored all its tasks as running */
   async create(name: string, tasks: number): Promise<number> {
     const begunMs = Date.now();
     await this.#call(ControlService.createService, { spec: specOf(name, tasks) });
@@ -98,12 +98,12 @@ export class EndToEnd {
   async cpuMs(): Promise<readonly number[]> {
     return (await this.#leaderFirst()).map(({ process: { pid } }) => {
       const [, , ...fields] = readFileSync(`/proc/${pid}/stat`, "utf8").split(/\) |\s/);
-      // utime and stime: fields 14 and 15, of which two stand before the name's end.
+      // utime and stime are fields 14 and 15; `fields` starts after the command name, at field 3.
       return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
     });
   }
 
-  /** Of each manager, the leader first, MB. */
+  /** Returns the resident memory of each manager, the leader first. */
   async rssMb(): Promise<readonly number[]> {
     return (await this.#leaderFirst()).map((member) => this.#managers.rssMb(member));
   }
@@ -123,7 +123,7 @@ export class EndToEnd {
     for (const pid of [...others, this.#agents.pid!]) pin(pid, `1-${availableParallelism() - 1}`);
   }
 
-  /** How long the leader's event loop was held up since the last time. */
+  /** Returns the leader's event loop delays since the previous call. */
   async leaderDelays(): Promise<LoopDelays> {
     return loopDelays((await this.leader()).process.pid!, this.#probes);
   }

@@ -6,7 +6,7 @@ const HEAD_BYTES = 5;
 
 export interface StreamEvents {
   readonly message: (bytes: Buffer) => void;
-  /** Once. */
+  /** Called once, when the stream ends. */
   readonly end: (reason: string) => void;
 }
 

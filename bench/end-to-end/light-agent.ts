@@ -1,4 +1,4 @@
-/** An agent that speaks the real protocol and runs nothing: of every task it says at once that it is as it is wanted. */
+/** An agent that speaks the real protocol but runs nothing: it reports every task in its desired state at once. */
 import type { SecureContext } from "node:tls";
 import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeReport, NodeSessionService } from "../../src/api/generated/tswarm/v1/dispatcher.js";
@@ -6,22 +6,22 @@ import { timestampOf } from "../../src/api/time.js";
 import { GrpcStream } from "./grpc-stream.js";
 import { type SkimmedTask, skim } from "./task-skimmer.js";
 
-/** As tswarm's agent. */
+/** How long status updates are collected into a batch, as in tswarm's agent. */
 const GATHER_MS = 15;
 const LARGEST_BATCH = 1000;
 const HEARTBEAT = NodeReport.encode({ report: { $case: "heartbeat", value: {} } }).finish();
 const WANTED = NodeReport.encode({ report: { $case: "assignments", value: {} } }).finish();
 
 export interface AgentCounts {
-  /** Sessions that stand. */
+  /** The number of established sessions. */
   sessions: number;
-  /** Tasks assigned. */
+  /** The number of assigned tasks. */
   tasks: number;
-  /** Tasks of which the manager has written down that they run. */
+  /** The number of tasks that the manager has stored as running. */
   running: number;
-  /** Sessions that ended by themselves. */
+  /** The number of sessions that ended unexpectedly. */
   ends: number;
-  /** Why, of the last one. */
+  /** Why the last session ended. */
   reason: string;
 }
 
@@ -32,7 +32,7 @@ export class LightAgent {
   readonly #counts: AgentCounts;
   #stream: GrpcStream | undefined;
   #stands = false;
-  /** What was reported of each task. */
+  /** The last reported state of each task. */
   readonly #reported = new Map<string, TaskState>();
   readonly #written = new Set<string>();
   #waiting = new Map<string, TaskState>();
@@ -46,7 +46,7 @@ export class LightAgent {
     this.#counts = counts;
   }
 
-  /** Resolves when the session stands. */
+  /** Resolves when the session is established. */
   connect(address: string, secureContext: SecureContext): Promise<void> {
     return new Promise((resolve, reject) => {
       const stream = new GrpcStream(address, NodeSessionService.hold.path, secureContext, {

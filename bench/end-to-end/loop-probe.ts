@@ -1,7 +1,4 @@
-/**
- * Loaded into a manager's process before its program: on SIGUSR2 it writes how long its event loop was held up since the last time, and what its
- * longest turns were made of.
- */
+/** Preloaded into a manager's process. On SIGUSR2 it writes the event loop delays since the previous signal, with a breakdown of the longest turns. */
 import { openSync, readSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { monitorEventLoopDelay, type PerformanceEntry, PerformanceObserver } from "node:perf_hooks";
@@ -11,9 +8,9 @@ export interface Turn {
   readonly tookMs: number;
   /** The time for which the main thread ran. */
   readonly ranMs: number;
-  /** The time for which it could have run and had no core. */
+  /** The time for which the main thread was runnable but waited for a core. */
   readonly waitedMs: number;
-  /** The time in which garbage was collected and nothing else done. */
+  /** The time spent in garbage collection pauses. */
   readonly collectedMs: number;
 }
 
@@ -36,7 +33,7 @@ histogram.enable();
 let collections: PerformanceEntry[] = [];
 new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ entryTypes: ["gc"] });
 
-/** The kernel's account of the main thread: the time that it ran and that it waited for a core, ns. */
+/** The scheduler's statistics for the main thread: its run time and its time on the run queue, in ns. */
 const schedstat = openSync(`/proc/self/task/${process.pid}/schedstat`, "r");
 const text = Buffer.alloc(64);
 let last = account();

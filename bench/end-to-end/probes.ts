@@ -1,4 +1,4 @@
-/** Managers that tell how long their event loops are held up: see loop-probe.ts. */
+/** Reads the event loop delays of managers that have loaded loop-probe.ts. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { LoopDelays } from "./loop-probe.js";
@@ -6,7 +6,7 @@ import type { LoopDelays } from "./loop-probe.js";
 const PROBE = resolve(import.meta.dirname, "loop-probe.js");
 const PROBE_TIMEOUT_MS = 5000;
 
-/** Processes that `start` starts answer {@link loopDelays}. @param folder for their answers */
+/** Loads the probe for {@link loopDelays} into the processes that `start` spawns. @param folder where they write their results */
 export async function withProbes<T>(folder: string, start: () => Promise<T>): Promise<T> {
   process.env.TSWARM_BENCH_PROBE = folder;
   process.env.NODE_OPTIONS = `--import=${PROBE}`;
@@ -18,7 +18,7 @@ export async function withProbes<T>(folder: string, start: () => Promise<T>): Pr
   }
 }
 
-/** How long the process's event loop was held up since the last time. */
+/** Returns the process's event loop delays since the previous call. */
 export async function loopDelays(pid: number, folder: string): Promise<LoopDelays> {
   const file = join(folder, `${pid}.json`);
   rmSync(file, { force: true });

@@ -1,4 +1,4 @@
-/** What a light agent reads of an order: of tasks no more than it needs, so that the generator takes little of the cores it shares. */
+/** Decodes only the task fields that a light agent needs, so that the load generator uses little of the shared cores. */
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 
 export interface SkimmedTask {
@@ -14,7 +14,7 @@ export type Skimmed =
   | { readonly kind: "taken"; readonly number: number }
   | { readonly kind: "assignments"; readonly isComplete: boolean; readonly tasks: readonly SkimmedTask[] };
 
-/** Field numbers of tswarm.v1.NodeOrder and what is in it. */
+/** Partially decodes a message from the dispatcher. The field numbers are those of tswarm.v1.NodeOrder and its nested messages. */
 export function skim(bytes: Buffer): Skimmed {
   const reader = new BinaryReader(bytes);
   const field = reader.uint32() >>> 3;
@@ -94,7 +94,7 @@ function readNumber(reader: BinaryReader, end: number): number {
   return value;
 }
 
-/** @param read reads a field that it knows; else it returns false */
+/** Iterates over the fields of a message. @param read consumes a field, or returns false to skip it */
 function each(reader: BinaryReader, end: number, read: (field: number) => boolean): void {
   while (reader.pos < end) {
     const tag = reader.uint32();

@@ -1,22 +1,22 @@
-/** How long an event of the cluster takes until everybody who listens to `/events` has it. */
+/** Measures how long a cluster event takes to reach all listeners of `/events`. */
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { EngineClient } from "../../src/agent/runtime/docker/engine-client.js";
 
 export interface EventTimes {
-  /** From the request that changes something to its answer. */
+  /** The times from the write request to its response. */
   readonly answeredMs: readonly number[];
-  /** From the same request until the last listener has the event. */
+  /** The times from the write request until the last listener has the event. */
   readonly heardMs: readonly number[];
 }
 
 const FILTERS = encodeURIComponent(JSON.stringify({ type: ["config"] }));
 
-/** @param runs after one to warm up */
+/** @param runs the number of measured runs, after one warm-up run */
 export async function eventTimes(socketPath: string, listeners: number, runs: number): Promise<EventTimes> {
   const streams = await Promise.all(Array.from({ length: listeners }, () => listen(socketPath)));
   const client = new EngineClient(socketPath);
-  // A listener has its headers a moment before it is sure to hear everything.
+  // A listener receives the response headers shortly before its subscription is active.
   await new Promise((wake) => setTimeout(wake, 1000));
   const times = { answeredMs: [] as number[], heardMs: [] as number[] };
   for (let run = 0; run <= runs; run++) {
@@ -42,7 +42,7 @@ async function listen(socketPath: string): Promise<IncomingMessage> {
   return answer.setEncoding("utf8").on("error", () => undefined);
 }
 
-/** @returns when it had an event with this text */
+/** @returns when the stream delivered an event containing the text */
 function hears(stream: IncomingMessage, text: string): Promise<number> {
   return new Promise((resolve) => {
     const look = (part: string) => {

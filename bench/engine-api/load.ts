@@ -1,6 +1,6 @@
 /**
- * Creates services through the Docker Engine API, a process of its own: `load.js {"socketPath":…}` prints what it measured as a line of JSON. It
- * sends requests without waiting for the answers to those before them, and takes little of the cores that it shares with what it measures.
+ * A load generator that creates services through the Docker Engine API: `load.js {"socketPath":…}` prints its results as a line of JSON. It pipelines
+ * requests, and uses little of the cores that it shares with the managers.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -8,9 +8,9 @@ import { connect, type Socket } from "node:net";
 export interface LoadOrder {
   readonly socketPath: string;
   readonly connections: number;
-  /** Requests under way on each connection. */
+  /** The number of concurrent requests on each connection. */
   readonly inFlight: number;
-  /** Services to create, or seconds to go on for. */
+  /** When to stop: after a number of services or of seconds. */
   readonly until: { readonly count: number } | { readonly seconds: number };
   /** Makes names of this run unique. */
   readonly run: string;
@@ -53,7 +53,7 @@ console.log(JSON.stringify(result));
 async function createOnOne(): Promise<void> {
   const socket = connect({ path: socketPath });
   await once(socket, "connect");
-  /** When each request was sent that has no answer yet. */
+  /** The send times of the unanswered requests. */
   const sentMs: number[] = [];
   const goOn = () => {
     if (next < mostCount && performance.now() < endMs) {
@@ -93,7 +93,7 @@ function readAnswers(socket: Socket, answered: (status: number, body: string) =>
   });
 }
 
-/** A service as `docker service create` describes it. Without replicas it costs the managers alone. */
+/** Builds the request that `docker service create` sends. The service has no replicas, so only the managers do any work. */
 function requestOf(name: string): string {
   const body = JSON.stringify({
     Name: name,

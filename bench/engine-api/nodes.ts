@@ -1,6 +1,6 @@
 /**
- * Nodes that exist for the managers alone: `nodes.js {"peer":…}` has them join with a description, and ends. They speak to a manager of tswarm
- * as its own agents do, and to one of Docker's as Docker's.
+ * Registers fake nodes: `nodes.js {"peer":…}` joins them, sends their descriptions and exits. They use tswarm's agent protocol with a tswarm manager, and
+ * Docker's with a Docker manager.
  */
 import { createSecureContext } from "node:tls";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
@@ -17,7 +17,7 @@ export interface NodesOrder {
   readonly peer: "docker" | "tswarm";
   /** HOST:PORT of a manager. */
   readonly address: string;
-  /** Lets workers join. */
+  /** The join token for workers. */
   readonly token: string;
   readonly count: number;
 }
@@ -27,7 +27,7 @@ const PATIENCE = { timeoutMs: 60_000 };
 
 const { peer, address, token, count } = JSON.parse(process.argv[2]!) as NodesOrder;
 const channel = openChannel(grpcTarget(address), skipVerifyCredentials(), true);
-// All have one key: making one takes longer than signing a certificate.
+// All nodes share one key, because generating a key takes longer than signing a certificate.
 const { csrPem, keyPem } = makeCsr();
 const csr = Buffer.from(csrPem);
 let next = 0;
@@ -58,7 +58,7 @@ async function joinDocker(hostname: string): Promise<void> {
   });
   await new Promise<void>((resolve, reject) => {
     const stream = new GrpcStream(address, DispatcherService.session.path, context, {
-      // The first message comes when the node is written down.
+      // The first message arrives once the manager has stored the node.
       message: () => {
         stream.close();
         resolve();

@@ -22,14 +22,14 @@ export async function joiningFigures(): Promise<readonly Figure[]> {
   return [...(await oneNode()), ...(await crowd()), ...(await storm())];
 }
 
-/** A daemon that runs and is in no cluster is told to join, as tsctl does. */
+/** Measures the join of a running daemon that is in no cluster yet, requested as tsctl does. */
 async function oneNode(): Promise<readonly Figure[]> {
   if (process.getuid?.() !== 0) return [{ what: "a node joined and ready", value: "not measured: it takes root" }];
   const tag = `j${process.pid % 10000}`;
   const cluster = Cluster.prepare({ tag, hosts: ["host1", "host2"], managers: ["host1"] });
   try {
     await cluster.startDaemon("host1");
-    // With a folder of its own it does not look for a cluster.
+    // A daemon whose state folder exists starts without joining the cluster.
     mkdirSync(join(cluster.directory, "host2"));
     await cluster.startDaemon("host2");
     const node = new NodeClient(cluster.nodeSocketOf("host2"));
@@ -83,7 +83,7 @@ async function withManagers<T>(work: (bed: Bed) => Promise<T>): Promise<T> {
   }
 }
 
-/** All at once, each with a key and connections of its own, at the leader. */
+/** Joins all nodes at the leader at once, each with its own key and connections. */
 async function joinAll(
   managers: Managers,
   count: number,

@@ -1,4 +1,4 @@
-/** The bench's server, a process of its own: its CPU time is what a manager pays. Told by its parent; answers with what it has used. */
+/** The benchmark's server. It runs as a child process, so that its CPU time is what a manager would spend, and reports its usage to the parent. */
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { HealthService } from "../../src/api/generated/docker/swarmkit/v1/health.js";
 import { unary } from "../../src/api/server-call.js";
@@ -9,9 +9,9 @@ import type { NodeCertificate } from "../../src/security/node-certificate/node-c
 import { TlsIdentity } from "../../src/security/tls/tls-identity.js";
 
 export interface ServerReply {
-  /** Of the port for nodes. */
+  /** The port of the manager's TLS listener for nodes. */
   readonly port: number;
-  /** Of a gRPC server with the same service, TLS and nothing else. */
+  /** The port of the baseline: a plain gRPC server with TLS and the same service. */
   readonly plainPort: number;
   readonly cpuMs: number;
   readonly counts: unknown;

@@ -36,7 +36,7 @@ export class Etcd {
     this.#directory = directory;
   }
 
-  /** @param folder on the disk that is measured */
+  /** @param folder a folder on the disk to measure */
   static async start(folder: string): Promise<Etcd> {
     const etcd = new Etcd(mkdtempSync(join(folder, "etcd-")));
     try {

@@ -1,4 +1,4 @@
-/** What the machine itself takes: a durable write, and a call over TLS. */
+/** Measures the machine's baselines: a durable write and a round trip over TLS. */
 import { constants } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";

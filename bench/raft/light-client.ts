@@ -10,7 +10,7 @@ export interface LightClient {
   close(): void;
 }
 
-/** @param address HOST:PORT or a unix socket's path; any certificate is taken */
+/** Connects without verifying the server's certificate. @param address HOST:PORT or the path of a unix socket */
 export async function openLightClient(address: string): Promise<LightClient> {
   const colon = address.lastIndexOf(":");
   const place = address.startsWith("/")

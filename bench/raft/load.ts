@@ -12,7 +12,7 @@ export interface LoadOrder {
   /** HOST:PORT or a socket's path. */
   readonly address: string;
   readonly connections: number;
-  /** Calls under way on each connection. */
+  /** The number of concurrent calls on each connection. */
   readonly inFlight: number;
   readonly seconds: number;
   /** Bytes of each write's value. */

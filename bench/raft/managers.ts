@@ -33,14 +33,14 @@ export class Managers {
     this.#directory = directory;
   }
 
-  /** @param folder on the disk that is measured */
+  /** @param folder a folder on the disk to measure */
   static async start(folder: string, count: number): Promise<Managers> {
     const managers = new Managers(mkdtempSync(join(folder, "managers-")));
     try {
       const ports = await freePorts(count);
       for (const [index, port] of ports.entries()) {
         await managers.#add(index, port);
-        // The next one comes to a cluster that has a leader for sure.
+        // Make sure that the cluster has a leader before the next manager joins.
         await managers.allVote();
       }
       return managers;
@@ -70,7 +70,7 @@ export class Managers {
     if (index === 0) await this.leader();
   }
 
-  /** Waits until every one is a voter that the leader hears of. */
+  /** Waits until every manager is a voter that the leader can reach. */
   async allVote(): Promise<void> {
     await this.#until("every manager votes", async () => {
       const status = await this.status((await this.leader()).socket);
@@ -109,7 +109,7 @@ export class Managers {
     });
   }
 
-  /** Waits for one that leads. */
+  /** Waits until there is a leader, and returns it. */
   async leader(): Promise<Member> {
     let found: Member | undefined;
     await this.#until("a manager leads", async () => {

@@ -1,4 +1,4 @@
-/** Three members of a replicated store on loopback, a process each, driven over their channels. */
+/** Runs three members of a replicated store on loopback, as child processes controlled over IPC. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -18,7 +18,7 @@ export class Members {
     this.#directory = directory;
   }
 
-  /** @param folder on the disk that is measured. The first one leads. */
+  /** Starts the members, with the first as leader. @param folder a folder on the disk to measure */
   static async start(folder: string, count: number): Promise<Members> {
     const members = new Members(mkdtempSync(join(folder, "members-")));
     try {
@@ -47,12 +47,12 @@ export class Members {
     await reply(child);
   }
 
-  /** So many writers inside the leader, each one transaction after the other. */
+  /** Runs concurrent writers inside the leader, each with one transaction at a time. */
   async writers(writers: number, seconds: number): Promise<WritersResult> {
     return (await this.#ask(0, { kind: "writers", writers, seconds })) as WritersResult;
   }
 
-  /** Creates so many tasks by one batch inside the leader. @returns seconds */
+  /** Creates `objects` tasks in one batch inside the leader. @returns seconds */
   async batch(objects: number): Promise<number> {
     return (await this.#ask(0, { kind: "batch", objects })) as number;
   }
@@ -68,7 +68,7 @@ export class Members {
     for (const child of this.#processes) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
       const ended = once(child, "exit");
-      // It ends by itself then.
+      // A member exits when its IPC channel closes.
       child.disconnect();
       await ended;
     }

@@ -1,10 +1,10 @@
-/** Three members of a replicated store in this process: what they share is one core. */
+/** Runs three members of a replicated store in this process, so that they share one core. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "./ports.js";
 import { StoreMember } from "./store-member.js";
 
-/** @param use gets the leader, once all vote */
+/** @param use called with the leader once all members are voters */
 export async function inOneProcess(folder: string, count: number, use: (leader: StoreMember) => Promise<void>) {
   const directory = mkdtempSync(join(folder, "one-process-"));
   const members: StoreMember[] = [];

@@ -1,6 +1,6 @@
 import { createServer } from "node:net";
 
-/** Ports of loopback that nobody listens at now. */
+/** Returns loopback ports that are currently free. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, async () => {

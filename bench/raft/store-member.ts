@@ -1,4 +1,4 @@
-/** One member of a replicated store: log on disk and sealed, TLS between members, no loops of a manager. */
+/** One member of a replicated store, with an encrypted log on disk and TLS between members, but without a manager's control loops. */
 import { mkdirSync } from "node:fs";
 import { Server } from "@grpc/grpc-js";
 import { SERVER_OPTIONS } from "../../src/api/transport-options.js";
@@ -21,7 +21,7 @@ export interface MemberStart {
   readonly number: number;
   readonly port: number;
   readonly folder: string;
-  /** The answer of a member that this one was taken in by; absent: it is the first. */
+  /** The response to this member's join request. The first member has none. */
   readonly joined?: JoinResult;
 }
 
@@ -30,7 +30,7 @@ export interface WritersResult {
   readonly seconds: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Of the whole process. */
+  /** The CPU time of the whole process. */
   readonly cpuMs: number;
 }
 
@@ -45,7 +45,7 @@ export class StoreMember {
     this.#server = server;
   }
 
-  /** Resolves when it leads, for the first one, or has been taken in. */
+  /** Starts a member. Resolves when it has joined or, for the first member, has become leader. */
   static async open({ number, port, folder, joined }: MemberStart): Promise<StoreMember> {
     const nodeId = nodeIdOf(number);
     const address = `127.0.0.1:${port}`;
@@ -98,7 +98,7 @@ export class StoreMember {
     return this.raft.join(nodeIdOf(number), `127.0.0.1:${port}`);
   }
 
-  /** So many writers, each one transaction after the other. */
+  /** Runs `count` concurrent writers, each with one transaction at a time. */
   async writers(count: number, seconds: number): Promise<WritersResult> {
     const timesMs: number[] = [];
     const cpu = process.cpuUsage();
@@ -126,7 +126,7 @@ export class StoreMember {
     };
   }
 
-  /** Creates so many tasks by one batch. @returns seconds */
+  /** Creates `objects` tasks in one batch. @returns seconds */
   async batch(objects: number): Promise<number> {
     const begun = performance.now();
     const numbers = Array.from({ length: objects }, (_, index) => index);

@@ -32,9 +32,9 @@ export interface ScaleResult {
 }
 
 const SERVICES = 100;
-/** Sessions that begin at the same time, as the port for nodes lets them in. */
+/** The number of sessions opened concurrently, as the listener for nodes would admit them. */
 const CROWD = 100;
-/** Agents come within the cluster's period of 5 s, a part of them at a time. */
+/** The agents' heartbeat interval, which is within the cluster's period of 5 s. */
 const BEAT_MS = 4000;
 const BEATS = 40;
 const PATIENCE_MS = 300_000;
@@ -54,7 +54,7 @@ replicated.attach({
   get nextIndex() {
     return index + 1;
   },
-  // A log that takes everything, a turn of the event loop later.
+  // This log commits every proposal on the next turn of the event loop.
   propose: async (data, local) => {
     const entry: CommittedEntry<Proposal> = { index: ++index, term: 1, data, local };
     await new Promise((resolve) => setImmediate(resolve));
@@ -99,7 +99,7 @@ loop.start();
 const cluster: SimulatedAgent[] = [];
 let turn = 0;
 setInterval(() => {
-  // Each of them once in a period, not all at once.
+  // Spread the agents' heartbeats over the period.
   for (let i = turn++ % BEATS; i < cluster.length; i += BEATS) cluster[i]!.beat();
 }, BEAT_MS / BEATS);
 await step("sessions", async () => {

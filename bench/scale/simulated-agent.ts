@@ -1,4 +1,4 @@
-/** An agent without a connection: it reads what its manager would send, byte by byte, and says at once that every task is as it is wanted. */
+/** An agent without a connection: it decodes the bytes that its manager would send, and reports every task in its desired state at once. */
 import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { CallContext } from "../../src/api/server-call.js";
 import { timestampOf } from "../../src/api/time.js";
@@ -6,14 +6,14 @@ import type { AgentSession } from "../../src/manager/dispatcher/agent-session.js
 import type { Dispatcher } from "../../src/manager/dispatcher/dispatcher.js";
 import { skim } from "../end-to-end/task-skimmer.js";
 
-/** As tswarm's agent. */
+/** How long status updates are collected into a batch, as in tswarm's agent. */
 const GATHER_MS = 15;
 
-/** Of all agents. */
+/** Task totals over all agents. */
 export interface TaskCounts {
-  /** Tasks that nodes were told of. */
+  /** The number of tasks whose assignments the nodes have received. */
   told: number;
-  /** Those of which the manager has written down that they run. */
+  /** The number of tasks that the manager has stored as running. */
   running: number;
 }
 
@@ -31,7 +31,7 @@ export class SimulatedAgent {
     this.#counts = counts;
   }
 
-  /** Resolves when its session stands. @param context by which the dispatcher knows the node */
+  /** Resolves when the session is established. @param context identifies the node to the dispatcher */
   static async begin(
     dispatcher: Dispatcher,
     context: CallContext,

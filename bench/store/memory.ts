@@ -97,7 +97,7 @@ if (mode === "leader") {
 }
 process.stdout.write(JSON.stringify(figures));
 
-/** As the system sees it, without help; and what is left when all garbage is gone. */
+/** Records the resident memory as it is, and the memory that remains after a forced garbage collection. */
 function measureMemory(): void {
   figures.rssMb = process.memoryUsage().rss / 1e6;
   (globalThis as { gc?: () => void }).gc?.();
@@ -127,7 +127,7 @@ async function snapshot(): Promise<void> {
   closeSync(parts);
 }
 
-/** Of this process, all threads: what others do on the machine does not count. */
+/** Returns the CPU time of all threads of this process, which excludes other load on the machine. */
 function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
@@ -140,7 +140,7 @@ function writeFramed(file: number, bytes: Uint8Array): void {
   writeSync(file, bytes);
 }
 
-/** As a log's reader gives it: one buffer each. */
+/** Yields the records of a file as one buffer each, as the log's reader does. */
 async function* framed(path: string): AsyncGenerator<Uint8Array> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of createReadStream(path, { highWaterMark: 1 << 18 }) as AsyncIterable<Buffer>) {

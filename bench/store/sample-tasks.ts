@@ -1,4 +1,4 @@
-/** Tasks as a busy cluster has them: of 100 services with two networks each, on 200 nodes, all running. */
+/** Sample tasks of a busy cluster: 100 services with two networks each, on 200 nodes, all running. */
 import {
   Endpoint,
   type Network,
@@ -21,7 +21,7 @@ interface SampleService {
   readonly networks: readonly Network[];
 }
 
-/** Objects that a service's tasks have in common are the same objects, as the orchestrator makes them. */
+/** Builds sample tasks. The tasks of a service share their common objects by reference, as the orchestrator's do. */
 export class SampleCluster {
   readonly #networks = Array.from({ length: 20 }, (_, number) => network(number));
   readonly #services = Array.from({ length: SERVICES }, (_, number) => this.#service(number));

@@ -9,7 +9,7 @@ test("streams are written and read as the generated codecs do, whatever their le
   const general = TaskAccessService.exec;
   const { answer } = NODE_CALLS;
   const node = NodeCallsService.answer;
-  // To compare large buffers is slow in every other way.
+  // Buffer.equals is the only fast way to compare large buffers.
   const same = (one: Buffer, other: Buffer) => t.true(one.equals(other));
   for (const size of SIZES) {
     const value = Buffer.alloc(size, "x7");

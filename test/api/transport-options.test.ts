@@ -6,7 +6,7 @@ import { CHANNEL_OPTIONS } from "../../src/api/transport-options.js";
 
 const PERIOD_MS = 20;
 
-/** A server that counts the pings of a channel on which nobody calls. */
+/** Opens an idle channel to a server that counts its pings. */
 async function idleChannel(t: ExecutionContext, options: ChannelOptions) {
   const server = createServer();
   t.teardown(() => server.close());

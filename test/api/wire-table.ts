@@ -49,7 +49,7 @@ export function readTable(file: string, packageName: string): WireTable {
   };
 }
 
-/** The tables name types as a source file may: from the innermost scope outwards. */
+/** Resolves a relative type name as protobuf does, from the innermost scope outwards. */
 function resolve(table: WireTable, scope: string, type: string): string {
   const parts = scope.split(".");
   for (let length = parts.length; length > 0; length--) {
@@ -63,7 +63,7 @@ export function readDescriptors(): FileDescriptorSet {
   return fromBinary(FileDescriptorSetSchema, readFileSync(new URL("src/api/generated/descriptors.binpb", root)));
 }
 
-/** Everything that the descriptors hold of one package. Types are whole names within the package. */
+/** Builds the wire table of one package from the descriptors. Type names are fully qualified within the package. */
 export function compiledTable(descriptors: FileDescriptorSet, packageName: string): WireTable {
   const table = {
     messages: {} as Record<string, Record<string, WireField>>,

@@ -40,7 +40,7 @@ function clusterWith(root: CertifiedKey, rotatingTo?: CertifiedKey, tokens = TOK
   } as never);
 }
 
-/** The node with a certificate of that root, as it tells of it. */
+/** Returns the node as it describes itself with a certificate issued by `ca`. */
 function certified(node: Node, ca: CertifiedKey, trusted: CertifiedKey = ca, notAfterMs = NOW + 90 * DAY): Node {
   const facts = parseCertificatePem(ca.certificatePem);
   const certificate = issueCertificate({
@@ -127,11 +127,11 @@ test("ca shows the root", async (t) => {
 
 test("a rotation is followed to its end", async (t) => {
   const { peer } = t.context;
-  // Each look finds the cluster one step further.
+  // Each poll finds the rotation one step further.
   const begun = Cluster.fromPartial({ ...clusterWith(OLD, NEW), meta: { version: { index: 4 } } } as never);
   peer.overrides.set("updateCluster", () => ({ cluster: begun }));
   const steps: (() => void)[] = [
-    // The manager that answers has not heard of the change.
+    // The answering manager has not seen the change yet.
     () => undefined,
     () => {
       peer.clusters = [begun];

@@ -15,7 +15,7 @@ interface Cluster {
   readonly agents: readonly FakeAgent[];
   start(...args: string[]): Running;
   run(...args: string[]): Promise<Outcome>;
-  /** Runs what must succeed. @returns what it prints */
+  /** Runs a command that must succeed. @returns its output */
   done(...args: string[]): Promise<string>;
   // biome-ignore lint/suspicious/noExplicitAny: what a command prints as JSON
   json(...args: string[]): Promise<any>;

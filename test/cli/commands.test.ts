@@ -240,7 +240,7 @@ test("service update applies its change to what others wrote meanwhile", async (
   const getService = () => ({ service: peer.services.find(({ id: one }) => one === id("sweb")) });
   peer.overrides.set("listServices", () => {
     const service = getService().service!;
-    // Each reading is outdated at once, until the others have had enough.
+    // Reads return a stale version, as if other clients kept updating the service.
     return { services: [{ ...service, meta: { ...service.meta, version: { index: 1 } } }] };
   });
   peer.overrides.set("getService", () => {

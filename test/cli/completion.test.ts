@@ -1,4 +1,4 @@
-/** The scripts for shells, run by the shells themselves. */
+/** Tests the completion scripts in the real shells. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,7 +14,7 @@ import { tsctl } from "./run.js";
 const program = buildProgram(async () => {});
 const model = completionModel(program);
 
-/** What is typed, the last word unfinished, and what is offered for it. */
+/** Command lines whose last word is incomplete, with the expected completions. */
 const TYPED: readonly (readonly [readonly string[], readonly string[]])[] = [
   [["no"], ["node"]],
   [["join-"], ["join-token"]],
@@ -45,7 +45,7 @@ const TYPED: readonly (readonly [readonly string[], readonly string[]])[] = [
   ],
 ];
 
-/** Stands for tsctl, which the scripts ask for names. */
+/** A stub of tsctl, which the scripts call for object names. */
 const STAND_IN = "tsctl() { printf 'alpha\\nbeta\\n'; }";
 
 function bash(script: string): string {

@@ -34,7 +34,7 @@ test("the image comes from --image or follows --runtime container, and the remai
   t.is(create({ image: "docker.io/library/nginx" }).image, "nginx:latest");
 });
 
-/** Flags, and what they make of a container that has none; the same for an update but for the names of some flags. */
+/** Flags and the ContainerSpec fields that they set. Updates behave the same, except that some flags have other names. */
 const FLAGS: readonly (readonly [Flags, Partial<ContainerSpec>])[] = [
   [{ entrypoint: `sh -c "echo \\"a b\\"" c\\ d ''` }, { command: ["sh", "-c", 'echo "a b"', "c d", ""] }],
   [{ containerLabel: ["a=1", "b"] }, { labels: { a: "1", b: "" } }],
@@ -230,7 +230,7 @@ for (const [flags, args, message] of REFUSED) {
   });
 }
 
-/** A value for each flag that processes have not got. */
+/** A sample value for each flag that applies only to containers. */
 const SAMPLES: Flags = {
   args: "a",
   ...{ containerLabel: ["a=1"], containerLabelAdd: ["a=1"], containerLabelRm: ["a"] },

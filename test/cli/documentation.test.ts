@@ -60,7 +60,7 @@ test("the global flags are documented", (t) => {
 test("every command knows the global flags", (t) => {
   for (const [usage, command] of leaves(program, "tsctl")) {
     const flags = command.options.map((option) => option.flags);
-    // Logs have Docker's -n.
+    // In the log commands, -n has Docker's meaning instead of the global one.
     const wanted = usage.includes(" logs ") ? globalFlags.map((flag) => flag.replace(/^-n, /, "")) : globalFlags;
     for (const flag of wanted) t.true(flags.includes(flag), `${usage} has no ${flag}`);
   }

@@ -9,7 +9,7 @@ import {
 import { emptyProcess } from "../../src/cli/service/spec/runtime.js";
 import { processRuntime } from "../../src/model/workload.js";
 
-/** A 25-character id that begins so. */
+/** Returns a 25-character id with the given prefix. */
 export function id(prefix: string): string {
   return prefix.padEnd(25, "x");
 }
@@ -60,7 +60,7 @@ export const CLUSTER = Cluster.fromPartial({
   VXLANUDPPort: 4789,
 });
 
-/** A process service named so, with that many replicas. */
+/** Returns a replicated service that runs processes. */
 export function processService(name: string, replicas = 3, serviceId = id(`s${name}`)): Service {
   return Service.fromPartial({
     id: serviceId,

@@ -1,4 +1,4 @@
-/** Services of images against a real registry on this host. */
+/** Tests container services against a real registry on this host. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,13 +11,13 @@ import { type Context, test } from "./shop.js";
 
 const AMD64 = { os: "linux", architecture: "amd64" };
 const ARM64 = { os: "linux", architecture: "arm64" };
-/** No engine is asked. */
+/** An environment in which tsctl finds no Docker Engine. */
 const ENV = { DOCKER_HOST: "unix:///nonexistent/docker.sock", DOCKER_CONFIG: "/nonexistent" };
 
 const run = (t: ExecutionContext<Context>, env: Readonly<Record<string, string>>, ...args: string[]) =>
   start(["--timeout", "5m", "service", ...args], { SWARM_SOCKET: t.context.peer.socket, ...ENV, ...env }).outcome;
 
-/** What the newest service runs, as the manager has been told. */
+/** Returns the spec that the manager received for the newest service. */
 function newest({ context }: ExecutionContext<Context>): ServiceSpec & { readonly container: ContainerSpec } {
   const spec = context.peer.services.at(-1)!.spec!;
   if (spec.task?.runtime?.$case !== "container") throw new Error("it runs no container");

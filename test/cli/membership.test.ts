@@ -314,7 +314,7 @@ test("a manager that starts is waited for", async (t) => {
   const { daemon } = t.context;
   let looks = 0;
   daemon.answers.set("info", () => {
-    // Its socket is there as soon as it answers.
+    // The manager's socket exists as soon as the daemon reports it as available.
     if (looks++ === 1) symlinkSync(peer.socket, daemon.control);
     return NodeInfoResponse.fromPartial({
       state: LocalNodeState.NODE_ACTIVE,

@@ -10,7 +10,7 @@ import { Refusal, selfMadeCredentials } from "./peer.js";
 type Handler = (request: never) => object | Promise<object>;
 
 export class NodePeer {
-  /** What it says of itself. */
+  /** The response to an info request. */
   info: Parameters<typeof NodeInfoResponse.fromPartial>[0] = { state: LocalNodeState.NODE_INACTIVE };
   readonly answers = new Map<string, Handler>();
   readonly calls: { readonly method: string; readonly request: Record<string, unknown> }[] = [];
@@ -23,8 +23,8 @@ export class NodePeer {
   ) {}
 
   /**
-   * In a folder as on a real host: the manager's socket would be one level deeper.
-   * @param beside the control socket of a manager that is there
+   * Starts the daemon in a folder laid out as on a real host, where the manager's socket is one level deeper.
+   * @param beside the control socket of an existing manager
    */
   static async start(beside?: string): Promise<NodePeer> {
     const directory = mkdtempSync(join(tmpdir(), "tswarm-node-"));

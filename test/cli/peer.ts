@@ -39,7 +39,7 @@ export class Refusal extends Error {
 
 type Handler = (request: never) => object;
 
-/** What a peer was asked, in order. */
+/** A request that the fake manager has received. */
 export interface Call {
   readonly method: string;
   readonly request: Record<string, unknown>;
@@ -52,16 +52,16 @@ export class Peer {
   secrets: Secret[] = [];
   configs: Config[] = [];
   clusters: Cluster[] = [];
-  /** By the ids of their nodes. */
+  /** The volumes by node id. */
   readonly volumes = new Map<string, NodeVolume[]>();
-  /** What the manager says of itself. */
+  /** The response to a request for the manager's status. */
   manager: Parameters<typeof ManagerStatusResponse.fromPartial>[0] = {};
-  /** Of the cluster; none. */
+  /** The cluster's unlock key, empty by default. */
   unlockKey = Buffer.alloc(0);
   observations: NodeObservation[] = [];
-  /** The tasks at each look; a function may let the cluster move on. */
+  /** Returns the tasks for each request, so that a test can change them between polls. */
   tasks: () => Task[] = () => [];
-  /** Which of them have the present specification. */
+  /** Decides whether a task has its service's current spec. */
   isUpToDate: (task: Task) => boolean = () => true;
   /** Replaces the answer to a method. */
   readonly overrides = new Map<string, Handler>();
@@ -112,7 +112,7 @@ export class Peer {
     return this.calls.filter((call) => call.method === method).map(({ request }) => request);
   }
 
-  /** What it answers without an override. */
+  /** Returns the default handler of a method, ignoring overrides. */
   answer(method: string): Handler {
     return this.#answers[method]!;
   }
@@ -282,7 +282,7 @@ export class Peer {
   }
 }
 
-/** What is rotated ends with a z more. */
+/** Simulates a rotation by appending "z" to each rotated token. */
 function withNewTokens(cluster: Cluster, rotation: KeyRotation | undefined): Cluster {
   const tokens = cluster.rootCa?.joinTokens;
   if (!cluster.rootCa || !tokens || !rotation) return cluster;

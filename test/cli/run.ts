@@ -9,21 +9,21 @@ const MAIN = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 
 export type { Outcome };
 
-/** A tsctl that runs. */
+/** A running tsctl process. */
 export interface Running {
   readonly pid: number;
   readonly outcome: Promise<Outcome>;
-  /** Resolves once standard error holds the text. @throws when it ends without */
+  /** Resolves once standard error contains the text. @throws when the process exits first */
   untilError(text: string): Promise<void>;
-  /** Does something again and again until standard output fits. @throws when it ends without */
+  /** Repeats `act` until standard output matches. @throws when the process exits first */
   untilOutput(act: () => Promise<void>, wanted: RegExp): Promise<void>;
   signal(signal: NodeJS.Signals): void;
 }
 
 export interface StartOptions {
-  /** As this user. */
+  /** The user to run as. */
   readonly uid?: number;
-  /** On its standard input; nothing. */
+  /** The standard input, empty by default. */
   readonly input?: string;
 }
 
@@ -38,7 +38,7 @@ export function start(
     stdio: ["pipe", "pipe", "pipe"],
     ...(uid === undefined ? {} : { uid }),
   });
-  // It may end without having read.
+  // The process may exit without reading its input.
   child.stdin.on("error", () => undefined);
   child.stdin.end(input ?? "");
   let stdout = "";

@@ -258,7 +258,7 @@ for (const [title, flags, message] of UPDATE_REFUSED) {
     t.throws(() => change(flags), { instanceOf: UsageError, message }) && t.pass());
 }
 
-/** As `docker service create --help` and `docker service update --help` of version 28 have them. */
+/** The flags listed by `docker service create --help` and `docker service update --help` in version 28. */
 const DOCKERS = {
   create: `cap-add cap-drop config constraint container-label credential-spec detach dns dns-option dns-search endpoint-mode entrypoint
     env env-file generic-resource group health-cmd health-interval health-retries health-start-interval health-start-period

@@ -67,7 +67,7 @@ function writeIdentity(folder: string, { certificatePem, keyPem }: Identity, uid
   }
 }
 
-/** A manager's port for nodes: asks for a certificate, and shows the nodes to who has one, or to everybody. */
+/** Starts a fake manager's listener for nodes. It lists the nodes to clients with a certificate, or to everybody if `open` is set. */
 async function startManager(ca: CertifiedKey, open = false): Promise<{ readonly address: string; stop(): void }> {
   const { certificatePem, keyPem } = certify(ca, NodeRole.MANAGER);
   const pair = { cert_chain: Buffer.from(certificatePem), private_key: Buffer.from(keyPem) };
@@ -153,7 +153,7 @@ interface Shown {
   readonly remedy: string;
 }
 
-/** What doctor shows, by name of the probe. */
+/** Runs `tsctl doctor` and returns its findings by probe name. */
 async function look(peer: Peer): Promise<{ status: number | null; found: Map<string, Shown> }> {
   const { status: code, stdout } = await tsctl(peer, "doctor", "--format", "json");
   const { security } = JSON.parse(stdout) as { security: Shown[] };
@@ -174,7 +174,7 @@ asRoot("a node in order: what can be seen of it passes", async (t) => {
     autolock: "warn",
     "join tokens": "pass",
     "root rotation": "pass",
-    // Both listen in this one process, which is root.
+    // The fake daemon and manager both run in this process, as root.
     "separate users": "fail",
     "manager capabilities": "fail",
   });
@@ -191,7 +191,7 @@ asRoot("the page shows results, and what to do about those that do not pass", as
   t.regex(stdout, /^ {2}autolock \(warn\): "tsctl update --autolock"/m);
 });
 
-/** How a node is spoilt, and the probe that finds it. */
+/** Ways to make a node insecure, each with the probe that detects it. */
 const SPOILT: readonly (readonly [string, FindingState, RegExp, (stateDir: string, peer: Peer) => void])[] = [
   [
     "agent certificate files",

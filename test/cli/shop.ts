@@ -1,4 +1,4 @@
-/** A cluster that tsctl finds, with two services, and what tsctl prints there. */
+/** A fake cluster with two services, and helpers that run tsctl against it. */
 import type { ExecutionContext } from "ava";
 import anyTest, { type TestFn } from "ava";
 import { Config, Secret } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -34,7 +34,7 @@ test.beforeEach(async (t) => {
 });
 test.afterEach.always((t) => t.context.peer?.stop());
 
-/** Runs tsctl, wants it to succeed in silence, and returns what it prints. */
+/** Runs tsctl, asserts that it succeeds with nothing on standard error, and returns its output. */
 export async function output(t: ExecutionContext<Context>, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await tsctl(t.context.peer, ...args);
   t.is(stderr, "", args.join(" "));

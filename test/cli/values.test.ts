@@ -37,7 +37,7 @@ import {
   parseUser,
 } from "../../src/cli/values/text.js";
 
-/** A table of accepted texts with what they come to, and of refused ones. */
+/** Defines a parser's test from a table of valid inputs with their results, and a list of invalid ones. */
 function accepts<T>(
   title: string,
   parse: (text: string, flag: string) => T,

@@ -1,4 +1,4 @@
-/** `tsctl debug wal` on real log folders: whole, damaged, locked. */
+/** Tests `tsctl debug wal` on real log folders that are intact, damaged or locked. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

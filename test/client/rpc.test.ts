@@ -26,7 +26,7 @@ test.afterEach.always((t) => {
   rmSync(t.context.directory, { recursive: true, force: true });
 });
 
-/** A server that answers each call as it is told. @returns a channel to it */
+/** Starts a server that answers each call as the test specifies. @returns a channel to it */
 async function channelTo(
   context: { directory: string; stop: (() => void)[] },
   answer: (stream: ServerHttp2Stream) => void,
@@ -109,7 +109,7 @@ for (const [title, answer, code, details] of FAILURES) {
 test("a call to an unresponsive server fails at its timeout", async (t) => {
   const answers = [answerWith(writeMessage(Buffer.alloc(0)), { "grpc-status": "0" })];
   const channel = await channelTo(t.context, (stream) => answers.shift()?.(stream));
-  // The connection stands before the short time begins.
+  // Establish the connection before making the call with the short timeout.
   await channel.call(PATH, Buffer.alloc(0), TIMEOUT_MS);
   const error = await t.throwsAsync(channel.call(PATH, Buffer.alloc(0), 50), { instanceOf: CallFailure });
   t.is(error.code, Status.DEADLINE_EXCEEDED);

@@ -26,21 +26,21 @@ function outcomeOf(child: ChildProcess): Promise<Outcome> {
   return new Promise((done) => child.once("close", (status) => done({ status, stdout, stderr })));
 }
 
-/** Whether somebody sleeps so long, on any of the hosts. */
+/** Returns whether a `sleep` process with this argument runs on any host. */
 const isSleeping = (seconds: number) =>
   execFileSync("ps", ["-eo", "args"], { encoding: "utf8" }).split("\n").includes(`sleep ${seconds}`);
 
 const tsctl = (cluster: Cluster, host: string, ...args: readonly string[]) =>
   spawn(process.execPath, [CONTROL, "-s", cluster.socketOf(host), ...args], { stdio: ["pipe", "pipe", "pipe"] });
 
-/** With nothing on its standard input. */
+/** Runs tsctl with an empty standard input. */
 function run(cluster: Cluster, host: string, ...args: readonly string[]): Promise<Outcome> {
   const child = tsctl(cluster, host, ...args);
   child.stdin.end();
   return outcomeOf(child);
 }
 
-/** Somebody types at a terminal, in which tsctl runs. */
+/** Runs tsctl in a terminal and types into it. */
 class Typist {
   text = "";
   readonly ended: Promise<number | null>;
@@ -112,7 +112,7 @@ test.serial(
       await cluster.until("the size is known", () => /\r\n33 101\r\n\/dev\/pts\/\d+\r\n/.test(typist.text));
       typist.resize(20, 70);
       typist.type("stty size\r");
-      // The new size may come after the question.
+      // The resize may arrive after the command that prints the size.
       await cluster.until("the new size is known", () => {
         if (typist.text.includes("\n20 70\r")) return true;
         typist.type("stty size\r");

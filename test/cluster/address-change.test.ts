@@ -10,7 +10,7 @@ interface NodeRow {
   readonly managerStatus: string;
 }
 
-/** As a lease that has ended does it. */
+/** Replaces the host's address, as happens when a DHCP lease expires. */
 function moveTo(cluster: Cluster, host: string, address: string): void {
   cluster.run(host, ["ip", "address", "flush", "dev", "eth0"]);
   cluster.run(host, ["ip", "address", "add", `${address}/24`, "dev", "eth0"]);
@@ -31,7 +31,7 @@ test("a manager's host, and then the leader's, gets another address", async (t) 
       [follower, "192.168.99.71"],
       [leader, "192.168.99.72"],
     ] as const;
-    // The leader comes back as a follower, so its move alone covers most of both.
+    // The leader comes back as a follower, so moving it alone covers most of both cases.
     for (const [host, address] of IS_SOAK ? moves : moves.slice(1)) {
       moveTo(cluster, host, address);
       addresses.set(host, address);

@@ -28,7 +28,7 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
     const again = cluster.control(["backup", join(directory, "other")]);
     t.regex(again, /opens with this key alone.*\n\n {4}SWMKEY-1-\S{43}\n$/s);
 
-    // Its only manager is lost, disk and all.
+    // The cluster's only manager is lost, including its disk.
     const stateDir = cluster.stateDir("host1");
     const nodeId = cluster.nodeId("host1");
     const restore = (backup: string, keyFile = key) => {
@@ -43,7 +43,7 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
     cluster.leave("host1");
     rmSync(stateDir, { recursive: true, force: true });
 
-    // What is no backup, or no whole one, leaves nothing.
+    // Restoring from an invalid or truncated backup leaves no state behind.
     writeFileSync(join(directory, "short"), readFileSync(file));
     truncateSync(join(directory, "short"), statSync(file).size - 1);
     t.regex(restore(join(directory, "short")).stderr, /cannot be restored: it ends too early/);

@@ -16,7 +16,7 @@ const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
 const THREE_HOSTS = { hosts: ["host1", "host2", "host3"], clients: ["client"] };
 const SERVER = [process.execPath, join(DEMO, "web-server.mjs")];
 
-/** One for all tests, which come one after the other: its life costs more than most of them. */
+/** The cluster that all tests share in sequence, because starting and removing one takes longer than most of them. */
 let shared: Cluster;
 
 test.before(async () => {
@@ -24,9 +24,9 @@ test.before(async () => {
 });
 test.after.always(() => shared?.remove());
 
-/** No service is left of one test for the next. */
+/** Runs a test on the shared cluster, and removes its services afterwards. */
 async function withCluster(t: ExecutionContext, work: (cluster: Cluster) => Promise<void>): Promise<void> {
-  // Every wait has a limit of its own.
+  // This timeout is generous because every wait has its own.
   t.timeout(1_200_000);
   try {
     await work(shared);
@@ -101,7 +101,7 @@ test.serial("a published port answers on every node, through scaling, killing, t
       "the tasks are gone",
       () => JSON.parse(cluster.control(["task", "ls", "--format", "json"])).length === 0,
     );
-    // Tasks that are to be removed are not listed any more, and hold the network until they are.
+    // Tasks marked for removal are no longer listed, but keep the network in use until they are deleted.
     await cluster.until("the network can go", () => {
       try {
         cluster.control(["network", "rm", "shop"]);

@@ -7,7 +7,7 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { answersAt, answersTo, running, webServer, withCluster } from "./with-cluster.js";
 
 const HOSTS = ["host1", "host2"] as const;
-/** Two emulated cores carry the load and the cluster. */
+/** The pause in the load, which shares two emulated cores with the cluster. */
 const LOAD_PAUSE_MS = 50;
 
 interface Task {
@@ -21,14 +21,14 @@ interface ClusterKeys {
   readonly encryptionKeyLamportClock: string;
 }
 
-/** The end of a load in a task's sandbox, by its address on a network. */
+/** Returns a traffic endpoint in a task's sandbox, with the task's address on the network. */
 function endOf(cluster: Cluster, taskId: string, network: string): LoadEnd {
   const [task] = JSON.parse(cluster.control(["task", "inspect", taskId, "--format", "json"])) as [Task];
   const attachment = task.networks.find((one) => one.network.spec.annotations.name === network)!;
   return { network: { name: sandboxOfTask(taskId) }, innerAddress: attachment.addresses[0]!.split("/")[0]! };
 }
 
-/** Counts on the wire what of the data path is encrypted, and what is not. */
+/** Counts the encrypted and the unencrypted data path packets on the underlay. */
 class WireCounters {
   readonly #cluster: Cluster;
 
@@ -41,7 +41,7 @@ class WireCounters {
     }
   }
 
-  /** The packets of all hosts. */
+  /** Returns the packet count, summed over all hosts. */
   count(comment: "encrypted" | "clear"): number {
     return this.#cluster.hosts
       .map(({ name }) => this.#cluster.run(name, ["nft", "list", "table", "netdev", "wire"]))
@@ -78,7 +78,7 @@ async function setUp(cluster: Cluster): Promise<void> {
   );
 }
 
-/** Each host's published port, and each task's name for the service, lead to the tasks of all hosts. */
+/** Checks that the tasks of all hosts are reachable through each host's published port, and by the service's name from each task. */
 async function reachable(cluster: Cluster): Promise<void> {
   const isWhole = (answers: readonly string[]) =>
     answers.length === cluster.hosts.length && answers.every((answer) => answer.startsWith("web."));

@@ -108,7 +108,7 @@ test.serial("a secret is where a live task needs it, in memory, and gone with th
     t.deepEqual(mountedBy(cluster.taskProcesses("host1")), []);
     t.false(existsSync("/run/secrets/pw"));
 
-    // Of all that the daemons and managers have written, only what the task itself wrote has it.
+    // The secret appears in no file except the task's own output.
     const holders = filesBelow(cluster.directory).filter((path) => readFileSync(path).includes(PASSWORD));
     t.deepEqual(holders, [output()!]);
     t.false(cluster.logs().includes(PASSWORD));
@@ -134,7 +134,7 @@ function filesBelow(folder: string): readonly string[] {
   return execFileSync("find", [folder, "-type", "f"], { encoding: "utf8" }).trim().split("\n").filter(existsSync);
 }
 
-/** Processes that have a file system of secrets. */
+/** Returns those of the processes that have a secrets file system mounted. */
 function mountedBy(pids: readonly number[]): readonly number[] {
   return pids.filter((pid) => {
     if (!readdirSync("/proc").includes(String(pid))) return false;

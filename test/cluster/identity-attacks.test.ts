@@ -61,7 +61,7 @@ test("a compromised worker gets only its own node's tasks from the dispatcher, w
   const [mine, theirs] = [WORKER, VICTIM].map((number) => tasks.find((task) => task.nodeId === nodeId(number))!);
   const usurper = new StreamAgent(nodeId(VICTIM), identityOf(cluster, WORKER).channelCredentials());
   t.teardown(() => usurper.stop());
-  // It calls itself by the victim's name.
+  // The attacker claims the victim's node id.
   await usurper.start(`127.0.0.1:${cluster.manager.remotePort}`);
   await cluster.until("it has been told of tasks", () => usurper.messages.length > 0);
   t.deepEqual([...usurper.tasks.keys()], [mine!.id]);

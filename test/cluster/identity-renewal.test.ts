@@ -1,6 +1,6 @@
 /**
- * Certificates are renewed three times over while everybody works: three managers and two workers in this process, over real TLS, and a
- * clock that the test moves. TLS itself goes by the machine's time, so certificates of one hour begin in its past and none leaves it.
+ * Tests three renewals of every certificate under load, with three managers and two workers in this process, real TLS and a manual clock. TLS checks the real
+ * time, so the manual clock starts in the past and every one-hour certificate is valid at the real time.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -26,7 +26,7 @@ import { ManagerClient } from "./manager-client.js";
 
 const MINUTE_MS = 60_000;
 const EXPIRY_SECONDS = 3600;
-/** Of a lifetime of two hours, one of them before it was signed: 18 minutes after that. */
+/** The random value that schedules a renewal 18 minutes after signing, for a certificate that is valid from an hour before until an hour after. */
 const RENEWAL_POINT = 0.5;
 const ROUNDS = 3;
 const STEP_MS = MINUTE_MS;
@@ -58,7 +58,7 @@ class NodePlace {
     return CertificateStore.at(join(this.dir, "manager", "certificates"));
   }
 
-  /** How many certificates followed the first: of the agent, and of the manager. */
+  /** The number of renewals of the agent's certificate and of the manager's. */
   get renewals(): readonly number[] {
     const count = (whose: string) => this.logged.filter((line) => line.startsWith(whose)).length;
     const agent = count("this node's certificate is valid until");
@@ -86,7 +86,7 @@ class Bed {
     await bed.#first();
     for (let at = 1; at < managers; at++) await bed.#join("manager");
     for (let at = 0; at < workers; at++) await bed.#join("worker");
-    // At the leader: a follower that has lost its way to the leader finds it again after a pause, and here no time passes while messages travel.
+    // Connect to the leader: a follower reconnects to the leader only after a back-off, and the manual clock does not advance during calls.
     const { address } = bed.managers[0]!;
     for (const [at, node] of bed.nodes.entries()) {
       const { tls, certificate } = node.identity!;
@@ -176,7 +176,7 @@ class Bed {
     place.identity.start();
   }
 
-  /** Time passes, a step at a time; in each every agent beats over the session that it began with. */
+  /** Advances the clock in steps. In each step, every agent sends a heartbeat on its original session. */
   async pass(ms: number): Promise<void> {
     for (let left = ms; left > 0; left -= STEP_MS) {
       this.clock.advance(Math.min(STEP_MS, left));
@@ -184,7 +184,7 @@ class Bed {
     }
   }
 
-  /** From now on, until the signal: writes and reads at every manager, and new connections of every node to every manager. */
+  /** Generates load until aborted: writes and reads at every manager, and new connections from every node to every manager. */
   async work(signal: AbortSignal): Promise<void> {
     const clients = this.managers.map(async ({ socket }, at) => {
       const client = new ManagerClient(socket, TIMEOUT_MS);
@@ -238,7 +238,7 @@ class Bed {
   }
 
   async #end(): Promise<void> {
-    // The leader last: it hands over to nobody.
+    // Stop the leader last, so that it does not transfer leadership.
     for (const node of [...this.nodes].reverse()) await node.stop();
     rmSync(this.#dir, { recursive: true, force: true });
   }

@@ -18,7 +18,7 @@ const WORKERS = ["host4", "host5"];
 const HOSTS = [...MANAGERS, ...WORKERS];
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 const NEW_CONNECTIONS = resolve(import.meta.dirname, "new-connections.js");
-/** Of a call: only what never comes, or is refused, counts as failed. */
+/** The timeout of a call. It is long, so that only unanswered or refused calls count as failures. */
 const TIMEOUT_MS = 30_000;
 const THINK_MS = 50;
 const ROTATION_MS = 120_000;
@@ -27,7 +27,7 @@ const ROTATION_MS = 120_000;
 const agentFolder = (cluster: Cluster, host: string) => join(cluster.stateDir(host), "certificates");
 const managerFolder = (cluster: Cluster, host: string) => join(cluster.stateDir(host), "manager", "certificates");
 
-/** Goes on from its making until it is stopped: writes and reads at every manager, and new connections of a worker to every manager. */
+/** Generates load from construction until stopped: writes and reads at every manager, and new connections from a worker to every manager. */
 class Load {
   readonly failures: string[] = [];
   calls = 0;
@@ -102,7 +102,7 @@ class Story {
     this.#rootFiles = openssl;
   }
 
-  /** What tsctl prints. This process goes on meanwhile: it is a client that answers the managers' pings. */
+  /** Runs tsctl and returns its output. It is asynchronous because this process has to keep answering the managers' pings. */
   async control(asked: string, ...args: readonly string[]): Promise<string> {
     const { stdout } = await run(process.execPath, [CONTROL, "-s", this.cluster.socketOf(asked), ...args]);
     return stdout;
@@ -112,7 +112,7 @@ class Story {
     return JSON.parse(await this.control(asked, "ca", "--format", "json")) as ShownRoot;
   }
 
-  /** Begins a change of the root. @param by the manager that is asked. @param own instead of one that the cluster makes */
+  /** Starts a root rotation. @param by the manager to ask @param own the root to use instead of a generated one */
   async rotate(by: string, own?: CertifiedKey): Promise<void> {
     const file = (name: string, text: string) => join(this.#rootFiles.folder, this.#rootFiles.write(name, text));
     const flags = own
@@ -126,7 +126,7 @@ class Story {
     return this.cluster.until("the cluster has turned to the next root", isOver, ROTATION_MS);
   }
 
-  /** Every certificate of a host that runs: its agent's, and its manager's where it has one. */
+  /** Returns the certificates of a running host: its agent's, and its manager's if it has one. */
   certificates(host: string): readonly { readonly folder: string; readonly chain: string; readonly roots: string }[] {
     const folders = [agentFolder(this.cluster, host)];
     if (MANAGERS.includes(host)) folders.push(managerFolder(this.cluster, host));
@@ -136,14 +136,14 @@ class Story {
     });
   }
 
-  /** Every host of these trusts this root and no other, and shows certificates that are of it alone. */
+  /** Waits until the hosts trust only this root and present only certificates issued by it. */
   async untilAllTrust(rootPem: string, hosts: readonly string[] = HOSTS): Promise<void> {
     await this.cluster.until("all trust the one root", () =>
       hosts.every((host) => this.certificates(host).every(({ roots }) => roots.trim() === rootPem.trim())),
     );
   }
 
-  /** What breaks off is said in a daemon's log. */
+  /** Returns the lines of a daemon's log that report interruptions, starting at offset `from`. */
   brokenLines(host: string, from: number): readonly string[] {
     const text = readFileSync(join(this.cluster.directory, `${host}.log`), "utf8").slice(from);
     return text
@@ -194,7 +194,7 @@ test("no request fails during a root rotation under load, and the old root is no
     t.is(refused.length, MANAGERS.length);
     for (const { error } of refused) t.truthy(error, "a certificate of the old root is refused");
 
-    // One that the user gives; then one which is replaced on its way, and one that is given up, while a host is away.
+    // Rotate to a user-supplied root. Then, while a host is down, supersede one rotation and cancel the next.
     const own = makeRootCa(Date.now(), { commonName: "our own root" });
     await story.rotate("host3", own);
     await story.untilRotated();
@@ -213,7 +213,7 @@ test("no request fails during a root rotation under load, and the old root is no
       return openssl.verify(agent!.chain, other.certificatePem).ok;
     });
     t.true((await story.root()).rotating, "a host that is away is waited for");
-    // Its certificate is enough, and nobody is waited for.
+    // Rotating back to the current root needs only its certificate, and waits for no node.
     const present = join(openssl.folder, openssl.write("present.crt", own.certificatePem));
     t.is((await story.control("host1", "ca", "--rotate", "--ca-cert", present)).trim(), own.certificatePem.trim());
     t.false((await story.root()).rotating);

@@ -18,7 +18,7 @@ const NODES = 1000;
 const MANAGERS = 3;
 const TIMEOUT_MS = 60_000;
 const THINK_MS = 50;
-/** Ten ticks of a manager. */
+/** The shortest election timeout, which is ten Raft ticks. */
 const MIN_ELECTION_MS = 1000;
 
 async function nodeIds(socket: string): Promise<readonly string[]> {
@@ -47,7 +47,7 @@ test("a thousand nodes join at once: all are admitted, the leader stays, and oth
     const ended = new AbortController();
     const failures: string[] = [];
     let calls = 0;
-    // Each manager is asked, by this process, which may itself be too busy to answer a manager's ping in time.
+    // This process calls every manager, and may itself be too busy to answer a manager's ping in time.
     const others = managers.all.map(async ({ name, socket }) => {
       const client = new ManagerClient(socket, TIMEOUT_MS);
       for (let count = 0; !ended.signal.aborted; count++) {
@@ -95,7 +95,7 @@ test("a thousand nodes join at once: all are admitted, the leader stays, and oth
     const again = [...counts.again.values()].reduce((sum, count) => sum + count, 0);
     for (const { socket } of managers.all) {
       const known = await nodeIds(socket);
-      // Who asks again because an answer was lost is another node.
+      // A join that is retried after a lost response creates an additional node.
       t.true(known.length <= NODES + MANAGERS + again, `${known.length} nodes`);
       t.is(known.filter((id) => ids.has(id)).length, NODES);
     }

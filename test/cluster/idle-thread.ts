@@ -1,6 +1,6 @@
 /**
- * How long a thread that has nothing to do is kept from running: what a machine that is asked too much does to everybody. Where that is
- * longer than members of a log wait for each other, elections say nothing of the programs.
+ * Measures how long an idle thread waits to be scheduled, which shows how overloaded the machine is. If that exceeds the election timeout, an election does
+ * not indicate a defect.
  */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
@@ -22,7 +22,7 @@ const PROGRAM = `
 export class IdleThread {
   readonly #worker = new Worker(PROGRAM, { eval: true });
 
-  /** Ends it. @returns ms */
+  /** Stops the thread. @returns its longest delay in ms */
   async longestDelay(): Promise<number> {
     const answer = once(this.#worker, "message") as Promise<[number]>;
     this.#worker.postMessage("");

@@ -1,4 +1,4 @@
-/** Two hosts with real daemons, and a network of both families: what a program in a task sees, and what is left afterwards. */
+/** Tests a dual-stack network on two hosts with real daemons: what a program in a task sees, and what remains after removal. */
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
 import type { ExecutionContext } from "ava";
@@ -14,7 +14,7 @@ const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"
 const FOUR = "10.77.0.0/24";
 const SIX = "fd00:77::/64";
 
-/** What a question was answered, or "error CODE". */
+/** The result of a probe, or "error CODE". */
 type Answer = string | readonly string[];
 type Question = readonly [kind: "AAAA" | "A" | "PTR" | "lookup" | "get" | "udp", about: string, family?: 4 | 6];
 
@@ -30,7 +30,7 @@ function json<T>(cluster: Cluster, ...args: readonly string[]): T {
   return JSON.parse(cluster.control([...args, "--format", "json"])) as T;
 }
 
-/** The tasks of a service that run, with their addresses on the network of both families. */
+/** Returns a service's running tasks with their addresses on the dual-stack network. */
 function placed(cluster: Cluster, service: string): readonly Placed[] {
   return running(cluster, service).map(({ id, slot, node }) => {
     const [task] = json<
@@ -41,7 +41,7 @@ function placed(cluster: Cluster, service: string): readonly Placed[] {
   });
 }
 
-/** On the network of both families. */
+/** Returns a service's virtual addresses on the dual-stack network. */
 function virtualAddresses(cluster: Cluster, service: string): readonly string[] {
   const [found] = json<{ endpoint: { virtualIps?: { networkId: string; addr: string }[] } }[]>(
     cluster,
@@ -52,7 +52,7 @@ function virtualAddresses(cluster: Cluster, service: string): readonly string[] 
   return own.map(({ addr }) => bare(addr));
 }
 
-/** Asks as a program of the task does: in its namespaces, with its own files. */
+/** Runs probes as a program of the task would: in its namespaces, with its files. */
 function ask(task: Placed, ...questions: readonly Question[]): readonly Answer[] {
   const program = [process.execPath, `${SOURCE}/six-probe.mjs`, JSON.stringify(questions)];
   const inside = ["-t", String(taskProcess(task.id)), "-n", "-m", "--", ...program];
@@ -83,7 +83,7 @@ async function untilNoDrift(cluster: Cluster): Promise<void> {
   await cluster.until("every node has what it wants", isWhole, 60_000);
 }
 
-/** A network of both families, with a service on both hosts, one without virtual addresses, and a client on each host. */
+/** Creates a dual-stack network with a service on both hosts, a service without virtual addresses, and a client on each host. */
 async function setUp(cluster: Cluster): Promise<void> {
   cluster.control(["network", "create", "--ipv6", "--subnet", FOUR, "--subnet", SIX, "shop"]);
   cluster.control(["network", "create", "four"]);
@@ -100,7 +100,7 @@ async function setUp(cluster: Cluster): Promise<void> {
   await untilNoDrift(cluster);
 }
 
-/** Whether nodes say that they balance IPv6, and what balances their load. */
+/** Returns whether the nodes report IPv6 load balancing, and their load balancer driver. */
 function support(cluster: Cluster): { readonly isBalanced: boolean; readonly driver: string } {
   const [node] = json<{ description: { engine: { labels: Record<string, string> } } }[]>(
     cluster,
@@ -110,9 +110,9 @@ function support(cluster: Cluster): { readonly isBalanced: boolean; readonly dri
   return { isBalanced: labels["tswarm.ipv6"] === "balanced", driver: labels["tswarm.load-balancer"]! };
 }
 
-/** What stands when a question is asked. */
+/** The tasks and addresses that the probes run against. */
 interface Scene {
-  /** One on each host. */
+  /** The client tasks, one on each host. */
   readonly clients: readonly Placed[];
   readonly web: readonly Placed[];
   readonly rr: readonly Placed[];
@@ -134,7 +134,7 @@ function sceneOf(cluster: Cluster): Scene {
   };
 }
 
-/** Names, virtual addresses and tasks, from both hosts to both hosts. */
+/** Checks that names, virtual addresses and tasks on both hosts are reachable from both hosts. */
 function reachable(t: ExecutionContext, cluster: Cluster, when: string): void {
   t.deepEqual(virtualAddresses(cluster, "rr"), []);
   const scene = sceneOf(cluster);
@@ -146,7 +146,7 @@ function reachable(t: ExecutionContext, cluster: Cluster, when: string): void {
   }
 }
 
-/** Asks everything at once, and compares. */
+/** Runs all probes at once and compares them with the expected answers. */
 function answered(
   t: ExecutionContext,
   client: Placed,
@@ -158,7 +158,7 @@ function answered(
   t.deepEqual(said(answers), said(expected.map(([, answer]) => answer)), label);
 }
 
-/** By the tasks' own addresses. */
+/** Checks that tasks are reachable at their own addresses. */
 function direct(t: ExecutionContext, client: Placed, { web, rr }: Scene, label: string): void {
   const expected = [...web, ...rr].flatMap(({ name, four, six }): (readonly [Question, Answer])[] => [
     [["get", six, 6], `${name} ${client.six}`],
@@ -186,14 +186,14 @@ function named(t: ExecutionContext, client: Placed, { web, rr, vip4, vip6, isBal
       [["AAAA", name], [six]],
       [["PTR", six], [`${name}.shop`]],
     ]),
-    // Its own names.
+    // The client resolves its own names.
     [["lookup", hostname], [client.six]],
     [["AAAA", hostname], [client.six]],
     [["AAAA", client.name], [client.six]],
   ]);
 }
 
-/** By name, and where it is balanced by the virtual address: each task gets its share, and sees who called. */
+/** Checks that requests by name, and by virtual address where supported, are spread over all tasks and keep the client's address. */
 function shared(t: ExecutionContext, client: Placed, { web, vip4, vip6, isBalanced }: Scene, label: string): void {
   const questions: readonly Question[] = [
     ["get", "web", 6],
@@ -211,7 +211,7 @@ function shared(t: ExecutionContext, client: Placed, { web, vip4, vip6, isBalanc
       own.filter((answer) => answer === `${name} ${family === 4 ? client.four : client.six}`),
     );
     t.is(shares.flat().length, own.length, said);
-    // Without a virtual address the name's answer comes in any order. A source port that was used before may lead one question back to the same task.
+    // Without a virtual address, DNS answers come in any order. A reused source port may send a request to the same task again.
     if (about !== "web" || isBalanced)
       t.true(
         shares.every(({ length }) => length >= 3),
@@ -245,7 +245,7 @@ kernelTest.serial(
   },
 );
 
-/** What tsctl shows. */
+/** Checks the output of tsctl. */
 function said(t: ExecutionContext, cluster: Cluster): void {
   const { isBalanced, driver } = support(cluster);
   t.is(isBalanced, probe(driver === "ipvs" ? "ipvs-ipv6" : "nftables-ipv6") === undefined, driver);
@@ -271,7 +271,7 @@ function said(t: ExecutionContext, cluster: Cluster): void {
   t.regex(wrong.stderr, /published ports are answered over IPv4 alone/);
 }
 
-/** No way but the network's own: no link-local address, no default route, no IPv6 on the links to ingress and to the host. */
+/** Checks that tasks have IPv6 only on their network: no link-local address, no default route, and none on the links to ingress and the host. */
 function apart(t: ExecutionContext, cluster: Cluster): void {
   for (const { id, six } of [...placed(cluster, "web"), ...placed(cluster, "probe")]) {
     const sandbox = sandboxOfTask(id);
@@ -285,7 +285,7 @@ function apart(t: ExecutionContext, cluster: Cluster): void {
   }
 }
 
-/** Published ports are answered over IPv4; a host that has no address of IPv6 refuses its own clients of that at once. */
+/** Checks that published ports answer over IPv4, and that a host without an IPv6 address refuses local IPv6 clients at once. */
 function published(t: ExecutionContext, cluster: Cluster): void {
   for (const { name, namespace, address } of cluster.hosts) {
     const program = [process.execPath, `${SOURCE}/six-probe.mjs`];
@@ -297,7 +297,7 @@ function published(t: ExecutionContext, cluster: Cluster): void {
   }
 }
 
-/** A task is killed: nothing of its address is left anywhere, and its successor serves. */
+/** Kills a task, and checks that its address is removed everywhere and its replacement serves. */
 async function replaced(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const [victim, other] = placed(cluster, "web");
   process.kill(taskProcess(victim!.id), "SIGKILL");
@@ -321,7 +321,7 @@ async function replaced(t: ExecutionContext, cluster: Cluster): Promise<void> {
   }
 }
 
-/** What somebody's hand has taken away comes back: a look may be quicker than who asks for what is missing. */
+/** Checks that flushed addresses and neighbours are restored. The drift itself is not asserted, because a resync may repair it first. */
 async function tampered(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const [task] = placed(cluster, "probe");
   ip(sandboxOfTask(task!.id), "-6", "address", "flush", "dev", "eth0", "scope", "global");
@@ -333,7 +333,7 @@ async function tampered(t: ExecutionContext, cluster: Cluster): Promise<void> {
   reachable(t, cluster, "after a hand in the kernel");
 }
 
-/** What is removed leaves nothing. */
+/** Checks that removal leaves nothing behind. */
 async function gone(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const [vip4, vip6] = virtualAddresses(cluster, "web");
   const [network] = json<{ id: string }[]>(cluster, "network", "inspect", "shop");

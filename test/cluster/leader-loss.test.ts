@@ -13,7 +13,7 @@ import { withCluster } from "./with-cluster.js";
 const MANAGERS = ["host1", "host2", "host3"];
 const KILLS = Number(process.env.LEADER_KILLS ?? 20);
 const CLIENTS_PER_MANAGER = 2;
-/** Between two calls of a client: the load shall not be what is tested. */
+/** The pause between a client's calls, which keeps this from becoming a load test. */
 const THINK_MS = 20;
 
 /** Runs clients at every manager's socket, each doing the same thing again and again, while `work` goes on. */
@@ -117,7 +117,7 @@ test.serial("kill -9, SIGSTOP and partitions: what clients see is linearizable",
         write.answer({ kind: "swapped" }, performance.now());
       } catch (error) {
         if (!(error instanceof CallFailedError)) throw error;
-        // Somebody else was faster: that says nothing of the value at any one moment.
+        // A write that lost to a concurrent one says nothing about the value at any particular time.
         if (error.failure === "nothing") write.nothing();
         else write.unknown();
       }

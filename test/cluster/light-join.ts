@@ -1,6 +1,6 @@
 /**
- * What a node does that joins, by plain TLS and HTTP/2: a thousand of them fit into one process, where each gRPC channel would cost as much
- * as the manager's whole work. Two connections, as tswarmd makes them: one that believes nothing, for the root, and one that is verified.
+ * Joins a node over plain TLS and HTTP/2, so that a thousand fit into one process; gRPC channels would cost as much as all the manager's work. Like tswarmd,
+ * it makes an unverified connection to fetch the root, and then a verified one.
  */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
@@ -11,24 +11,24 @@ import { parseJoinToken, rootDigest } from "../../src/security/pki/join-token.js
 
 const HEAD_BYTES = 5;
 const PAUSE_MS = 500;
-/** From the first connection to the last answer: a machine that is busy needs its time. */
+/** The time limit for a whole join including retries. It is long enough for a busy machine. */
 const JOIN_RETRY_TIMEOUT_MS = 300_000;
 
 export interface StormCounts {
-  /** Tries that were not answered with a certificate, by what came instead. */
+  /** The number of failed attempts, by error. */
   readonly again: Map<string, number>;
 }
 
 export interface LightNode {
   readonly joined: JoinClusterResponse;
-  /** For connections of the new node. */
+  /** The new node's private key. */
   readonly keyPem: string;
 }
 
 const believesNothing = createSecureContext({});
 const verifying = new Map<string, SecureContext>();
 
-/** Goes on until it is in. @throws Error when that takes too long, or a manager is of another cluster */
+/** Retries until the node has joined. @throws Error on timeout, or when the manager belongs to another cluster */
 export async function lightJoin(address: string, token: string, counts: StormCounts): Promise<LightNode> {
   const { csrPem, keyPem } = makeCsr();
   const request = NodeIdentityService.join.requestSerialize({ token, csr: Buffer.from(csrPem), availability: 0 });
@@ -55,7 +55,7 @@ async function fetchRoot(address: string, token: string): Promise<string> {
   return certificate.toString();
 }
 
-/** Nodes of one cluster have the same roots. */
+/** Returns a cached TLS context, since all nodes of a cluster trust the same roots. */
 function contextOf(root: string): SecureContext {
   let context = verifying.get(root);
   if (!context) {

@@ -1,4 +1,4 @@
-/** Logs as a person reads them: real daemons, managers, processes and tsctl. */
+/** Tests logs end to end, with real daemons, managers, processes and tsctl. */
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { tasks, withCluster } from "./with-cluster.js";
 
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 
-/** tsctl, with what it has shown so far. */
+/** A running tsctl and its output so far. */
 class Reading {
   stdout = "";
   stderr = "";
@@ -49,7 +49,7 @@ interface JsonLine {
 
 const json = (text: string) => linesOf(text).map((line) => JSON.parse(line) as JsonLine);
 
-/** tsctl asks the last of the managers. */
+/** Runs a test in which tsctl reads logs from the last manager. */
 async function withReadings(
   t: ExecutionContext,
   tag: string,
@@ -78,7 +78,7 @@ const nodeState = (cluster: Cluster, name: string) =>
     .find(({ hostname }) => hostname === name)
     ?.status.toLowerCase();
 
-/** Each of its tasks writes a line every tenth of a second, to one stream and then to the other. */
+/** A script that writes a line to standard output and one to standard error every tenth of a second. */
 const TICKER =
   'n=0; while :; do n=$((n+1)); echo "tick $n of $TASK"; n=$((n+1)); echo "tick $n of $TASK" >&2; sleep 0.1; done';
 

@@ -9,9 +9,9 @@ import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.
 
 /** What became of a call that failed. */
 export type Failure =
-  /** It has changed nothing, and never will. */
+  /** The call has had no effect and never will. */
   | "nothing"
-  /** It may have, or may yet. */
+  /** The call may have taken effect, or may still do so. */
   | "unknown";
 
 export class CallFailedError extends Error {
@@ -48,7 +48,7 @@ export class ManagerClient {
     return service!;
   }
 
-  /** As everybody sees it who asks from now on. @throws CallFailedError */
+  /** Reads a service linearizably. @throws CallFailedError */
   async readService(serviceId: string): Promise<Service> {
     const { service } = await this.#call(
       ControlService.getService,
@@ -58,7 +58,7 @@ export class ManagerClient {
     return service!;
   }
 
-  /** Changes the service if it is what it was when it was read. @throws CallFailedError */
+  /** Sets a label, unless the service has changed since it was read. @throws CallFailedError */
   async writeLabel(service: Service, value: string): Promise<void> {
     const annotations = { ...service.spec!.annotations!, labels: { value } };
     await this.#call(ControlService.updateService, {
@@ -109,7 +109,7 @@ function linearizable(): Metadata {
   return metadata;
 }
 
-/** Of no tasks. */
+/** Returns the spec of a service without tasks. */
 function idleService(name: string): ServiceSpec {
   const value = Buffer.from(ProcessSpec.encode(ProcessSpec.fromPartial({ command: ["true"] })).finish());
   const payload = { typeUrl: "type.googleapis.com/tswarm.v1.ProcessSpec", value };

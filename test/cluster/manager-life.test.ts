@@ -23,13 +23,13 @@ class Story {
     return JSON.parse(this.cluster.control(["node", "ls", "--format", "json"], asked)) as NodeRow[];
   }
 
-  /** None while the managers are about to agree on a leader. */
+  /** Lists the nodes, or returns an empty list while the managers elect a leader. */
   #nodesNow(asked: string): readonly NodeRow[] {
     const { status, stdout } = this.run(asked, ["node", "ls", "--format", "json"]);
     return status === 0 ? (JSON.parse(stdout) as NodeRow[]) : [];
   }
 
-  /** Hosts of which every manager says that they manage and can be reached. */
+  /** Waits until the manager `asked` lists exactly these hosts as reachable managers. */
   async untilManaging(asked: string, ...hosts: readonly string[]): Promise<void> {
     await this.cluster.until(`${hosts.join(", ")} manage, as ${asked} sees it`, () => {
       const managing = this.#nodesNow(asked).filter((node) => /^(leader|reachable)$/.test(node.managerStatus));
@@ -85,7 +85,7 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     const tasks = story.answers("host1");
     t.is(tasks.length, 2);
 
-    // A worker becomes a manager, and a worker again, and once more.
+    // A worker is promoted and demoted, twice.
     const ends = ["host1", "host4"].map((asked) => () => cluster.control(["node", "demote", "host4"], asked));
     for (const end of ends) {
       t.is(cluster.control(["node", "promote", "host4"], "host2"), "Node host4 promoted to a manager in the swarm.\n");
@@ -99,7 +99,7 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
       t.deepEqual(story.answers("host4"), tasks, "its tasks run on");
     }
 
-    // A manager's host is lost for good: taken out, and another takes its place.
+    // A manager's host is lost permanently, removed and replaced.
     await cluster.stopDaemon("host3", "SIGKILL");
     await cluster.until("host3 cannot be reached", () =>
       story.nodes("host1").some((node) => node.hostname === "host3" && node.managerStatus === "unreachable"),
@@ -119,7 +119,7 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     await story.untilManaging("host1", "host1", "host2", "host4");
     t.deepEqual(story.answers("host2"), tasks);
 
-    // Most managers are lost: nothing can be changed, all that runs goes on.
+    // The quorum is lost: writes fail, but tasks keep running.
     for (const host of ["host2", "host4"]) await cluster.stopDaemon(host, "SIGKILL");
     const create = (name: string) => ["service", "create", "-d", "--name", name, "--", "true"];
     await cluster.until("the quorum is missed", () => {
@@ -140,11 +140,11 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     });
     t.deepEqual(story.answers("host1"), tasks);
 
-    // Begun anew from the one that is left.
+    // Force a new cluster from the remaining manager.
     await cluster.stopDaemon("host1");
     await cluster.startDaemon("host1", "--force-new-cluster");
     await story.untilManaging("host1", "host1");
-    // The name that was tried without a quorum may have been taken: nobody knew the outcome.
+    // Use a new name, because the write that was tried without a quorum may have been committed.
     t.like(story.run("host1", create("late")), { status: 0, stderr: "" }, "changes work again");
     t.deepEqual(story.answers("host1"), tasks);
     const lostId = cluster.nodeId("host2");
@@ -154,13 +154,13 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     t.not(cluster.nodeId("host2"), lostId, "who comes again is another node");
     await story.untilReady("host1", "host2");
 
-    // The task of the host that is lost runs again on this one before a lock keeps every decision back.
+    // Wait for the lost host's task to be rescheduled, because a locked manager schedules nothing.
     await cluster.until("both tasks run on host1", () => {
       const hosts = running(cluster, "web").map(({ node }) => node);
       return hosts.join() === "host1,host1" && story.answers("host1").length === 2;
     });
 
-    // Locked: a manager that restarts waits for the key, its node goes on.
+    // With autolock, a restarted manager waits for the key while its node keeps running.
     const shown = cluster.control(["update", "--autolock"]);
     const key = cluster.control(["unlock-key", "-q"]);
     t.true(shown.includes(key.trim()));

@@ -25,13 +25,13 @@ interface Findings {
   }[];
 }
 
-/** It waits for packets that are lost: the other test goes on meanwhile. */
+/** Runs `tsctl net check` asynchronously, so that the other test continues while it waits for lost packets. */
 async function check(cluster: Cluster, ...flags: readonly string[]) {
   const { status, stdout, stderr } = await cluster.outcomeMeanwhile(["net", "check", ...flags]);
   return { status, text: stdout + stderr };
 }
 
-/** "FROM to TO: FOUND" of what a subject's probes found, in order. */
+/** Returns the findings about one subject as "FROM to TO: FOUND", in order. */
 async function found(cluster: Cluster, what: string): Promise<readonly string[]> {
   const { findings } = JSON.parse((await check(cluster, "--format", "json")).text) as Findings;
   return findings
@@ -51,7 +51,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     ]);
     t.deepEqual(await check(cluster), { status: 0, text: "all 37 probes came through\n" });
 
-    // What a sandbox's kernel does to connections when its settings are those of any other host.
+    // Reset the conntrack settings of the ingress sandbox to the kernel's defaults.
     const ingress = `tsw-${cluster.nodeId("host2").slice(0, 8)}-sbx-ingress`;
     const settings = ["tcp_be_liberal=0", "tcp_timeout_close_wait=60"].map(
       (one) => `net.netfilter.nf_conntrack_${one}`,
@@ -63,7 +63,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
       (await found(cluster, PORT)).map((text) => text.replace(/: sysctl .*/, "")),
       ["beside host2 to host2: a segment that comes late ends connections"],
     );
-    // The agent puts the settings right again and again, so a check may find them sound.
+    // The agent keeps restoring the settings, so a single check may find them correct.
     let halfClosed = "";
     await cluster.until("half-closed connections are forgotten early", async () => {
       halfClosed = (await found(cluster, "half-closed connections on network ingress")).join("\n");
@@ -75,7 +75,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     );
     defaults.kill();
 
-    // As somebody types it on the second host.
+    // Adds a firewall rule on the second host, as an administrator would.
     const shut = (chain: string, rule: string) => {
       const table = "add table ip user; delete table ip user; add table ip user";
       const base = `add chain ip user ${chain} { type filter hook ${chain} priority 0; }`;
@@ -106,7 +106,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
   });
 });
 
-/** As the kernel of a host has it that goes on to lead a client's datagrams to a task. */
+/** Creates a conntrack entry in a host's ingress sandbox that keeps sending a client's datagrams to `backend`. */
 function leadDatagrams(cluster: Cluster, host: string, port: number, backend: string): void {
   using sandbox = openNamespace(`tsw-${cluster.nodeId(host).slice(0, 8)}-sbx-ingress`);
   const [client, asked, sourcePort] = ["192.0.2.1", "192.0.2.2", 4000];
@@ -130,13 +130,13 @@ test("net check detects colliding connections from one source port, and UDP flow
   await withCluster(t, "np", setting, async (cluster) => {
     cluster.control(["service", "create", "--name", "web", "--publish", "8080:80", ...webServer()]);
     await cluster.until("it runs", () => running(cluster, "web").length === 1);
-    // Where the task runs decides which of the ways is the one that suffers.
+    // Which path is affected depends on where the task runs.
     t.regex(
       (await found(cluster, `${PORT}, two nodes asked from one source port`)).join("\n"),
       /^host\d to host\d: one of two connections has no answer$/,
     );
 
-    // A client that goes on to send to a task that takes long to stop.
+    // A client keeps sending to a task that is slow to stop.
     const slow = ["sh", "-c", "trap : TERM; while :; do sleep 1; done"];
     const flags = ["--replicas", "2", "--stop-grace-period", "1m", "--publish", "9000:9000/udp"];
     cluster.control(["service", "create", "--name", "statistics", ...flags, "--", ...slow]);

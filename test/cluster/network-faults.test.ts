@@ -10,11 +10,11 @@ import { withCluster } from "./with-cluster.js";
 const FAULTS = resolve(import.meta.dirname, "../../../../shared/faults");
 const SETTING = { hosts: ["host1", "host2", "host3"], clients: ["client"] };
 const SERVER = 'require("http").createServer((q, r) => r.end("hello")).listen(80)';
-/** Longer than the minute for which the kernel keeps a half-closed connection by itself. */
+/** The delay of the response, which exceeds the kernel's default of one minute for tracking a half-closed connection. */
 const ANSWER_SECONDS = 75;
 const UDP_SECONDS = 20;
 
-/** Runs a script on a machine that is no node. @returns what it says; its last line where it fails */
+/** Runs a script on a machine outside the cluster. @returns its output, or its last line if it fails */
 async function play(cluster: Cluster, script: string, ...args: readonly string[]): Promise<string> {
   const command = ["python3", join(FAULTS, script), ...args];
   const [program, ...rest] = inNamespaceCommand(cluster.host("client").namespace, command);

@@ -1,7 +1,7 @@
 /**
- * A node that connects anew for each call, to one manager after the other, with what its certificate's folder holds at that moment:
- * `new-connections.js FOLDER once|PAUSE_MS HOST:PORT…`. Prints one JSON line for each: start and end in ms since 1970, the manager, or
- * what was wrong. The folder is its owner's; nothing in it is changed.
+ * Calls the managers in turn, each time on a new connection with the certificate that is currently in FOLDER, which it only reads:
+ * `new-connections.js FOLDER once|PAUSE_MS HOST:PORT…`.
+ * Prints one JSON line per call: its start and end in ms since the epoch, and the manager or the error.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { callUnary, openChannel } from "../../src/api/client-call.js";
@@ -32,7 +32,7 @@ async function connectTo(manager: string): Promise<object> {
   return { started, ended: Date.now(), ...outcome };
 }
 
-// Whoever read the lines is gone.
+// Exit when the reader closes the pipe.
 process.stdout.on("error", () => process.exit(0));
 let isOver = false;
 process.on("SIGTERM", () => {

@@ -18,8 +18,8 @@ const HOSTS = [...MANAGERS, "host4", "host5"];
 const TASKS = 10;
 
 /**
- * Silence is noticed sooner than by default, but not so soon that a busy machine looks like a dead one: three periods of 2 s are enough while each
- * processor has at most two runnable programs, and more of them need longer.
+ * Returns a heartbeat period that detects failures sooner than the default without taking a busy machine for a dead one. Three periods of 2 s suffice up to a
+ * load of two per processor; a higher load needs longer.
  */
 function heartbeatSeconds(): number {
   const [load = 0] = loadavg();
@@ -121,7 +121,7 @@ test.serial(
   },
 );
 
-/** On the node, and not over. */
+/** Returns a predicate for tasks that are assigned to the node and have not terminated. */
 function isOnItsWay(nodeId: string) {
   return (task: { readonly nodeId: string; readonly status?: { readonly state: TaskState } | undefined }) =>
     task.nodeId === nodeId && (task.status?.state ?? 0) <= TaskState.RUNNING;

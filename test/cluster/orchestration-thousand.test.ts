@@ -1,7 +1,7 @@
 /**
- * A thousand tasks on five nodes are replaced while the leader is killed, again and again. The managers are real processes; the nodes speak
- * the real protocol over mutual TLS, and their tasks are entries of a list: two cores do not carry two thousand starts of real processes
- * within a test. Those are in orchestration.test.ts, fewer at a time.
+ * Tests an update of a thousand tasks on five nodes while the leader is killed repeatedly. The managers are real processes. The nodes speak the real protocol
+ * over mutual TLS but simulate their tasks, because two cores cannot start two thousand processes within a test. orchestration.test.ts covers real processes
+ * in smaller numbers.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,7 @@ import { LightRunner } from "./orchestration/light-runner.js";
 const TASKS = 1000;
 const NODES = 5;
 const AT_ONCE = 50;
-/** So many tasks of the new release have begun when the leader is killed. */
+/** The leader is killed whenever this many tasks of the new release have started. */
 const KILLS_AT = [150, 400, 700];
 
 test("an update of 1,000 tasks ends completed though the leader is killed three times: none is missing, none doubled, none begun twice", async (t) => {

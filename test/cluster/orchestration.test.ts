@@ -1,6 +1,6 @@
 /**
- * Three managers and five agents, real processes with mutual TLS: what a person asks for is what runs. Services are looked at from both
- * sides: what the managers say, and the processes that there are.
+ * Tests that the desired state is what runs, with three managers and five agents as real processes with mutual TLS. Each service is checked against both the
+ * managers' reports and the actual processes.
  */
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
@@ -158,7 +158,7 @@ test.serial(
     await untilRuns("failing", web, upTo(8), "1");
     const pids = new Set(before.map(({ pid }) => pid));
     const stayed = lives.running("failing").filter(({ pid }) => pids.has(pid));
-    // What fails came up for a moment, so that the next two may have been begun.
+    // The failing tasks ran briefly, so the update may have moved on to the next two.
     t.true(stayed.length >= 4, `two at a time: ${stayed.length} of 8 never stopped`);
     t.deepEqual(slotOverlaps(lives.of("failing")), []);
     await removed(t, "failing", web);

@@ -10,13 +10,13 @@ import { LightRunner } from "./orchestration/light-runner.js";
 
 const SERVICES = 100;
 const UPDATES = 300;
-/** The log's snapshots and the caches have their size by then. */
+/** The number of updates after which the log's snapshots and the caches have reached their steady size. */
 const WARM_UPDATES = 150;
 const NODES = 5;
 /** One task, which counts as updated as soon as it runs. */
 const ONE = { mode: { $case: "replicated", value: { replicas: 1 } }, update: { monitor: { nanos: 1 } } } as const;
 
-/** Resident, in MiB. */
+/** Returns the resident memory of a process in MiB. */
 function memoryOf(pid: number): number {
   const [, kib] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))!;
   return Math.round(Number(kib) / 1024);

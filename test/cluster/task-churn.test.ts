@@ -6,11 +6,11 @@ import { withCluster } from "./with-cluster.js";
 
 const ROUNDS = 40;
 const TASKS = 250;
-/** Caches are filled by then. */
+/** The number of rounds after which the caches are full. */
 const WARM_ROUNDS = 16;
 const AT_ONCE = 25;
 
-/** Resident, in MiB. */
+/** Returns the resident memory of a process in MiB. */
 function memoryOf(pid: number): number {
   const [, kib] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))!;
   return Math.round(Number(kib) / 1024);

@@ -1,4 +1,4 @@
-/** Volumes of real nodes: shared by what runs there, and reached from any manager. */
+/** Tests volumes on real nodes: a node's tasks share them, and any manager can reach them. */
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { withCluster } from "./with-cluster.js";
@@ -36,7 +36,7 @@ test("what a process writes to a volume a container of another service reads, on
     volumes("create", "--node", "host1", "other");
     t.is(volumes("rm", "other"), "other\n");
 
-    // Its tasks end, and what held volumes for them goes; the data stays.
+    // When a node leaves, its tasks and whatever held their volumes are removed, but the data stays.
     cluster.control(["leave"], "host2");
     const docker = (...args: string[]) =>
       cluster.run("host2", ["docker", "--host", `unix://${cluster.engines.of("host2").socket}`, ...args]);

@@ -3,14 +3,14 @@ import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { Cluster, type ClusterOptions } from "../../scripts/fabric/cluster.js";
 
-/** @param tag short, and no other test's */
+/** @param tag a short name that is unique among the tests */
 export async function withCluster(
   t: ExecutionContext,
   tag: string,
   setting: Omit<ClusterOptions, "tag">,
   work: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  // Every wait has a limit of its own.
+  // This timeout is generous because every wait has its own.
   t.timeout(1_200_000);
   const cluster = await Cluster.start({ ...setting, tag: `${tag}${process.pid % 10000}` });
   try {
@@ -30,15 +30,15 @@ export const webServer = (): readonly string[] => [
   ...["--env", "TASK_NAME={{.Task.Name}}", "--", process.execPath, join(DEMO, "web-server.mjs")],
 ];
 
-/** Where requests come from: a host, and what puts a command into its place there. */
+/** Where requests come from: a host, and a command prefix that enters the right namespace there. */
 export interface RequestOrigin {
   readonly host: string;
   readonly command: readonly string[];
 }
 
-/** The answers to some requests, each once and in order; and why a request failed. */
+/** Sends eight requests and returns the distinct responses and error messages, sorted. */
 export function answersTo(cluster: Cluster, url: string, { host, command }: RequestOrigin): readonly string[] {
-  // The server closes each connection. One that is lost ends the rest.
+  // The server closes each connection. curl stops at the first failed request.
   const ask = `curl --silent --show-error --fail-early --max-time 15 "${url}?[1-8]" 2>&1 || true`;
   const lines = cluster
     .run(host, [...command, "sh", "-c", ask])
@@ -47,7 +47,7 @@ export function answersTo(cluster: Cluster, url: string, { host, command }: Requ
   return [...new Set(lines)].sort();
 }
 
-/** Which tasks answer at the port 8080 of an address, as the host "client" sees it, in the order of their names; and why a request failed. */
+/** Returns the sorted names of the tasks that answer the host "client" at port 8080 of an address, and any error messages. */
 export function answersAt(cluster: Cluster, address: string): readonly string[] {
   return answersTo(cluster, `http://${address}:8080/`, { host: "client", command: [] });
 }

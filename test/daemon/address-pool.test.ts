@@ -7,7 +7,7 @@ import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end("hello\\n")).listen(80)';
 
-/** A program of the host, which has nothing to do with the cluster. */
+/** Starts an HTTP server on the host that is unrelated to the cluster. */
 function listener(t: ExecutionContext, namespace: string, port: number): ChildProcess {
   const program = `require("http").createServer((q, r) => r.end("another\\n")).listen(${port}, () => console.log("listens"))`;
   const [command, ...args] = inNamespaceCommand(namespace, [process.execPath, "-e", program]);
@@ -16,7 +16,7 @@ function listener(t: ExecutionContext, namespace: string, port: number): ChildPr
   return child;
 }
 
-/** Of another link of a host's. */
+/** Gives a host an address in another LAN. */
 function joinLan(namespace: string, prefix: string): void {
   const ip = inNamespaceCommand(namespace, ["ip", "address", "add", prefix, "dev", "eth0"]);
   execFileSync(ip[0]!, ip.slice(1));
@@ -51,7 +51,7 @@ test("a machine of a LAN that is 10.0.0.0/24 reaches a published port", async (t
   );
 });
 
-/** @returns what tsctl says on the manager's host, on both channels */
+/** Runs tsctl on the manager's host. @returns its standard output and standard error */
 function tsctl({ host, control }: DaemonHost, ...args: readonly string[]): string {
   const command = [process.execPath, "build/src/cli/main.js", "-s", control, ...args];
   const [program, ...rest] = inNamespaceCommand(host.namespace, command);

@@ -7,7 +7,7 @@ function at(address: string, mtu = 1500): HostAddresses {
   return { told: {}, advertiseAddress: `${address}:2377`, underlay: { address, linkName: "eth0", linkMtu: mtu, mtu } };
 }
 
-/** @param finds one after the other; a text is why there is none. The last one is found again and again. */
+/** @param finds the results of successive address lookups, where a string is an error. The last one repeats. */
 async function watched(finds: readonly (HostAddresses | string)[], moves: number) {
   const moved: HostAddresses[] = [];
   const lines: string[] = [];

@@ -1,4 +1,4 @@
-/** A manager's machine is copied, as people copy virtual ones, and both run. */
+/** Tests a manager whose machine is cloned, as virtual machines are, while the original keeps running. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { DAEMON } from "../../scripts/fabric/programs.js";
 import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
 
 const CONTROL = new URL("../../src/cli/main.js", import.meta.url).pathname;
-/** On one kernel the copy would find the namespaces of the first by their names. */
+/** Starts the clone with its own /run/netns, because on a shared kernel it would otherwise find the original's namespaces by name. */
 const WRAPPER = `#!/bin/sh
 exec unshare --mount sh -c 'mount -t tmpfs none /run/netns && exec "$0" "$@"' ${DAEMON} "$@"
 `;
@@ -36,7 +36,7 @@ test("a cloned machine is rejected and can leave, while the original stays the n
   const row = () => nodes().find(({ hostname }) => hostname === "h3")!;
   await until("the third manager is there", () => row()?.managerStatus === "reachable" && row().status === "ready");
 
-  // What a copied disk has.
+  // Copy the state folder, as cloning the disk would.
   cpSync(third.stateDir, copy.stateDir, { recursive: true, filter: (path) => !path.endsWith("tswarmd.pid") });
   const wrapper = join(directory, "copy.sh");
   writeFileSync(wrapper, WRAPPER);
@@ -53,7 +53,7 @@ test("a cloned machine is rejected and can leave, while the original stays the n
   t.regex(row().message, new RegExp(`${there} .*${here}`));
   t.like(row(), { status: "ready", address: here, managerStatus: "reachable" });
 
-  // Its votes are not heard either.
+  // The clone is also rejected as a Raft member.
   await until("its manager hears why", () => {
     const change = ["-s", copy.control, "node", "update", "--label-add", "a=b", "h1"];
     return isCopy("member", ":2377").test(spawnSync(CONTROL, change, { encoding: "utf8" }).stderr);

@@ -35,7 +35,7 @@ export class DaemonHost {
     readonly host: FabricHost,
     directory: string,
     managerUser: string,
-    /** tswarmd, started next time. */
+    /** The tswarmd executable for the next start. */
     public program: string,
   ) {
     this.stateDir = join(directory, host.name);
@@ -68,7 +68,7 @@ export class DaemonHost {
     return child !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
-  /** @returns the status that it ended with */
+  /** @returns the exit status */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<number | null> {
     const child = this.#process;
     if (!child) return null;
@@ -80,13 +80,13 @@ export class DaemonHost {
     return child.exitCode;
   }
 
-  /** Resolves when it has ended by itself. */
+  /** Waits for the daemon to exit by itself. */
   async ended(): Promise<number | null> {
     if (this.isRunning) await once(this.#process!, "exit");
     return this.#process!.exitCode;
   }
 
-  /** What lies in the state folder, but the lock. */
+  /** Lists the files in the state folder, except for the lock file. */
   files(folder = "."): readonly string[] {
     const path = join(this.stateDir, folder);
     if (!existsSync(path)) return [];
@@ -99,14 +99,14 @@ export class DaemonHost {
     return existsSync(this.logFile) ? readFileSync(this.logFile, "utf8") : "";
   }
 
-  /** Its node's namespaces go with it. A daemon that runs does it itself; for another one a program has to start. */
+  /** Stops the daemon and removes its node's namespaces. A running daemon removes them itself, which saves starting a program. */
   async end(): Promise<void> {
     if (this.isRunning && this.files().length > 0) await succeeds(this.node.leave(true));
     await this.stop();
     if (this.files().length > 0) await this.leave();
   }
 
-  /** Its node's namespaces go with it, though the daemon was killed. */
+  /** Kills the daemon and removes its node's namespaces. */
   async leave(): Promise<void> {
     await this.stop("SIGKILL");
     const command = inNamespaceCommand(this.host.namespace, [this.program, "leave", "--force", "-d", this.stateDir]);
@@ -119,7 +119,7 @@ export class DaemonHosts {
   readonly hosts: readonly DaemonHost[];
   readonly #fabric: HostFabric;
 
-  /** @param tag at most 6 characters, of this test alone @param program tswarmd */
+  /** @param tag at most 6 characters, unique to this test @param program the tswarmd executable */
   constructor(
     t: ExecutionContext,
     tag: string,
@@ -129,7 +129,7 @@ export class DaemonHosts {
     subnet = "192.168.98",
   ) {
     this.directory = mkdtempSync(join(tmpdir(), `tswarmd-${tag}-`));
-    // The managers' user goes through to its own folders.
+    // The managers' user has to traverse this directory to reach its own folders.
     chmodSync(this.directory, 0o711);
     const names = Array.from({ length: count }, (_, index) => `h${index + 1}`);
     this.#fabric = HostFabric.create({ tag, hosts: names, subnet });
@@ -143,7 +143,7 @@ export class DaemonHosts {
   }
 }
 
-/** Asks until it holds. @throws after a minute, with what was waited for */
+/** Polls until the condition holds. @throws after a minute, naming the condition */
 export function until(
   what: string,
   holds: () => boolean | Promise<boolean>,
@@ -152,7 +152,7 @@ export function until(
   return untilSo(what, holds, { intervalMs });
 }
 
-/** @returns whether it comes to a good end */
+/** @returns whether the promise is fulfilled */
 export function succeeds(work: Promise<unknown>): Promise<boolean> {
   return work.then(
     () => true,

@@ -49,7 +49,7 @@ test("connections are answered while the thread that serves them begins, ends an
   );
   t.true(listener.isServed);
   for (let at = 0; at < 12; at++) {
-    // Some of these meet the thread just as it goes.
+    // Some of these requests arrive just as the thread exits.
     await wait(IDLE_MS - 6 + at);
     t.is(await ask(), 200);
   }

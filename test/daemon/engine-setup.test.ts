@@ -60,7 +60,7 @@ test("set-up makes the runtime and the configuration, and its removal leaves nei
     pidFile: join(folder, "docker.pid"),
     isRemoval: false,
   };
-  // A number that is left, and another process has by now.
+  // The pid file is stale, and another process has reused its pid.
   writeFileSync(setup.pidFile, `${process.pid}\n`);
   t.regex(await setUpEngine(folder, setup), /was added; no Docker Engine runs now/);
   const { runtimes } = JSON.parse(readFileSync(setup.configFile, "utf8")) as typeof OURS;

@@ -21,7 +21,7 @@ async function refused(t: ExecutionContext, work: Promise<unknown>, code: status
 
 const modeOf = (path: string) => (statSync(path).mode & 0o777).toString(8);
 
-/** User ids of the manager's process on a host: real, effective, saved, file system. */
+/** Returns the /proc status and the environment of the manager's process on a host. */
 function managerProcess(host: DaemonHost): { readonly status: string; readonly environment: string } {
   const pid = readdirSync("/proc").find((entry) => {
     if (!/^\d+$/.test(entry)) return false;
@@ -48,7 +48,7 @@ asRoot("init, joins by token, promotion, leaving: as Docker says it", async (t) 
   t.is(modeOf(one.node.socket), "600");
   await refused(t, one.node.leave(), status.FAILED_PRECONDITION, "This node is not part of a swarm");
 
-  // What cannot be leaves nothing.
+  // An invalid request leaves no state behind.
   await refused(
     t,
     one.node.init({ advertiseAddr: "eth9" }),
@@ -80,7 +80,7 @@ asRoot("init, joins by token, promotion, leaving: as Docker says it", async (t) 
     'This node is already part of a swarm. Use "tsctl leave" to leave this swarm and join another one.',
   );
 
-  // Two processes, two certificates; each is its owner's alone.
+  // Agent and manager are separate processes, each with a certificate that only its owner can access.
   const { uid } = statSync(join(one.stateDir, "manager"));
   t.is(uid, Number(execFileSync("id", ["-u", "nobody"], { encoding: "utf8" })));
   for (const folder of [join(one.stateDir, "certificates"), join(one.stateDir, "manager", "certificates")]) {
@@ -149,14 +149,14 @@ async function joins(
 
   await removed(t, one, two, begun.workerJoinToken);
 
-  // Without any flag, as after a reboot.
+  // Restart without any flags, as after a reboot.
   const { nodeId } = await two.node.info();
   for (const host of [two, three]) await host.stop();
   await Promise.all([two.start(), three.start()]);
   t.like(await two.node.info(), { state: LocalNodeState.NODE_ACTIVE, nodeId });
   await until("it manages again", async () => (await three.node.info()).controlAvailable);
 
-  // Out again: a worker, a manager whom the others can do without, and the last one.
+  // The nodes leave: a worker, a manager that is not needed for the quorum, and the last manager.
   await two.node.leave();
   t.deepEqual(two.files(), []);
   t.is((await two.node.info()).state, LocalNodeState.NODE_INACTIVE);
@@ -176,7 +176,7 @@ async function joins(
   t.false(one.log.includes(begun.managerJoinToken.slice(-25)));
 }
 
-/** A node that the cluster has removed says so, stays out, and comes again as another. */
+/** Checks that a removed node reports its removal, stays out after a restart, and rejoins with a new id. */
 async function removed(t: ExecutionContext, one: DaemonHost, two: DaemonHost, joinToken: string): Promise<void> {
   const { nodeId } = await two.node.info();
   await removeNode(one.control, nodeId);
@@ -191,14 +191,14 @@ async function removed(t: ExecutionContext, one: DaemonHost, two: DaemonHost, jo
   t.not(again.nodeId, nodeId);
 }
 
-/** From one look for a step to the next: it is over soon. */
+/** The interval of polling for a step. It is short because steps pass quickly. */
 const MOMENT_MS = 2;
 
-/** A crash at each takes seconds: `npm run soak` tries all, `npm test` every other one. */
+/** Selects the steps to crash at. Each takes seconds, so `npm test` tries every other one and `npm run soak` all. */
 const chosen = <Step>(steps: readonly Step[]): readonly Step[] =>
   IS_SOAK ? steps : steps.filter((_, index) => index % 2 === 1);
 
-/** Parts of the state folder in the order in which they come to be. */
+/** The crash points, recognized by the files that appear in the state folder, in order. */
 const STEPS: readonly (readonly [string, (host: DaemonHost) => boolean])[] = [
   ["once it is under way", (host) => host.files().includes("joining")],
   ["when the manager has its folder", (host) => host.files().includes("manager")],
@@ -231,7 +231,7 @@ asRoot("whenever an init is cut short, the next start finishes it or has forgott
   }
 });
 
-/** Of a manager's join. */
+/** The crash points while a manager joins. */
 const JOIN_STEPS: typeof STEPS = [
   ["once it is under way", (host) => host.files().includes("joining")],
   ["when the agent has its certificate", (host) => host.files("certificates").includes("swarm-node.key")],

@@ -5,7 +5,7 @@ import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { DaemonHosts, until } from "./daemon-host.js";
 
 const run = promisify(execFile);
-/** Each task says who it is; connections are not kept. */
+/** A server that responds with its task's name and closes each connection. */
 const SERVER =
   'require("http").createServer((q, r) => r.setHeader("connection", "close").end(process.env.TASK)).listen(80)';
 
@@ -53,7 +53,7 @@ test("a node that leaves loses no request of others", async (t) => {
   const leaving = second.node.leave(false).then(() => {
     hasLeft = true;
   });
-  // Some more, for as long as others may not have noticed.
+  // Send 40 more requests after the node has left, while other nodes may not have noticed yet.
   for (let more = 40; more > 0; more -= hasLeft ? 1 : 0) answers.push(await ask());
   await leaving;
   t.deepEqual(

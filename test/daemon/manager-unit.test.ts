@@ -10,7 +10,7 @@ import type { ManagerStart } from "../../src/daemon/start-plan.js";
 
 const FIRST: ManagerStart = { join: ["first:1"], forceNewCluster: false };
 
-/** @param result what systemd says of a run that has ended */
+/** @param result the result that systemd reports for a finished run */
 function unit(t: ExecutionContext, result = "success") {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-unit-"));
   const [enabled, flags] = [join(folder, "enabled"), join(folder, "flags")];
@@ -36,7 +36,7 @@ function unit(t: ExecutionContext, result = "success") {
       ...(start.bootstrap ? ["--bootstrap", start.bootstrap] : []),
     ],
     restart: () => ({ join: ["again:1"], forceNewCluster: false }),
-    // As the path unit does: the file is there, so it runs.
+    // Simulates the path unit, which starts the manager when the file exists.
     look: async () => {
       if (bed.starts && existsSync(enabled)) bed.serves = true;
       return bed.looks.shift() ?? (bed.serves ? "running" : "away");

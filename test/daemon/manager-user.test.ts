@@ -74,7 +74,7 @@ asRoot("a folder becomes its own, but nothing that a name in it leads to", (t) =
   for (const file of [foreign, linked]) t.is(statSync(file).uid, 0, file);
   t.is(statSync(own).mode & 0o777, 0o700);
   t.is(statSync(join(path, "a")).uid, 0);
-  // What it has put there itself meanwhile is left alone.
+  // Files that were created in the folder since are left alone.
   writeFileSync(join(own, "later"), "");
   ensureOwnedFolder(own, USER, 0o700);
   t.is(statSync(join(own, "later")).uid, 0);

@@ -29,7 +29,7 @@ test("every manager enforces full and read-only client access, and revocation ta
   const look = ["cluster", "client-certificate", "--read-only", "--expiry", "1d", "board"];
   await tsctl(first, "-s", first.control, ...look);
 
-  // The manager that does not lead passes on what changes something.
+  // A follower forwards writes to the leader.
   const there = ["-s", `${second.host.address}:2377`];
   await tsctl(elsewhere, "context", "create", "shop", ...there, "--certificate", "anna.pem");
   t.is(statSync(join(directory, ".config/tswarm/contexts.json")).mode & 0o777, 0o600);
@@ -60,7 +60,7 @@ test("every manager enforces full and read-only client access, and revocation ta
   t.is(await tsctl(first, "-s", first.control, "cluster", "client-certificate", "--revoke", "anna"), "anna\n");
   await until("it is refused everywhere", async () => /was taken back/.test(await tsctl(elsewhere, "node", "ls")));
   t.regex(await board("node", "ls"), /\bh1\b/, "others go on");
-  // Nobody is let in who shows none, or another cluster's.
+  // A client without a certificate of this cluster is refused.
   t.regex(await tsctl(elsewhere, ...there, "node", "ls"), /no client certificates in request/);
   t.true(readFileSync(join(directory, "board.pem"), "utf8").includes("PRIVATE KEY"));
 });

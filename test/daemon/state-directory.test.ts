@@ -17,7 +17,7 @@ function folder(t: ExecutionContext): { readonly path: string; readonly lockFile
   return { path, lockFile: join(path, "tswarmd.pid") };
 }
 
-/** Another process that has it, until it is killed. */
+/** Starts another process that holds the lock until it is killed. */
 async function holder(t: ExecutionContext, path: string) {
   const script = `${OPEN} console.log("open"); setInterval(() => {}, 1000);`;
   const child = spawn(process.execPath, ["--input-type=module", "-e", script, path], {
@@ -47,7 +47,7 @@ test("the lock is exclusive, and is released when its holder gets SIGKILL", asyn
 test("a reused pid does not count as the lock's holder", (t) => {
   const { path, lockFile } = folder(t);
   writeFileSync(lockFile, "1 99@pid:[4026531836]\n");
-  // As the unit of systemd has it: other processes' namespaces are closed to it.
+  // Drop CAP_SYS_PTRACE as the systemd unit does, so that the namespaces of other processes cannot be inspected.
   const words = [
     "--bounding-set=-sys_ptrace",
     "--inh-caps=-sys_ptrace",
@@ -74,7 +74,7 @@ test("a running daemon of the first release is detected, although it holds no fi
 
 test("a zombie daemon does not hold the lock", async (t) => {
   const { path, lockFile } = folder(t);
-  // The shell becomes a program that collects no children, as the first process of many containers is.
+  // The shell execs a program that does not reap its children, like PID 1 in many containers.
   const parent = spawn("sh", ["-c", "sleep 600 & echo $!; exec sleep 600"], { stdio: ["ignore", "pipe", "inherit"] });
   t.teardown(() => parent.kill("SIGKILL"));
   const [line] = (await once(parent.stdout, "data")) as [Buffer];

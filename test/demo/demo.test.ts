@@ -36,13 +36,13 @@ class Run {
     return status as number;
   }
 
-  /** What bears its name. */
+  /** The resources on this machine that are named after this run of the demo. */
   get traces(): readonly string[] {
     return tracesOnMachine().filter((line) => line.includes(`-d${this.#child.pid! % 100_000}-`));
   }
 }
 
-/** What the demo promises it checks itself, each time that it runs: `npm run demo`. Here it is broken off. */
+/** This only tests interrupting the demo, because `npm run demo` checks its own claims on every run. */
 test("Ctrl-C ends the demo while engines start, and nothing stays", async (t) => {
   t.timeout(600_000);
   const run = new Run();

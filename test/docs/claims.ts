@@ -1,10 +1,10 @@
 /** Reads pages whose statements have to be tested: a file beside this one lists the tests of each entry. */
 import { projectFiles, sourceText } from "../sources.js";
 
-/** Titles, as the sources have them; what is filled in when the tests run stands for any text. */
+/** Returns a pattern for each test title in the sources. Interpolated parts match any text. */
 export function testTitles(): readonly RegExp[] {
   const call = /\(\s*(["'`])((?:\\.|(?!\1)[^\\])+)\1\s*,\s*(?:async\b|\(|[a-z]+ =>|\{|macro|[A-Z]+,)/g;
-  // Of tests that are made from tables.
+  // Matches the names in table-driven tests.
   const row = /\bname: (["'`])((?:\\.|(?!\1)[^\\])+)\1/g;
   return (
     projectFiles("test")
@@ -15,12 +15,12 @@ export function testTitles(): readonly RegExp[] {
         const parts = title!.replaceAll(/\\(["'`\\])/g, "$1").split(/\$\{[^}]*\}/);
         return new RegExp(`^${parts.map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join(".+")}$`);
       })
-      // A title that is filled in whole would be any.
+      // A title that is entirely interpolated would match anything.
       .filter((pattern) => pattern.source.length > 12)
   );
 }
 
-/** What a page says, entry by entry, with the titles of the tests that try it: the file beside this one that has the page's name. */
+/** Returns a page's statements with the titles of their tests, read from the file of the same name in this folder. */
 export function claims(page: string): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   for (const line of sourceText(`test/docs/${page}.md`).split("\n")) {
@@ -30,14 +30,14 @@ export function claims(page: string): ReadonlyMap<string, readonly string[]> {
   return found;
 }
 
-/** @returns titles that claims name and no test has */
+/** @returns the test titles that the claims cite but no test has */
 export function unknownTests(page: string): readonly string[] {
   const titles = testTitles();
   const named = new Set([...claims(page).values()].flat());
   return [...named].filter((title) => !titles.some((pattern) => pattern.test(title)));
 }
 
-/** @returns entries of claims that the page does not have in these words any more */
+/** @returns the claims that no longer appear verbatim on the page */
 export function staleClaims(page: string): readonly string[] {
   const said = new Set(
     [...chapters(`docs/${page}.md`).values()].flatMap((chapter) => [...entries(chapter), ...rows(chapter)]),
@@ -45,7 +45,7 @@ export function staleClaims(page: string): readonly string[] {
   return [...claims(page).keys()].filter((claim) => !said.has(claim));
 }
 
-/** Rows of a chapter's tables, as they stand there without the outer bars. */
+/** Returns the rows of a chapter's tables, without the outer bars. */
 export function rows(chapter: string): readonly string[] {
   return chapter.split("\n").flatMap((line) => (line.startsWith("| ") ? [line.slice(2, -2)] : []));
 }

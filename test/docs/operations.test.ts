@@ -19,7 +19,7 @@ import { chapters, claims, entries, rows, staleClaims, unknownTests } from "./cl
 
 const PAGE = "docs/operations.md";
 const DEFAULTS = "Defaults and limits";
-/** What to do rests on the chapters before it. */
+/** The title of the chapter with advice, which follows from the chapters before it. */
 const ADVICE = "What to do when";
 
 test("every entry that has tests stands on the page in the same words, and the tests are there", (t) => {

@@ -26,7 +26,7 @@ test("every Compose file on the page can be deployed as it stands", (t) => {
   for (const file of files) t.deepEqual(load(file).warnings, [], file);
 });
 
-/** What people write, for each row of the table on the page. */
+/** Compose snippets for each row of the page's table of ignored keys. */
 const IGNORED: Readonly<Record<string, readonly string[]>> = {
   "`build`": ["build: ."],
   "`container_name`, `links`, `expose`": ["container_name: x", "links: [db]", "expose: [80]"],

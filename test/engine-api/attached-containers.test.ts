@@ -9,7 +9,7 @@ import { DockerCliUser } from "./docker-cli-user.js";
 
 const HOSTS = ["host1", "host2"] as const;
 const IMAGE = "attached:1";
-/** Answers with its own name. */
+/** A server that responds with its host name. */
 const SERVER = ["sh", "-c", "hostname >/name; exec httpd -f -p 80 -h /"];
 
 interface Inspected {

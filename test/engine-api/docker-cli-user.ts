@@ -8,11 +8,11 @@ interface Outcome {
   readonly stderr: string;
 }
 
-/** What a command has besides its words. */
+/** Additional inputs of a command. */
 interface More {
-  /** Arguments at its end that have spaces in them. */
+  /** Trailing arguments that contain spaces. */
   readonly rest?: readonly string[];
-  /** What it reads from its standard input. */
+  /** The command's standard input. */
   readonly input?: string;
 }
 
@@ -32,7 +32,7 @@ export class DockerCliUser {
     return stdout.trimEnd();
   }
 
-  /** Runs a command that has to fail with these words of the daemon, or with an output like this. */
+  /** Runs a command that has to fail with this error from the daemon, or with output that matches the pattern. */
   async fails(command: string, words: string | RegExp, more?: More): Promise<void> {
     const { status, stderr } = await this.#run(command, more);
     this.t.is(status, 1, `docker ${command}`);
@@ -40,7 +40,7 @@ export class DockerCliUser {
     else this.t.regex(stderr, words);
   }
 
-  /** Runs a container that the daemon has to refuse with these words. */
+  /** Runs a container that the daemon has to refuse with this message. */
   async refuses(command: string, words: string): Promise<void> {
     const { status, stderr } = await this.#run(command);
     this.t.is(status, 125, `docker ${command}`);
@@ -51,7 +51,7 @@ export class DockerCliUser {
     return (JSON.parse(await this.docker(`${kind} inspect ${name}`)) as T[])[0]!;
   }
 
-  /** Repeats a command until it prints something like this. */
+  /** Repeats a command until its output matches. */
   async until(command: string, wanted: RegExp): Promise<void> {
     const endMs = Date.now() + LIMIT_MS;
     for (;;) {
@@ -68,7 +68,7 @@ export class DockerCliUser {
       const child = execFile("docker", args, { env: this.env, timeout: LIMIT_MS }, (error, stdout, stderr) => {
         resolve({ status: error ? Number(error.code ?? -1) : 0, stdout, stderr });
       });
-      // A command that reads nothing may end before.
+      // The command may exit without reading its input.
       child.stdin?.on("error", () => undefined).end(input);
     });
   }

@@ -72,10 +72,10 @@ async function begin(one: DockerCliUser, two: DockerCliUser, address: string): P
   await one.fails("node inspect host3", /host3/);
 }
 
-/** A shell that is a container's first process ignores the usual signal to stop, and would take ten seconds each time. */
+/** Flags that speed up the tests. A shell running as PID 1 ignores SIGTERM, so each stop would otherwise take ten seconds. */
 const QUICK =
   "--stop-signal KILL --update-monitor 100ms --rollback-monitor 100ms --rollback-parallelism 0 --no-resolve-image";
-/** It listens at the port that it publishes: a task counts as running once it does. */
+/** A server that listens on the published port, because a task counts as running only once it does. */
 const WEB_SERVER = ["sh", "-c", "cat /run/secrets/pass /motd; echo; exec httpd -f -p 80"];
 
 interface InspectedService {

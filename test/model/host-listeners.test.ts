@@ -1,4 +1,4 @@
-/** Ports that the cluster takes from programs of its hosts, and what is said of it. */
+/** Tests the detection and reporting of published ports that a program on a host already listens on. */
 import test from "ava";
 import { describeShadowedPort, formatListeners, shadowedPorts } from "../../src/model/host-listeners.js";
 

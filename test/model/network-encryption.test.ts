@@ -1,4 +1,4 @@
-/** What a network's driver options say of encryption, and which of them are refused. */
+/** Tests how a network's encryption options are parsed, and which are refused. */
 import test from "ava";
 import { type Encryption, encryptionOf, encryptionProblem } from "../../src/model/network-encryption.js";
 

@@ -1,4 +1,4 @@
-/** Which of a node's routes lead to addresses of the cluster's networks, whatever the node says. */
+/** Tests which of the routes that a node reports overlap with the cluster's networks. */
 import test from "ava";
 import { formatRoutes, parseRoutes, subnetClashes } from "../../src/model/subnet-clash.js";
 

@@ -1,4 +1,4 @@
-/** What other programs import of the project: the example of each entry point, and what an import brings along. */
+/** Tests the package's entry points: the example of each, and the dependencies that importing it loads. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import test from "ava";
@@ -39,10 +39,10 @@ for (const [name, said] of Object.entries(SAID)) {
   });
 }
 
-/** For system calls, addresses and programs. */
+/** The small dependencies, used for system calls, IP addresses and child processes. */
 const SMALL = new Set(["koffi", "ip-address", "execa"]);
 
-/** Modules of others that a source loads, itself or by what it imports. */
+/** Returns the external packages that a source file imports, directly or transitively. */
 function packagesOf(entry: string): ReadonlySet<string> {
   const found = new Set([entry]);
   for (const path of found) {

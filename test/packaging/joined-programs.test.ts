@@ -1,4 +1,4 @@
-/** The programs of a node are joined from their modules: see scripts/joined/join-programs.ts. */
+/** Tests the bundles of a node's programs, which scripts/joined/join-programs.ts builds. */
 import { execFileSync } from "node:child_process";
 import {
   copyFileSync,

@@ -9,7 +9,7 @@ import { checkContents } from "./package-contents.js";
 import { BED_ADDRESS, SystemdBed } from "./systemd-bed.js";
 
 const SERVER = `require("http").createServer((q, r) => r.end(process.env.TASK + "\\n")).listen(80)`;
-/** All that is on the machine and could be the package's, but logs and caches. */
+/** A script that lists everything that the package could have left on the machine, except for logs and caches. */
 const TRACES = [
   "find /written \\( -path /written/var/log -o -path /written/var/cache -o -path /written/root \\) -prune -o -printf '%y /%P\\n'",
   "find /run -maxdepth 1",
@@ -20,13 +20,13 @@ const TRACES = [
   "grep -E 'tsw|netns' /proc/mounts || :",
 ].join("\n");
 
-/** A file of this machine that was written to is seen as a new one in the layer. What it says is told by the other lines. */
+/** Returns whether a line names a file that the host already has, which the overlay shows as new once it is modified. Other lines cover its contents. */
 function isOfThisMachine(line: string): boolean {
   return /^[fdl] \//.test(line) && existsSync(line.slice(2));
 }
 
 const work = mkdtempSync(join(tmpdir(), "tswarm-lifecycle-"));
-/** What both tests begin with, built once. */
+/** The package that both tests start with, built once. */
 const built = { path: "" };
 
 test.before(() => {
@@ -38,7 +38,7 @@ test.after.always(() => rmSync(work, { recursive: true, force: true }));
 
 test.serial("it is a Debian package with all that it should hold", (t) => checkContents(t, built.path, work));
 
-/** The package once more, as another revision: building it anew would change nothing else. */
+/** Repacks the package with another revision, which is all that a rebuild would change. */
 function revise(revision: string, folder: string): string {
   const root = join(work, revision);
   execFileSync("dpkg-deb", ["--raw-extract", built.path, root]);
@@ -68,7 +68,7 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   await bed.until(UP);
   t.is(await bed.run("systemctl is-active tswarm-manager.service || :"), "inactive\n", "the node manages nothing yet");
 
-  // What people do to a node.
+  // Try what administrators commonly do to a node.
   await bed.run("dpkg --remove tswarm");
   t.is(await bed.run(`${UP} || :`), "inactive\n");
   await bed.run(install(first));
@@ -76,7 +76,7 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   await bed.run("systemctl stop tswarmd.service");
   await bed.run(install(first));
   t.is(await bed.run(`${UP} || :`), "inactive\n", "an upgrade starts nothing that a person has stopped");
-  // Whose number a lock that was left behind has, nobody knows; a node is reset by removing its folder.
+  // The daemon must start with a stale lock that names an unrelated pid, and after its state folder has been removed.
   await bed.run(
     "mkdir -p /var/lib/swarmd; echo '1 99@pid:[4026531836]' >/var/lib/swarmd/tswarmd.pid; systemctl start tswarmd.service",
   );
@@ -104,14 +104,14 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   t.true(unit.endsWith(`${answer.trim()}.service`), `${unit} is the unit of task ${answer}`);
   const task = (await bed.run("pgrep --full --oldest '^node -e'")).trim();
 
-  // The sandbox is the daemon's, not the task's.
+  // systemd's sandbox applies to the daemon but not to the task.
   const sandbox = (pid: string) => bed.run(`grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/${pid}/status`);
   const daemon = (await bed.run("systemctl show -p MainPID --value tswarmd.service")).trim();
   t.is(await sandbox(daemon), "CapBnd:\t000000000024342b\nNoNewPrivs:\t1\nSeccomp:\t2\n");
   t.is(await sandbox(task), "CapBnd:\t00000000a80425fb\nNoNewPrivs:\t0\nSeccomp:\t0\n");
   t.true((await bed.run("ip netns list")).includes(answer.trim()), "the host sees the task's namespace");
 
-  // Commands in the task are outside of the daemon's sandbox too, at a terminal that both see.
+  // Commands executed in the task also run outside the daemon's sandbox, on a terminal that both can access.
   const look = "grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/self/status";
   t.is(await bed.run(`echo | tsctl exec web sh -c "${look}; cat"`), `${await sandbox(task)}\n`);
   t.regex(await bed.run('script -qec "tsctl exec web tty" /dev/null </dev/null'), /\/dev\/pts\/\d+/);

@@ -1,4 +1,4 @@
-/** What npm makes of the project, installed as people install it, runs a service. */
+/** Tests that the npm package, packed and installed globally, runs a service. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +22,7 @@ test("the packed project holds the programs alone; installed, they run a service
       encoding: "utf8",
       stdio: ["ignore", "pipe", "inherit"],
     });
-  // The tests run from the build that the scripts would make.
+  // npm's scripts are skipped, because they would rebuild the files that the tests run from.
   const [packed] = JSON.parse(npm(["pack", "--json", `--pack-destination=${work}`])) as [
     { readonly filename: string; readonly files: readonly { readonly path: string }[] },
   ];

@@ -1,11 +1,11 @@
-/** What a built package has to hold. */
+/** Checks the contents of a built package. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { PROJECT } from "../sources.js";
 
-/** What lintian has against a package that is not compressed, as those here are not: it would take a minute. */
+/** The lintian tags for uncompressed packages. Test packages are uncompressed because compressing would take a minute. */
 const UNPACKED = "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball";
 
 /** @param work a folder that the test removes */
@@ -66,7 +66,7 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
   t.is(modules, "", "nothing that only compilers read");
   t.is(execFileSync("find", [root, "-path", "*/ava"], { encoding: "utf8" }), "", "nothing for development");
 
-  // Others' programs and modules take it most of a minute, and are not ours to mend.
+  // Remove third-party programs and modules: lintian needs most of a minute for them, and they are not ours to fix.
   const others = ["usr/lib/tswarm/bin/", "usr/lib/tswarm/node_modules/"];
   for (const path of others) rmSync(join(root, path), { recursive: true });
   const sums = join(root, "DEBIAN/md5sums");

@@ -1,4 +1,4 @@
-/** The texts of a package; lifecycle.test.ts builds one. */
+/** Tests the package's text files. lifecycle.test.ts builds a whole package. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,7 +30,7 @@ test("the changelog is one that dpkg can read", (t) => {
   t.is(parsed, "tswarm 1.2.3-4, not understood: 0");
 });
 
-/** Source, version, and how many lines could not be read. */
+/** A Perl script that prints a changelog's source package, version and number of parse errors. */
 const PARSE = `my $c = Dpkg::Changelog::Debian->new(); $c->load($ARGV[0]); my $e = @{$c}[0]; my @wrong = $c->get_parse_errors();
 print $e->get_source(), " ", $e->get_version(), ", not understood: ", scalar @wrong;`;
 

@@ -1,4 +1,4 @@
-/** A real systemd as process 1 on this machine's own files: what it writes there is thrown away. It has its own network too. */
+/** Runs a real systemd as PID 1 on a throwaway overlay of this machine's files, in its own network namespace. */
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
@@ -12,11 +12,11 @@ const run = promisify(execFile);
 const BOOT = fileURLToPath(new URL("../../../test/packaging/boot.sh", import.meta.url));
 const BOOT_LIMIT_MS = 60_000;
 const COMMAND_LIMIT_MS = 120_000;
-/** The one address that a host in it has. */
+/** The only address of the host in the test bed. */
 export const BED_ADDRESS = "10.77.0.1";
 
 export class SystemdBed {
-  /** Seen as /bed inside. */
+  /** The folder that is mounted at /bed inside the test bed. */
   readonly shared: string;
   readonly #root: string;
   readonly #cgroup: string;
@@ -26,7 +26,7 @@ export class SystemdBed {
   private constructor() {
     this.#root = mkdtempSync(join(tmpdir(), "tswarm-bed-"));
     this.shared = mkdtempSync(join(tmpdir(), "tswarm-bed-shared-"));
-    // Its own, so that what systemd makes is below it and can be removed.
+    // A dedicated cgroup contains all cgroups that systemd creates, so that they can be removed.
     this.#cgroup = join(unifiedHierarchy(), `tswarm-bed-${process.pid}`);
     mkdirSync(this.#cgroup);
     const kinds = ["--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child"];
@@ -91,7 +91,7 @@ export class SystemdBed {
     for (;;) {
       if (this.#unshare.exitCode !== null) throw new Error("the bed's systemd ended while it booted");
       this.#init ||= childOf(this.#unshare.pid!);
-      // The root is its own once systemd runs.
+      // The process has switched to its own root directory once systemd runs.
       if (this.#init && (await this.run("systemctl is-active bed.target").catch(() => "")).trim() === "active") break;
       if (Date.now() > end) throw new Error("the bed's systemd does not come up");
       await pause();

@@ -1,4 +1,4 @@
-/** The executor's own tests of adoption and of a task's life once more, with tasks as units of a real systemd. */
+/** Reruns the executor's tests of adoption and of the task lifecycle, with tasks as units of a real systemd. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -12,7 +12,7 @@ const SUITES = ["adoption", "process-executor", "exec", "volumes"].map(
 test("tasks that systemd starts are as those that the agent starts, and outlive it", async (t) => {
   const bed = await SystemdBed.boot();
   t.teardown(() => bed.stop());
-  // Every program of the tests takes itself for one that systemd started.
+  // Make every test process behave as if systemd had started it.
   writeFileSync(join(bed.shared, "unit-process.mjs"), "process.env.SYSTEMD_EXEC_PID = String(process.pid);\n");
   const ava = `'${process.execPath}' node_modules/.bin/ava --tap --timeout=100s ${SUITES.join(" ")}`;
   const tap = await bed.run(

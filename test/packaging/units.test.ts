@@ -1,4 +1,4 @@
-/** What systemd itself says of the units, and what they must agree on with the programs. */
+/** Checks the unit files with systemd's own tools, and that they agree with the programs. */
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -73,7 +73,7 @@ test("both say why MemoryDenyWriteExecute is off", (t) => {
 test("systemd finds no fault in the units", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "tswarm-units-"));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
-  // It looks whether programs are there; those of the package are not on this machine.
+  // systemd checks that the executables exist, and the package's are not installed on this machine.
   for (const name of ["tswarmd.service", "tswarm-manager.service", "tswarm-manager.path"]) {
     const text = unit(name)
       .replaceAll(/^ExecStart=\S+/gm, "ExecStart=/bin/true")
@@ -102,7 +102,7 @@ test("a restart of the agent leaves tasks and sockets alone", (t) => {
   const text = unit("tswarmd.service");
   t.regex(text, /^KillMode=process$/m);
   t.regex(text, /^Delegate=yes$/m);
-  // Systemd would give all that is in such a folder to root, and remove it with the unit.
+  // systemd would make root the owner of everything in such a folder, and remove it with the unit.
   t.notRegex(text, /^(State|Runtime)Directory=/m);
   t.regex(unit("tswarm-manager.service"), /^RuntimeDirectoryPreserve=yes$/m);
 });

@@ -1,4 +1,4 @@
-/** What an attacker on the network, with a worker, or with a manager that was one, tries at the port for nodes. */
+/** Tests attacks on the listener for nodes: from the network, from a worker, and from a former manager. */
 import { Metadata } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { AUTHORIZATION_RULES } from "../../src/api/generated/authorization-rules.js";
@@ -20,7 +20,7 @@ const NOT_MANAGERS =
   "PERMISSION_DENIED: Permission denied: unauthorized peer role: Permission denied: remote certificate not part of OUs: [swarm-manager]";
 const NO_CERTIFICATE = "PERMISSION_DENIED: Permission denied: no client certificates in request";
 
-/** Nothing that the attack called was served, and whoever may come is served afterwards. */
+/** Defines a test that also asserts that none of the attack's calls was served, and that legitimate clients are still served afterwards. */
 function attack(
   title: string,
   run: (t: ExecutionContext, bed: RemoteBed) => Promise<void>,
@@ -36,7 +36,7 @@ function attack(
   });
 }
 
-/** Every RPC behind the port that has this rule, called with nothing in it. */
+/** Calls every RPC that has this authorization rule with an empty request. */
 async function callAll(bed: RemoteBed, rule: AllowedRoles, identity: TlsIdentity | undefined): Promise<Set<string>> {
   const root = bed.authority.root.certificatePem;
   const client = bed.client(identity?.channelCredentials() ?? verifyingCredentials(root));
@@ -85,7 +85,7 @@ attack("a node of another cluster is refused, even when the same root has signed
   const other = new Authority("other".padEnd(25, "0"), bed.authority.root);
   const refusal = `PERMISSION_DENIED: Permission denied: remote certificate not part of organization: ${CLUSTER}`;
   for (const certificate of [other.certificate("m2", NodeRole.MANAGER), other.certificate(WORKER, NodeRole.WORKER)]) {
-    // It does not care who answers, as the others would.
+    // A regular client rejects the server itself; `clientWith` skips that check to reach the server's refusal.
     const client = bed.client(new TlsIdentity(certificate).channelCredentials());
     t.regex(await bed.heartbeat(client), /belongs to the cluster/);
     t.is(await bed.heartbeat(bed.clientWith(certificate)), refusal);

@@ -1,4 +1,4 @@
-/** Calls of nodes that a manager passes on to the one that leads: three ports for nodes, as three managers have them. */
+/** Tests calls from nodes that a manager forwards to the leader, using the listeners of three managers. */
 import type { Client } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { openChannel } from "../../src/api/client-call.js";
@@ -16,7 +16,7 @@ import { RemoteBed } from "./remote-bed.js";
 
 const WORKER = "worker".padEnd(25, "0");
 
-/** Passes everything on to another port. @returns its own */
+/** Starts a listener that forwards every call to the port `to`. @returns its own port */
 async function follower(t: ExecutionContext, bed: RemoteBed, identity: TlsIdentity, to: number): Promise<number> {
   const log = (line: string) => bed.logged.push(line);
   const client = openChannel(`dns:127.0.0.1:${to}`, identity.channelCredentials(), true);

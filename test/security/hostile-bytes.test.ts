@@ -14,7 +14,7 @@ import { RemoteBed } from "./remote-bed.js";
 
 const WORKER = "worker".padEnd(25, "0");
 
-/** Resolves with what came until the other side ended the connection. */
+/** Resolves with all received data once the peer closes the connection. */
 function untilClosed(socket: Socket): Promise<Buffer> {
   const parts: Buffer[] = [];
   socket.on("data", (part: Buffer) => parts.push(part));
@@ -37,7 +37,7 @@ function tls(port: number, certificate?: NodeCertificate): Promise<TLSSocket> {
   });
 }
 
-/** Of a session without a certificate. Not every connection has one by the time in which the server begins to speak HTTP/2. */
+/** Returns the ticket of a TLS session without a client certificate. It retries, because the ticket may not arrive before the first HTTP/2 frame. */
 async function ticketOf(port: number): Promise<Buffer> {
   for (;;) {
     const socket = connectTls({ host: "127.0.0.1", port, rejectUnauthorized: false, ALPNProtocols: ["h2"] });
@@ -51,7 +51,7 @@ async function ticketOf(port: number): Promise<Buffer> {
   }
 }
 
-/** Whether a good client is served, if not at its first try: on a busy machine a handshake takes longer than some tests allow. */
+/** Returns whether a legitimate client is served. It retries, because on a busy machine a handshake takes longer than some tests allow. */
 async function serves(bed: RemoteBed): Promise<boolean> {
   const good = bed.authority.worker("good");
   let outcome = "";
@@ -68,7 +68,7 @@ test("plain text is refused: HTTP/2 without TLS, HTTP/1.1, noise", async (t) => 
     const closed = untilClosed(socket);
     socket.write(bytes);
     const answer = await closed;
-    // A TLS alert at most.
+    // The server sends nothing, or a TLS alert.
     t.true(answer.length === 0 || answer[0] === 21, answer.toString("latin1"));
   }
   t.is(bed.server.counts.refused.handshake, 3);
@@ -108,9 +108,9 @@ test("a handshake that trickles in ends when its time is over, however much come
 });
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-/** Length, type, flags, stream. */
+/** An empty HTTP/2 SETTINGS frame: length, type, flags, stream id. */
 const SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
-/** HEADERS of stream 1, of 100 bytes, of which few come; END_HEADERS is not set. */
+/** A truncated HEADERS frame on stream 1 that announces 100 bytes, without END_HEADERS. */
 const PARTIAL_HEADERS = Buffer.from([0, 0, 100, 1, 0, 0, 0, 0, 1, 0x82, 0x84]);
 
 for (const [title, bytes] of [

@@ -1,4 +1,4 @@
-/** A port for nodes with services behind it that say who called, and what a cluster knows of its nodes. */
+/** A test bed with a listener for nodes, services that report their caller, and the cluster's view of its nodes. */
 import { ChannelCredentials, type Client, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
@@ -114,7 +114,7 @@ export class RemoteBed {
     return client;
   }
 
-  /** Shows this certificate, whoever answers. */
+  /** Returns a client that presents this certificate and does not verify the server. */
   clientWith({ certificatePem, keyPem, rootPem }: NodeCertificate): Client {
     const options = { rejectUnauthorized: false };
     const [root, key, chain] = [rootPem, keyPem, certificatePem].map((pem) => Buffer.from(pem));
@@ -151,7 +151,7 @@ export class RemoteBed {
     return this.call(client, DispatcherService.heartbeat, HeartbeatRequest.create({ sessionId: "s" }), metadata);
   }
 
-  /** Waits for what the server notices by itself. */
+  /** Polls for a condition that the server reaches asynchronously. */
   async until(holds: () => boolean): Promise<void> {
     const limit = Date.now() + TIMEOUT_MS;
     while (!holds()) {

@@ -1,13 +1,13 @@
-/** What everybody on a host can see of the processes that a test starts, and those that these start: arguments and environments. */
+/** Records the arguments and environments of all processes that descend from the test. */
 import { readdirSync } from "node:fs";
 import { contentsOf } from "./secrets-search.js";
 
 const PERIOD_MS = 50;
 
 export class ProcessWatch {
-  /** What was seen, each once, by what it is of: "cmdline node …". */
+  /** The distinct contents that were seen, keyed by their origin, such as "cmdline node …". */
   readonly seen = new Map<string, Buffer>();
-  /** Of each process that there is, whether this one has started it, or those that it started have. */
+  /** Whether each existing process descends from this one, by pid. */
   #isOurs = new Map<number, boolean>();
   readonly #timer = setInterval(() => this.look(), PERIOD_MS);
 
@@ -34,7 +34,7 @@ export class ProcessWatch {
     clearInterval(this.#timer);
   }
 
-  /** Of this process, whoever has taken them over since; only what is new is asked for its parent. */
+  /** Returns the descendants of this process, including reparented ones: a process's parent is looked up only when it is first seen. */
   #descendants(): readonly number[] {
     const pids = readdirSync("/proc")
       .filter((entry) => /^\d+$/.test(entry))

@@ -1,10 +1,10 @@
-/** Looks for secrets in texts and files, in every form that they may have come to. */
+/** Searches texts and files for secrets in all their likely encodings. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 /** Something that nobody but its holder may read. */
 export interface Secret {
-  /** For people: never the secret itself. */
+  /** A label for messages, which never contains the secret. */
   readonly name: string;
   readonly bytes: Buffer;
 }
@@ -15,25 +15,25 @@ export interface Finding {
   readonly place: string;
 }
 
-/** PKCS #8 of any key on P-256 begins so; what follows is the key (RFC 5915, RFC 5208). */
+/** The prefix of every P-256 key in PKCS #8, followed by the key itself (RFC 5915, RFC 5208). */
 const P256_KEY = Buffer.from("308187020100301306072a8648ce3d020106082a8648ce3d030107046d306b0201010420", "hex");
-/** Of SEC 1, where its 32 bytes follow at once. */
+/** The prefix of a key in SEC 1, followed directly by its 32 bytes. */
 const SEC1_KEY = Buffer.from("30770201010420", "hex");
 const PRIVATE_PEM = Buffer.from("PRIVATE KEY-----");
 const SEALED_PEM = Buffer.from("ENCRYPTED PRIVATE KEY-----");
 
-/** Kinds of keys, whoever holds them. */
+/** Patterns that match any private key by its format. */
 export const ANY_KEY: readonly Secret[] = [
   { name: "a private key (PKCS #8)", bytes: P256_KEY },
   { name: "a private key (SEC 1)", bytes: SEC1_KEY },
 ];
 
-/** Looks for all forms of all secrets in one pass: by their first two bytes, which few places share with any. */
+/** Searches for all encodings of all secrets in one pass, using their first two bytes as a filter. */
 export class SecretSearch {
-  /** The names, by what is secret. */
+  /** The names of the secrets, keyed by their bytes in hexadecimal. */
   readonly #names = new Map<string, string>();
   readonly #forms = new Map<number, { readonly id: string; readonly bytes: Buffer }[]>();
-  /** 1 for the first two bytes of a form. */
+  /** A lookup table that has 1 for each pair of bytes with which an encoded secret starts. */
   readonly #starts = new Uint8Array(65_536);
 
   add(...secrets: readonly Secret[]): void {
@@ -54,9 +54,9 @@ export class SecretSearch {
     return this.#names.size;
   }
 
-  /** @returns names of what is in there */
+  /** @returns the names of the secrets found in `contents` */
   in(contents: Buffer): readonly string[] {
-    // Base64 and PEM are broken into lines, in JSON by "\n" spelled out.
+    // Remove the line breaks of base64 and PEM, including those escaped as in JSON.
     const joined = Buffer.from(contents.toString("latin1").replaceAll(/\\[rn]|\s/g, ""), "latin1");
     const found = new Set([...this.#idsIn(contents), ...this.#idsIn(joined)]);
     return [...this.#names].filter(([id]) => found.has(id)).map(([, name]) => name);
@@ -76,21 +76,21 @@ export class SecretSearch {
   }
 }
 
-/** As text or bytes, in base64 of both alphabets at each place within its three bytes, in hexadecimal. */
+/** Returns the encodings of a secret: raw, hexadecimal, and base64 in both alphabets at all three alignments. */
 function formsOf(bytes: Buffer): readonly Buffer[] {
   const hex = bytes.toString("hex");
   const base64 = [0, 1, 2].map((shift) => {
     const encoded = Buffer.concat([Buffer.alloc(shift), bytes])
       .toString("base64")
       .replace(/=+$/, "");
-    // The first characters, and perhaps the last one, stand for neighbours too.
+    // Drop the characters at both ends that also depend on neighbouring bytes.
     return encoded.slice(shift === 0 ? 0 : shift + 1, (bytes.length + shift) % 3 === 0 ? undefined : -1);
   });
   const url = base64.map((text) => text.replaceAll("+", "-").replaceAll("/", "_"));
   return [bytes, ...[...new Set([hex, hex.toUpperCase(), ...base64, ...url])].map((text) => Buffer.from(text))];
 }
 
-/** @returns whether a text holds the PEM of a private key that is not sealed */
+/** @returns whether the contents include an unencrypted private key in PEM */
 export function hasOpenPem(contents: Buffer): boolean {
   for (let at = contents.indexOf(PRIVATE_PEM); at >= 0; at = contents.indexOf(PRIVATE_PEM, at + 1)) {
     const before = SEALED_PEM.length - PRIVATE_PEM.length;
@@ -106,7 +106,7 @@ export interface FoundFile {
   readonly kind: "file" | "folder" | "other";
 }
 
-/** Everything below a folder, itself left out; what goes meanwhile is passed over. */
+/** Lists the contents of a folder recursively, skipping entries that disappear meanwhile. */
 export function everythingIn(folder: string): readonly FoundFile[] {
   const found: FoundFile[] = [];
   for (const entry of list(folder)) {
@@ -135,7 +135,7 @@ function list(folder: string) {
   }
 }
 
-/** @returns nothing of a file that is not there any more */
+/** Reads a file. @returns an empty buffer if it no longer exists */
 export function contentsOf(path: string): Buffer {
   try {
     return readFileSync(path);

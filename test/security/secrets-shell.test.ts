@@ -1,4 +1,4 @@
-/** What somebody with a shell on a node can open, and what the manager's process can: tried, as that user. */
+/** Tests which files and sockets an unprivileged user on a node and the manager's user can open, by trying as those users. */
 import { execFile, execFileSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -9,11 +9,11 @@ import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
 import { everythingIn } from "./secrets-search.js";
 
 const asRoot = process.getuid?.() === 0 ? test.serial : test.serial.skip;
-/** Nobody in particular: not the user that managers run as here. */
+/** An arbitrary unprivileged uid that differs from the managers'. */
 const SHELL_USER = 65_533;
 const run = promisify(execFile);
 
-/** Tries each as a user; prints those that it could open. Sockets are connected to, files read. */
+/** A script that tries to read each file or connect to each socket, and prints the paths that it could open. */
 const TRY = `
   const fs = require("node:fs"), net = require("node:net");
   const paths = JSON.parse(process.argv[1]);
@@ -71,7 +71,7 @@ asRoot("another user of the host opens no socket and reads no file; the manager'
   const managers = await openTo(managerUser, places);
   t.deepEqual(
     managers.filter((path) => !path.startsWith(join(host.stateDir, "manager")) && !statSync(path).isDirectory()).sort(),
-    // What it asks at the Docker Engine API is refused: see test/engine-api/server/live.test.ts.
+    // This user's requests to the Docker Engine API are refused: see test/engine-api/server/live.test.ts.
     [host.control, sockets.info, sockets.support, sockets.docker].sort(),
     "the manager's user, outside of its folder",
   );

@@ -1,6 +1,6 @@
 /**
- * A cluster's whole life with the real programs. Then all that they printed, logged, showed in their arguments and environments, and
- * left on the disk is searched for every secret that there was: tokens, unlock keys, private keys, the keys of the log.
+ * Runs a cluster's whole lifecycle with the real programs, then searches their output, logs, arguments, environments and files for every secret: join tokens,
+ * unlock keys, private keys and the Raft log's keys.
  */
 import { type ExecFileException, execFile } from "node:child_process";
 import { createPrivateKey } from "node:crypto";
@@ -39,7 +39,7 @@ interface Answer {
   readonly status: number;
   readonly stdout: string;
   readonly stderr: string;
-  /** Secrets that the command is there to show. */
+  /** The names of the secrets that the command is meant to print. */
   readonly shows: readonly string[];
 }
 
@@ -72,7 +72,7 @@ class Story {
     return answer;
   }
 
-  /** As {@link run}, for what has no secrets to hide from other users, without a program's start. */
+  /** Like {@link run}, but without starting a process, for commands that have no secrets to hide from other users. */
   async look(host: DaemonHost, args: readonly string[]): Promise<Answer> {
     const outcome = await tsctlMeanwhile({ args: ["-s", host.control, ...args], env: process.env });
     const answer = { ...outcome, status: outcome.status ?? -1, command: `tsctl ${args.join(" ")}`, shows: [] };
@@ -80,14 +80,14 @@ class Story {
     return answer;
   }
 
-  /** As {@link run}; what fails ends the test. */
+  /** Like {@link run}, but fails the test if the command fails. */
   async does(host: DaemonHost, args: readonly string[], more: Parameters<Story["run"]>[2] = {}): Promise<string> {
     const answer = await this.run(host, args, more);
     if (answer.status !== 0) throw new Error(`${answer.command}: ${answer.stdout}${answer.stderr}`);
     return answer.stdout;
   }
 
-  /** The tokens of now. @returns them by role */
+  /** Adds the current join tokens to the search. @returns the tokens by role */
   async tokens(
     by: DaemonHost,
     when: string,
@@ -97,7 +97,7 @@ class Story {
       const name = `the ${role}s' join token ${when}`;
       const text = await this.does(by, ["join-token", "-q", ...(rotate ? ["--rotate"] : []), role], { shows: [name] });
       const [found] = text.match(TOKEN) ?? [];
-      // The digest before it is no secret.
+      // Only the token's last part is secret, not the digest before it.
       this.search.add({ name, bytes: Buffer.from(found!.slice(-25)) });
       return found!;
     };
@@ -112,7 +112,7 @@ class Story {
     return found!;
   }
 
-  /** What private keys a host has at this moment, and its log's. */
+  /** Adds a host's current private keys and Raft log keys to the search. */
   async keys(host: DaemonHost, unlockKey: string): Promise<void> {
     const kek = parseUnlockKey(unlockKey);
     const { name } = host.host;
@@ -131,13 +131,13 @@ class Story {
   }
 }
 
-/** Nothing is changed where a program is at work. */
+/** Opens a certificate store read-only, because a running program owns the folder. */
 function readOnly(folder: string): CertificateStore {
   const nothing = async (): Promise<void> => {};
   return new CertificateStore({ ...certificateFolderAt(folder), replace: nothing, remove: nothing });
 }
 
-/** The scalar is what must not get out, in whatever it is wrapped. */
+/** Returns the secrets of a private key. Its scalar must not leak, whatever format contains it. */
 function secretsOfKey(name: string, pem: string): readonly Secret[] {
   const { d } = createPrivateKey(pem).export({ format: "jwk" });
   return [{ name, bytes: Buffer.from(d!, "base64url") }];
@@ -189,7 +189,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   const tokens = await story.tokens(one, "at first");
   const firstKey = await story.unlockKey(one, "at first");
 
-  // What is wrong is not repeated.
+  // A rejected token must not be echoed either.
   const wrongToken = tokens.worker.slice(0, -25) + [...tokens.worker.slice(-25)].reverse().join("");
   story.search.add({ name: "a token that was refused", bytes: Buffer.from(wrongToken.slice(-25)) });
   const wrong = file("wrong.token", wrongToken);
@@ -216,7 +216,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   const secondKey = await story.unlockKey(one, "after a change", true);
   await story.tokens(one, "after a change", true);
 
-  // A root of one's own, whose key nobody gets to see again.
+  // Rotate to a user-supplied root, whose key must never be shown.
   const own = makeRootCa(Date.now());
   story.search.add(...secretsOfKey("the root's key", own.keyPem));
   const [certificate, key] = [file("own.crt", own.certificatePem), file("own.key", own.keyPem)];
@@ -253,7 +253,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   }
 }
 
-/** Everything that shows something. */
+/** All commands that display information. */
 const SHOWING: readonly (readonly string[])[] = [
   ["info"],
   ["info", "--format", "json"],
@@ -298,7 +298,7 @@ function shown({ watch, search }: Story): readonly Finding[] {
   );
 }
 
-/** Of what is there while all of it runs. */
+/** Checks the files on disk while the cluster runs. */
 function checkDisk(t: ExecutionContext, { hosts, search, began }: Story): void {
   const keys = new SecretSearch();
   keys.add(...ANY_KEY);
@@ -316,14 +316,14 @@ function checkDisk(t: ExecutionContext, { hosts, search, began }: Story): void {
         ...keys.in(contents),
         ...(hasOpenPem(contents) ? ["a private key (PEM)"] : []),
       ];
-      // The one file that has to hold one: autolock is for managers.
+      // Only the agent's key file may hold an unencrypted key, because autolock covers only managers.
       const isAgentKey = name === "certificates/swarm-node.key" && mode === 0o600;
       for (const secret of found) {
         if (!isAgentKey || !/^the agent's key of|^a private key/.test(secret)) findings.push({ secret, place: name });
       }
     }
   }
-  // What they may have left elsewhere: in folders for passing things, and in their sockets' folders.
+  // Also search the temporary folders and the folders of the sockets.
   const elsewhere = [join(hosts.directory, "run"), "/run/tswarm", tmpdir(), "/var/tmp", "/dev/shm"];
   for (const { path, kind } of elsewhere.flatMap((folder) => newIn(folder, began, hosts.directory))) {
     if (kind !== "file") continue;
@@ -334,7 +334,7 @@ function checkDisk(t: ExecutionContext, { hosts, search, began }: Story): void {
   t.deepEqual(modes, [], "files and folders that others may look into");
 }
 
-/** What has changed since, but for the test's own folder; other programs' files are small change. */
+/** Lists a folder of the test completely. Elsewhere, it lists only files of at most 1 MiB that were modified since `sinceMs`. */
 function newIn(folder: string, sinceMs: number, own: string): ReturnType<typeof everythingIn> {
   const MAX_BYTES = 1024 * 1024;
   const isNew = (path: string) => {

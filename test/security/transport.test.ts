@@ -98,7 +98,7 @@ test("credentials for local sockets do not load the public root certificates", (
 const { selfSignedCertificate } = await import(${addressOf("pki/self-signed")});
 trustingCredentials();
 serverCredentials(selfSignedCertificate({ commonName: "here", dnsNames: ["here"] }, Date.now()));`;
-  // Where gRPC looks for them; it would throw.
+  // gRPC would throw if it tried to load its default roots from this path.
   const env = { ...process.env, GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: "/nonexistent" };
   t.notThrows(() => execFileSync(process.execPath, ["--input-type=module", "-e", script], { env, stdio: "pipe" }));
 });

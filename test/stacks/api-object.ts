@@ -25,7 +25,7 @@ import {
 import type { Duration } from "../../src/api/generated/google/protobuf/duration.js";
 import type { JsonObject } from "./docker-client.js";
 
-/** The words that the Engine API also takes an absent field for. */
+/** The values that the Engine API assumes for absent fields. */
 const DEFAULTS: Readonly<Record<string, unknown>> = {
   Mode: "vip",
   PublishMode: "ingress",

@@ -1,4 +1,4 @@
-/** Has the real docker client deploy a Compose file to a server that notes what it is sent, since the client alone turns such files into objects. */
+/** Records the requests with which the real docker client deploys a Compose file, since it is the client that turns such files into objects. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";

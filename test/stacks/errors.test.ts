@@ -4,7 +4,7 @@ import test from "ava";
 import { ClientError } from "../../src/client/failure.js";
 import { loadKeys, loadText } from "./load-text.js";
 
-/** Keys of a service that are wrong, and the message about them; the first of them is in line 4. */
+/** Invalid keys of a service, starting in line 4, with the expected messages. */
 const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ['ports: ["80:x"]', 'web.yaml:4: services.web.ports[0]: "80:x" is no port: write 8080:80'],
   ["ports:\n  - 80:80\n  - 80:80:80:80", 'web.yaml:6: services.web.ports[1]: "80:80:80:80" is no port: write 8080:80'],

@@ -1,4 +1,4 @@
-/** Checks files as people have them: saved by Windows, copied from pages, or made to exhaust whoever reads them. */
+/** Tests messy files: saved on Windows, copied from web pages, or crafted to exhaust the parser. */
 import test from "ava";
 import { loadFiles, loadText } from "./load-text.js";
 
@@ -141,6 +141,6 @@ test("a file of 1 MB with 2,000 services loads soon", (t) => {
   t.true(file.length >= 2 ** 20);
   const start = process.cpuUsage();
   t.is(loadText(file).services.length, 2000);
-  // What counts is the time on a processor, of all threads: the host may be busy with other tests.
+  // Measure CPU time instead of wall time, because the host may be busy with other tests.
   t.true(process.cpuUsage(start).user < 6e6);
 });

@@ -1,4 +1,4 @@
-/** Puts odd values into good files: each then loads, or is refused with one line for people. */
+/** Puts odd values into valid files: each must then load, or be refused with a readable one-line error. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";

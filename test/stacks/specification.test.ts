@@ -1,4 +1,4 @@
-/** Checks what the Compose specification has and Docker's own loader refuses: such files load too. */
+/** Tests that files load which the Compose specification allows but Docker's own loader refuses. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these texts are in the syntax of Compose.
 import test from "ava";
 import type { ContainerSpec, TaskSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -142,7 +142,7 @@ networks: {back: {}}
     stack.services.map(({ name }) => name),
     ["web", "db", "cache"],
   );
-  // What the including project knows comes first, as in Compose.
+  // The including project's variables take precedence, as in Compose.
   t.deepEqual([containerIn(stack).image, containerIn(stack, 1).image], ["web:outer", "db:outer"]);
   t.deepEqual(containerIn(stack, 1).env, ["SIZE=5"]);
   t.is(containerIn(stack, 1).mounts[0]!.source, "/stack/database/data");

@@ -1,4 +1,4 @@
-/** What README begins with, on a plain Debian of its own kernel. */
+/** Tests the README's first steps on a plain Debian with its own kernel. */
 import test from "ava";
 import { MachineNetwork, type Release } from "../../scripts/machine/machine.js";
 import { PROJECT } from "../sources.js";

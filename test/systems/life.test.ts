@@ -4,7 +4,7 @@ import { type Machine, MachineNetwork } from "../../scripts/machine/machine.js";
 import { PROJECT } from "../sources.js";
 import { builtPackage } from "./package.js";
 
-/** It says nothing: a program whose output finds no room on the disk gets an error from its own writes. */
+/** A server that logs nothing, because writing its output would fail on a full disk. */
 const SERVER = `import http.server as h; q = type("Q", (h.SimpleHTTPRequestHandler,), {"log_message": lambda *a: None}); h.HTTPServer(("", 80), q).serve_forever()`;
 
 let network: MachineNetwork;
@@ -28,7 +28,7 @@ function life(title: string, body: (t: ExecutionContext) => Promise<void>): void
   });
 }
 
-/** The service answers, and its manager takes orders. */
+/** Waits until the service responds and its manager accepts commands. */
 async function isWhole(): Promise<void> {
   await network.page(machine, 8080);
   await machine.until("tsctl node ls | grep Ready");
@@ -75,7 +75,7 @@ life("the clock is years back at boot, and is set later", async (t) => {
   t.regex(await machine.run("date +%Y"), /^20/);
   await machine.run(`date --set=@${Math.round(Date.now() / 1000)}`);
   await isWhole();
-  // With the clock of this machine again.
+  // Power-cycle the machine to give it the host's clock again.
   await machine.powerOff();
   await machine.boot();
 });

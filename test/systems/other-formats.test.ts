@@ -14,7 +14,7 @@ interface Way {
   readonly remove: string;
 }
 
-// rpm's own database is in the bed's layer; what Debian's packages provide it cannot know.
+// rpm's database is in the test bed's overlay, and does not know what Debian's packages provide.
 const WAYS: Readonly<Partial<Record<PackageFormat, Way>>> = {
   tar: {
     install: (name) => `cd /root && tar -xf /bed/${name} && tswarm-*/install.sh`,

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildPackage } from "../../scripts/package/build-package.js";
 
-/** The Debian package of what is in build/, in a folder that goes when the process ends. */
+/** Builds the Debian package from build/, in a folder that is removed when the process exits. */
 export function builtPackage(): string {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-systems-"));
   process.once("exit", () => rmSync(folder, { recursive: true, force: true }));

@@ -1,4 +1,4 @@
-/** Three managers of the released version become ones of this version, one after the other, while a service is asked. */
+/** Tests upgrading three managers from the released version one at a time, while a service receives requests. */
 import { execFile, execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,7 +34,7 @@ test(`managers of ${RELEASED} are upgraded one after the other, and no request i
   };
   const service = ["--detach", "--runtime", "process", "--name", "web", "--replicas", "3", "-p", "8080:80"];
   await tsctl(first, "service", "create", ...service, "--", "node", "-e", SERVER);
-  // From a host that is not upgraded at that moment, as a load balancer asks one that is up.
+  // Send requests to a host that is not being upgraded, as a load balancer would.
   const ask = async (from: DaemonHost) => {
     const url = `http://${from.host.address}:8080`;
     const [command, ...rest] = inNamespaceCommand(from.host.namespace, ["curl", "-sf", "--max-time", "5", url]);

@@ -1,4 +1,4 @@
-/** From the released version's package to this one, with a service that is asked all the while; and back. */
+/** Tests upgrading from the released package and downgrading again, while a service receives requests. */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -8,12 +8,12 @@ import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
 import { RELEASED, releasedPackage } from "./released.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end(String(process.pid))).listen(80)';
-/** Asks ten times a second until it is told to end, and notes each request that was not answered. */
+/** A script that sends ten requests per second until told to stop, and logs whether each was answered. */
 const CLIENT = `while [ ! -e /bed/enough ]; do
   curl --silent --fail --output /dev/null --max-time 5 http://${BED_ADDRESS}:8080 && echo ok || echo lost
   sleep 0.1
 done >/bed/requests`;
-/** What a person has told the cluster: Docker's own networks came with a later version. */
+/** Returns the objects that the user has created. Docker's predefined networks are left out, because a later version added them. */
 async function stateOf(bed: SystemdBed): Promise<unknown> {
   const list = async (kind: string) =>
     JSON.parse(await bed.run(`tsctl ${kind} ls --format json`)) as readonly { readonly driver?: string }[];
@@ -35,7 +35,7 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
   const installOld = `dpkg --install --force-depends --force-downgrade /bed/${basename(old)}`;
   await bed.run(installOld);
   await bed.until("systemctl is-active tswarmd.service");
-  // It sometimes took a starting manager for one that failed.
+  // The released version sometimes mistakes a starting manager for a failed one.
   await bed.until(
     `tsctl node ls | grep Ready || { tsctl init --advertise-addr ${BED_ADDRESS}; tsctl node ls | grep Ready; }`,
   );

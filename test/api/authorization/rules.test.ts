@@ -12,7 +12,7 @@ import { readDescriptors } from "../wire-table.js";
 
 const EXTENSION = 50201;
 
-/** What the protocol files say, read from the option's bytes: a length, then field 1 of Authorization. */
+/** The rules that the .proto files declare, decoded from the option's bytes: a length, then field 1 of Authorization. */
 const declared = readDescriptors().file.flatMap((file) =>
   file.service.flatMap((service) =>
     service.method.map((method) => {

@@ -27,7 +27,7 @@ test("after a break a log that is read again from any earlier line gives what is
       const taken = lines.slice(0, read).filter((one) => point.take(one));
       t.is(taken.length, read, "without a break all are new");
       point.broke();
-      // Asked for by time: lines of the same time come together.
+      // The stream resumes from a timestamp, so all lines with that timestamp are sent again.
       const from = lines[Math.max(0, read - back)]?.timestamp;
       const again = lines.filter(({ timestamp }) => nanosOf(timestamp) >= nanosOf(from));
       taken.push(...again.filter((one) => point.take(one)));

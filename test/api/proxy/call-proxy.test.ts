@@ -19,7 +19,7 @@ import { permissionDenied } from "../../../src/api/status-error.js";
 import { call } from "./call.js";
 import { listen, metadataOf, open, startBed, startForwarder, WORDS } from "./relay-bed.js";
 
-/** Answers with what it was asked; headers and trailers say that they came through. */
+/** Returns handlers that echo the request, and set headers and trailers to show that those are forwarded. */
 function echo(name = "leader"): UntypedServiceImplementation {
   const headers = metadataOf({ "x-head": name });
   const trailers = metadataOf({ "x-tail": name });
@@ -49,7 +49,7 @@ function echo(name = "leader"): UntypedServiceImplementation {
   };
 }
 
-/** @returns a promise, and what resolves it */
+/** @returns a promise and its resolve function */
 function gate(): [Promise<void>, () => void] {
   let open: () => void = () => {};
   const promise = new Promise<void>((resolve) => {
@@ -145,7 +145,7 @@ for (const { name, requests, responses } of KINDS) {
     stream.write("a");
     if (!WORDS[name].requestStream) stream.end();
     await started;
-    // It travels as what is left of it, twice.
+    // The deadline is inexact, because each of the two hops sends it as a remaining duration.
     t.true(Number(deadline) <= until + 5_000 && Number(deadline) > until - 30_000);
     stream.cancel();
     await cancelled;
@@ -163,7 +163,7 @@ for (const { name, requests, responses } of KINDS) {
   });
 }
 
-/** What the last server is told. */
+/** Returns the metadata that the final server receives. */
 async function seenBy(
   t: Parameters<typeof startBed>[0],
   sent: Metadata,
@@ -330,10 +330,10 @@ test("a reset ends streams, and leaves unary calls to be answered", async (t) =>
 
 const CHUNK = "x".repeat(64 * 1024);
 const ALL = 1000;
-/** Far below the 64 MB of all messages, far above what two connections and their streams hold. */
+/** How many messages a writer may be ahead: far below the 64 MB of all messages, far above the buffers of two connections and their streams. */
 const FEW = 300;
 
-/** Writes all, as fast as the stream takes it. */
+/** Writes all messages, respecting backpressure. */
 async function writeAll(
   stream: { write(text: string): boolean; end(): void; once(event: "drain", listener: () => void): unknown },
   wrote: (count: number) => void,
@@ -346,11 +346,11 @@ async function writeAll(
   stream.end();
 }
 
-/** Reads one message and then gives everybody else many turns, as often as there are messages. @returns how far the writer was ahead at most */
+/** Reads all messages, yielding many event loop turns after each. @returns how many were read, and the writer's greatest lead */
 async function readSlowly(stream: Readable, written: () => number): Promise<{ read: number; ahead: number }> {
   let read = 0;
   let ahead = 0;
-  // The end of the requests is not the end of a stream that goes both ways.
+  // A bidirectional stream must stay open after its requests end.
   for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
     read += (chunk as string).length === CHUNK.length ? 1 : 0;
     for (let turn = 0; turn < 20 && written() < ALL; turn += 1) await setImmediate();

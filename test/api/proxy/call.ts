@@ -10,7 +10,7 @@ export interface Outcome {
   readonly trailers: Metadata;
 }
 
-/** Any kind of call: to a client there is no difference on the wire. */
+/** Makes a call of any of the four kinds, which are the same on the wire. */
 export function call(
   client: Client,
   method: MethodDefinition<string, string>,

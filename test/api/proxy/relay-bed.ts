@@ -41,10 +41,10 @@ export const WORDS = {
 } satisfies ServiceDefinition;
 
 export interface Bed {
-  /** To the server that forwards. */
+  /** A client of the forwarding server. */
   readonly client: Client;
   readonly proxy: CallProxy;
-  /** Handlers of the server that forwards; undefined while it forwards. */
+  /** The handlers with which the first server serves calls itself, or undefined while it forwards them. */
   local: UntypedServiceImplementation | undefined;
   target: ProxyTarget | undefined;
   readonly leader: Server;

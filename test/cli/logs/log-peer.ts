@@ -24,7 +24,7 @@ export class LogPeer {
   readonly subscribed: SubscribeLogsRequest[] = [];
   services: Service[] = [];
   tasks: Task[] = [];
-  /** One for each subscription, in order; the last serves all that follow. */
+  /** One handler per subscription, in order. The last one also serves all later subscriptions. */
   answers: ((stream: ResponseStream<SubscribeLogsMessage>) => void)[] = [];
   readonly #server = new Server();
 
@@ -68,7 +68,7 @@ export class LogPeer {
   }
 }
 
-/** Sends these and ends, well or with an error. */
+/** Returns a handler that sends the messages and ends the stream, with the error if one is given. */
 export const sending =
   (messages: readonly LogMessage[], error?: Error) =>
   (stream: ResponseStream<SubscribeLogsMessage>): void => {

@@ -7,7 +7,7 @@ import { credentialsFor, type RegistryCredentials, registryAuth } from "../../..
 const NONE = { username: "", password: "", identityToken: "", registryToken: "" };
 const auth = btoa("ann:open: sesame");
 
-/** What is found for a registry with this configuration, and these helpers: scripts of the shell. */
+/** Looks up a registry's credentials with the given configuration and credential helpers, which are shell scripts. */
 async function found(
   domain: string,
   config: object | string,

@@ -11,14 +11,14 @@ import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js"
 
 export const USER = "ann";
 export const PASSWORD = "open sesame";
-/** bcrypt, the one kind that the registry takes. */
+/** The htpasswd file. It uses bcrypt, the only hash that the registry accepts. */
 const HTPASSWD = `${USER}:$2b$05$abcdefghijklmnopqrstuupx2xBUC4954936wVIjyyPHmUBFu0wCW\n`;
 
 const INDEX = "application/vnd.oci.image.index.v1+json";
 const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG = "application/vnd.oci.image.config.v1+json";
 
-/** Who is let in: everybody, whoever knows the password, or whoever has a token that is given out for it. */
+/** How the registry authenticates clients: not at all, by password, or by a token issued for the password. */
 export type RegistryAuthMode = "open" | "password" | "token";
 
 interface Content {
@@ -34,7 +34,7 @@ export interface Platform {
 
 export class RegistryBed {
   private constructor(
-    /** "127.0.0.1:40123" */
+    /** The registry's address, such as "127.0.0.1:40123". */
     readonly address: string,
     private readonly folder: string,
     private readonly headers: (path: string) => Record<string, string>,
@@ -69,7 +69,7 @@ export class RegistryBed {
     return new RegistryBed(address, folder, headers, ends);
   }
 
-  /** The same images on the loopback of another network namespace. @returns its address there */
+  /** Serves the same images on the loopback of another network namespace. @returns the address there */
   serveIn(namespace: string): Promise<string> {
     return serve(
       ["ip", "netns", "exec", namespace, "docker-registry", "serve", join(this.folder, "config.yml")],
@@ -121,7 +121,7 @@ export class RegistryBed {
   }
 }
 
-/** @param ends gets what ends it @returns where it listens */
+/** Starts a registry. @param ends receives the function that stops it @returns its listen address */
 function serve([program, ...args]: readonly string[], ends: (() => void)[]): Promise<string> {
   const registry = spawn(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
   ends.push(() => void registry.kill("SIGKILL"));
@@ -142,7 +142,7 @@ function digestOf(text: string): string {
   return `sha256:${createHash("sha256").update(text).digest("hex")}`;
 }
 
-/** Gives tokens to who knows the password, as Docker Hub's and GitHub's do. The registry verifies them by the certificate. */
+/** Issues tokens in exchange for the password, as Docker Hub and GitHub do. The registry verifies them with this server's certificate. */
 class TokenServer {
   readonly #key = selfSignedCertificate(
     { organization: "test", organizationalUnit: "registry", commonName: "tokens", dnsNames: ["tokens"] },

@@ -6,7 +6,7 @@ export interface TaskLifecycleEvent {
   readonly release: string;
   readonly taskId: string;
   readonly node: string;
-  /** When the task began; in one unit, whatever it is. */
+  /** When the task started. Any time unit works if all events use it. */
   readonly beganAt: number;
   /** When this happened. */
   readonly writtenAt: number;
@@ -29,7 +29,7 @@ export function slotGaps(events: readonly TaskLifecycleEvent[]): readonly string
   const told = events.filter(({ kind }) => kind === "told");
   const toldAt = new Map(told.map(({ taskId, writtenAt }) => [taskId, writtenAt]));
   return told.flatMap(({ slot, taskId, writtenAt }) => {
-    // Not what has been written by then: a process that runs may not have got so far.
+    // Compare start times, not write times: a running process may not have logged its start yet.
     const others = events.filter((one) => one.kind === "began" && one.slot === slot && one.taskId !== taskId);
     const isServed = others.some(
       (one) => one.beganAt <= writtenAt && (toldAt.get(one.taskId) ?? Number.POSITIVE_INFINITY) > writtenAt,

@@ -1,7 +1,6 @@
 /**
- * A node that speaks the real protocol with its own certificate, and whose tasks are entries of a list: a thousand of them cost nothing. What
- * it is told to start begins a little later, what it is told to stop ends a little later, and it says each only then. It goes from
- * manager to manager like any agent, and tells all that it has when it has found one.
+ * A node that speaks the real protocol with its own certificate but simulates its tasks, so that a thousand are cheap. Tasks start and stop after a short
+ * delay, and are reported only then. Like a real agent, it fails over between managers and reports all its tasks in each new session.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
@@ -24,7 +23,7 @@ import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 import type { TaskLifecycleEvent } from "./lifecycle-events.js";
 
-/** What has come meanwhile is done together, so often. */
+/** The interval at which pending starts and stops are carried out. */
 const ROUND_MS = 20;
 const BREAK_MS = 200;
 const FIRST_ANSWER_MS = 5000;
@@ -33,7 +32,7 @@ interface Entry {
   task: Task;
   state: TaskState;
   beganAt: number;
-  /** The manager has been told of this state, and has written it down. */
+  /** Whether the manager has acknowledged this state as stored. */
   isWritten: boolean;
 }
 
@@ -52,10 +51,10 @@ export class LightRunner {
   #beat: NodeJS.Timeout | undefined;
   readonly #round: NodeJS.Timeout;
   #isOver = false;
-  /** Sessions that were begun. */
+  /** The number of sessions opened so far. */
   sessions = 0;
 
-  /** @param events what happens to its tasks is added here */
+  /** @param events receives the lifecycle events of the node's tasks */
   static async join(name: string, token: string, addresses: readonly string[], events: TaskLifecycleEvent[]) {
     const joined = await joinCluster({ token, addresses, availability: 0, random: Math.random, log: () => {} });
     return new LightRunner(name, joined.nodeId, new TlsIdentity(joined.certificate), addresses, events);
@@ -77,7 +76,6 @@ export class LightRunner {
     void this.#keepSession();
   }
 
-  /** Tasks that run. */
   get running(): readonly Task[] {
     return [...this.#entries.values()].filter(({ state }) => state === TaskState.RUNNING).map(({ task }) => task);
   }
@@ -138,7 +136,7 @@ export class LightRunner {
     this.#stream = undefined;
     this.#client = undefined;
     this.#stands = false;
-    // Whether it was written down nobody knows now.
+    // It is unknown which reports were stored, so all are sent again.
     for (const entry of this.#entries.values()) entry.isWritten = false;
     this.#underWay = [];
   }
@@ -207,7 +205,7 @@ export class LightRunner {
     entry.isWritten = false;
   }
 
-  /** All that is new, in one batch; the next one when that is written down. */
+  /** Sends all pending status updates in one batch, unless the previous batch is still unacknowledged. */
   #report(): void {
     if (this.#underWay.length > 0 || !this.#stands) return;
     const told = [...this.#entries.values()].filter(({ isWritten, state }) => !isWritten && state > TaskState.ASSIGNED);

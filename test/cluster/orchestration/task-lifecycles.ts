@@ -1,14 +1,14 @@
 /**
- * What the agents really run: a command that writes down when it begins, when it is told to stop, and when it ends, into one file of all
- * hosts. Lines that are appended are in one order for all; times are the kernel's, to 10 ms.
+ * Provides a task command that logs its start, its stop signal and its exit to one file shared by all hosts. Appending gives the lines a total order. Times
+ * come from the kernel, with a resolution of 10 ms.
  */
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { TaskLifecycleEvent } from "./lifecycle-events.js";
 
-/** Stands in the command line of a task's command, and of nothing else. */
+/** The marker that identifies these tasks by their command line. */
 const NAME = "tswarm-life";
 
-/** Process facts: field 22 is when the process began, in ticks since boot; /proc/uptime is in seconds. */
+/** The task's script. Field 22 of /proc/self/stat is the start time in ticks since boot; /proc/uptime is in seconds. */
 const SCRIPT = `
 read -r stat </proc/self/stat
 tell() {
@@ -25,13 +25,13 @@ while :; do sleep 3600 & wait $!; done
 `;
 
 export interface TaskLifecycleOptions {
-  /** Of the command: what an update changes. */
+  /** The version label of the command, which an update changes. */
   readonly release: string;
   /** How long a task goes on after it was told to stop, seconds. */
   readonly lingerSeconds?: number;
   /** The command ends at once with this status. */
   readonly failWith?: number;
-  /** The command ends by itself, and is done. */
+  /** The command exits successfully after this time. */
   readonly endAfterSeconds?: number;
 }
 
@@ -47,7 +47,7 @@ export interface TrackedTask {
 export class TaskLifecycles {
   readonly #file: string;
 
-  /** @param file that every task can write to */
+  /** @param file the event log, which every task must be able to write to */
   constructor(file: string) {
     this.#file = file;
     writeFileSync(file, "");
@@ -68,7 +68,7 @@ export class TaskLifecycles {
     ];
   }
 
-  /** Commands of a service's tasks that run at this moment, by slot. */
+  /** Returns the currently running processes of a service's tasks, ordered by slot. */
   running(service: string): readonly TrackedTask[] {
     return this.#all()
       .filter((task) => task.service === service)
@@ -96,7 +96,7 @@ export class TaskLifecycles {
     return [{ pid, service, slot: Number(of("SLOT")), release, taskId, node }];
   }
 
-  /** Tasks that could not write it themselves have ended: their machine is gone. */
+  /** Logs the exit of tasks that could not do so themselves because their machine was lost. */
   lost(tasks: readonly TrackedTask[]): void {
     const text = tasks.map(({ service, slot, release, taskId, node }) =>
       ["ended", service, slot, release, taskId, node, 0, 0].join(" "),
@@ -104,12 +104,12 @@ export class TaskLifecycles {
     appendFileSync(this.#file, text.map((line) => `${line}\n`).join(""));
   }
 
-  /** Lives that began, oldest first. */
+  /** Returns a service's start events, oldest first. */
   begun(service: string): readonly TaskLifecycleEvent[] {
     return this.of(service).filter(({ kind }) => kind === "began");
   }
 
-  /** All lives of a service, in the order in which it was written down. */
+  /** Returns all events of a service in the order in which they were logged. */
   of(service: string): readonly TaskLifecycleEvent[] {
     return readFileSync(this.#file, "utf8")
       .split("\n")
@@ -127,7 +127,7 @@ export class TaskLifecycles {
   }
 }
 
-/** @returns nothing of a process that has ended */
+/** Reads a file in /proc/PID. @returns an empty string if the process has exited */
 function procText(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");

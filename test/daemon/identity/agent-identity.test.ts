@@ -83,7 +83,7 @@ async function agent(t: ExecutionContext, authority: Authority, options: BedOpti
       let seen = 0;
       const look = () => {
         if (lines.some((line) => text.test(line))) return resolve();
-        // A busy machine may let a request fail for lack of time: the next try comes by the test's clock.
+        // A request may time out on a busy machine, and its retry is scheduled on the test's clock.
         const pauses = lines.slice(seen).flatMap((line) => /next try in (\d+) s$/.exec(line)?.[1] ?? []);
         seen = lines.length;
         for (const seconds of pauses) setImmediate(() => clock.advance((Number(seconds) + 1) * 1000));
@@ -131,7 +131,7 @@ test("the certificate is renewed when due by any reachable manager, and presente
   const { identity, clock, until, before, file } = await agent(t, authority, { managers: ["127.0.0.1:1", busy, good] });
   identity.start();
   t.is(identity.tls.current?.certificatePem, before.certificatePem);
-  // At once: the question that it asks then takes real time, and has none to run out of.
+  // Advance the clock in one jump: the renewal request takes real time, and must not time out on the test's clock.
   clock.sleep(20 * DAY_MS);
   await until(/^this node's certificate is valid until /);
   t.not(identity.certificate.certificatePem, before.certificatePem);

@@ -20,21 +20,21 @@ const DAY_MS = 86_400_000;
 
 interface Manager {
   readonly address: string;
-  /** Tokens that it has seen. */
+  /** The join tokens that the manager has received. */
   readonly tokens: string[];
 }
 
 interface Behaviour {
-  /** What it shows. */
+  /** The TLS identity that the manager presents. */
   readonly identity: TlsIdentity;
-  /** What it gives out as its root. */
+  /** The root certificate that the manager returns. */
   readonly rootPem: string;
   readonly join?: (csr: string, token: string) => { readonly certificate: string; readonly rootPem: string };
-  /** As SwarmKit's managers do. */
+  /** Issues a certificate the way SwarmKit's managers do. */
   readonly issue?: (csr: string) => string;
 }
 
-/** A manager as far as a joiner meets it, at a real port. */
+/** Starts a fake manager on a real port, with only the calls that a joining node makes. */
 async function manager(t: ExecutionContext, { identity, rootPem, join, issue }: Behaviour): Promise<Manager> {
   const tokens: string[] = [];
   const log = (line: string) => t.log(line);

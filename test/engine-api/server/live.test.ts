@@ -126,7 +126,7 @@ interface Container {
   remove(options: object): Promise<void>;
 }
 
-/** It has no types of its own. */
+/** dockerode ships no type declarations. */
 const Docker = createRequire(import.meta.url)("dockerode") as new (options: object) => DockerClient;
 
 check("dockerode works: it copies a whole secret into the first line, and takes connections over", async (t) => {

@@ -1,4 +1,4 @@
-/** A server of the Engine API with routes of a test's own, and a plain HTTP server that plays the engine. */
+/** Starts an Engine API server with the test's routes, and a plain HTTP server as a fake engine. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, request as open, type RequestListener, type Server } from "node:http";
 import { connect, type Socket } from "node:net";
@@ -25,7 +25,7 @@ export interface Served {
   ask(method: string, path: string, body?: string | Buffer, headers?: Record<string, string>): Promise<Answer>;
   /** Sends bytes as they are. @returns all that comes back until the connection ends */
   send(...parts: readonly (string | Buffer)[]): Promise<string>;
-  /** Opens a connection that says nothing. */
+  /** Opens a connection without sending anything. */
   open(): Promise<Socket>;
 }
 

@@ -57,12 +57,12 @@ export class ApiUser {
   }
 }
 
-/** As a client would read it. */
+/** Returns the body after a round trip through JSON, as a client would see it. */
 function json(body: unknown): never {
   return (body === undefined ? undefined : JSON.parse(JSON.stringify(body))) as never;
 }
 
-/** A cluster in this process, its node's daemon, and somebody who uses its API. */
+/** Starts an in-process cluster, its node's daemon, and a client of its API. */
 export async function startApi(
   t: ExecutionContext,
   nodes = 0,

@@ -1,9 +1,9 @@
-/** Random specifications of services as the Engine API shows them: what Docker leaves out when it is empty is never there and empty. */
+/** Generates random service specs as the Engine API returns them. Fields that Docker omits when empty are never generated empty. */
 import fc from "fast-check";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Some of the fields, in the order in which they stand here. */
+/** Generates an object with a random subset of the fields, in the given order. */
 const some = (fields: Record<string, fc.Arbitrary<unknown>>): fc.Arbitrary<Json> =>
   fc.record(fields, { requiredKeys: [], noNullPrototype: true }) as fc.Arbitrary<Json>;
 const all = (fields: Record<string, fc.Arbitrary<unknown>>): fc.Arbitrary<Json> =>

@@ -1,4 +1,4 @@
-/** Events of the cluster for clients of `/events`: which of them are wanted, and that the stream ends when it shall. */
+/** Tests how `/events` filters the cluster's events, and when its stream ends. */
 import test from "ava";
 import type { ClusterEvent } from "../../../src/client/events/describe.js";
 import { Backlog } from "../../../src/engine-api/swarm/backlog.js";
@@ -47,7 +47,7 @@ test("the stream reports a new service, and ends at its until time", async (t) =
   const { cluster, user } = await startApi(t);
   const until = String(Math.ceil(Date.now() / 1000) + 3);
   const stream = user.ask("GET /events", { query: { until, filters: '{"type":["service"]}' } });
-  // The watch has no sign for its readers that it has begun.
+  // A reader cannot tell when the watch has started.
   let isOver = false;
   void stream.then(() => {
     isOver = true;

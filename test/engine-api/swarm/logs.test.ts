@@ -1,4 +1,4 @@
-/** Logs by the Engine API: what may be asked for, and that nothing goes on after a client has gone. */
+/** Tests the log options of the Engine API, and that streaming stops when the client disconnects. */
 import test from "ava";
 import { processService } from "../../manager/test-cluster.js";
 import { startApi } from "./api-user.js";

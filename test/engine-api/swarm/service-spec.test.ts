@@ -12,7 +12,7 @@ import { arbitraryService } from "./arbitrary-service.js";
 const NEWEST = 51;
 type Json = Record<string, unknown>;
 
-/** What a client gets back: the cluster keeps the specification as a message in between. */
+/** Returns the spec that a client reads back after the cluster has stored it as a protobuf message. */
 function shown(sent: unknown, version = NEWEST): Json {
   const message = ServiceSpec.encode(serviceSpec.decode(sent, version, "")).finish();
   return JSON.parse(JSON.stringify(serviceSpec.encode(ServiceSpec.decode(message), version))) as Json;

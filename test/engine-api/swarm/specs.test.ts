@@ -110,7 +110,7 @@ test("a network is shown as it was created", (t) => {
     fc.property(sent, (wanted) => {
       const spec = networkFromJson(wanted, NEWEST);
       const kept = NetworkSpec.decode(NetworkSpec.encode(spec).finish());
-      // The cluster takes the addresses over as they were asked for.
+      // The cluster adopts the requested IPAM configuration unchanged.
       const found = networkToJson(
         Network.fromPartial({ id: "n", spec: kept, ipam: kept.ipam } as never),
         NEWEST,

@@ -1,4 +1,4 @@
-/** Texts and results as Docker's own command line has them (`docker context inspect --format`). */
+/** Templates with the results that Docker's CLI gives for them (`docker context inspect --format`). */
 import test from "ava";
 import { TITLE_FUNCTIONS } from "../../../src/model/template/functions.js";
 import { TemplateError } from "../../../src/model/template/syntax.js";

@@ -7,7 +7,7 @@ import { KeyFileError } from "../../../src/security/at-rest/sealed-keys.js";
 import { type TextFile, textFileAt } from "../../../src/security/at-rest/text-file.js";
 import { LogLockedError, makeKek } from "../../../src/security/at-rest/unlock-key.js";
 
-/** A file in memory, with what it held before. */
+/** Returns an in-memory file with the given initial contents. */
 function memoryFile(contents?: string): TextFile & { contents: string | undefined; isBroken: boolean } {
   return {
     name: "keys",
@@ -140,7 +140,7 @@ test("any change to the file's text is an error that cites no key, or changes no
           for (const secret of secrets) t.false(error.message.includes(secret));
           return undefined;
         });
-        // What is not authenticated, in a plain file, are the version of the KEK and which key is current.
+        // In an unencrypted file, the KEK version and the choice of the current key are not authenticated.
         for (const id of opened?.ids ?? []) t.deepEqual(opened!.get(id), keys.get(id));
       }
     }

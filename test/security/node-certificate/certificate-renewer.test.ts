@@ -30,7 +30,7 @@ class Bed {
   readonly first: NodeCertificate;
   readonly renewer: CertificateRenewer;
   diskError: Error | undefined;
-  /** Roots are stored once it is there. */
+  /** Storing roots waits for this promise. */
   disk: Promise<void> = Promise.resolve();
   random = 0.5;
 
@@ -60,7 +60,7 @@ class Bed {
     this.renewer.onChange((certificate) => this.heard.push(certificate));
   }
 
-  /** @returns what lets roots be stored again */
+  /** Blocks the storing of roots. @returns the function that unblocks it */
   holdDisk(): () => void {
     let write: () => void = () => undefined;
     this.disk = new Promise((resolve) => {
@@ -86,7 +86,7 @@ class Bed {
   }
 }
 
-/** Promises that are settled have had their turn. */
+/** Waits until the callbacks of settled promises have run. */
 const settled = () => setImmediate();
 
 test("once started, the renewer renews at 50 to 80 % of the lifetime, stores the certificate and notifies listeners", async (t) => {
@@ -94,7 +94,7 @@ test("once started, the renewer renews at 50 to 80 % of the lifetime, stores the
   bed.clock.advance(DAY_MS);
   t.is(bed.clock.pending, 0);
   bed.renewer.start();
-  // Of 90 days and an hour, from an hour ago.
+  // The certificate became valid an hour ago, and its lifetime is 90 days and an hour.
   const dueMs = START_MS - HOUR_MS + (90 * DAY_MS + HOUR_MS) * 0.65;
   t.is(bed.renewer.dueMs, dueMs);
   bed.clock.advance(dueMs - bed.clock.now() - 1);
@@ -167,7 +167,7 @@ test("failures: 5 s, 10 s, 20 s … an hour, one attempt at a time, and the cert
   t.is(bed.renewer.current, bed.first);
   await bed.grant();
   t.is(bed.heard.length, 1);
-  // The count begins anew.
+  // The count of failures has been reset.
   void bed.renewer.renewNow();
   await bed.refuse("again");
   t.is(bed.failures.at(-1)?.retryInMs, 5_000);
@@ -209,7 +209,7 @@ test("an unanswered request times out and is aborted", async (t) => {
   t.true(bed.last.signal.aborted);
   t.false(await renewal);
   t.regex(bed.failures[0]!.message, /no answer within 120 s/);
-  // What comes after that is nobody's.
+  // A response after the timeout is ignored.
   await bed.grant();
   t.is(bed.saved.length, 0);
 });

@@ -241,10 +241,10 @@ test("changes that are asked for at the same time are made one after the other",
 
 class Crash extends Error {}
 
-/** How far the last write came: not begun, its temporary file half written, whole. */
+/** Where a crash hits the last write: before it, with its temporary file half written, or after it. */
 const POINTS = ["before", "within", "after"] as const;
 
-/** The folder, until a number of writes were made; then the process is gone. */
+/** Returns a certificate folder that simulates a crash after the given number of writes. */
 function crashingFolder(path: string, writes: number, point: (typeof POINTS)[number]) {
   const real = certificateFolderAt(path);
   let left = writes;
@@ -260,7 +260,7 @@ function crashingFolder(path: string, writes: number, point: (typeof POINTS)[num
     read: (name: string) => real.read(name),
     replace: (name: string, contents: string) => step(name, () => real.replace(name, contents)),
     remove: async (name: string) => {
-      // Where there is nothing to remove, nothing can be half done.
+      // Removing a file that does not exist is not a crash point.
       if ((await real.read(name)) !== undefined) await step(name, () => real.remove(name));
     },
   };
@@ -332,7 +332,7 @@ for (const { name, change, before, after } of CRASHES) {
         const isNew = isDeepStrictEqual(state, after);
         if (!isNew) t.deepEqual(state, before, `write ${writes}, ${point}`);
         seen.push(error === undefined ? "done" : isNew ? "new" : "old");
-        // What a crash left is cleared by who loads, and may hold an open key.
+        // Loading removes the temporary files of a crash, which may contain an unencrypted key.
         t.deepEqual(
           (await readdir(folder)).filter((file) => /\.(new|next)$/.test(file)),
           [],
@@ -340,7 +340,7 @@ for (const { name, change, before, after } of CRASHES) {
         t.true(error !== undefined || isNew);
       }
     }
-    // It counts from one write on, and never less after that.
+    // One write commits the change, and no later crash reverts it.
     t.regex(seen.join(" "), /^old old (new )+(done ?){3}$/);
   });
 }
@@ -348,7 +348,7 @@ for (const { name, change, before, after } of CRASHES) {
 test("a read-only lookup sees a committed pending change and modifies nothing", async (t) => {
   const folder = await emptyFolder(t);
   await CertificateStore.at(folder).save(first);
-  // The first write is the change itself.
+  // The first write commits the change.
   await t.throwsAsync(new CertificateStore(crashingFolder(folder, 0, "after")).save(second), { instanceOf: Crash });
   t.is((await CertificateStore.at(folder).inspect())?.certificatePem, second.certificatePem);
   t.true((await readdir(folder)).includes("swarm-node.next"));

@@ -1,4 +1,4 @@
-/** Certificates of nodes as managers give them. */
+/** Issues node certificates as managers do. */
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { NodeCertificate } from "../../../src/security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";

@@ -6,7 +6,7 @@ import { isSealedKey, sealKey, unsealKey } from "../../../src/security/node-cert
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { OpenSsl } from "../pki/openssl.js";
 
-/** What an earlier run sealed: later ones must open it. */
+/** The KEK of a fixture that an earlier version encrypted, and that later versions must still decrypt. */
 const KEK = Buffer.alloc(32, 7);
 const OPEN = `-----BEGIN PRIVATE KEY-----
 ${[

@@ -130,7 +130,7 @@ test("roots expire too", (t) => {
     notBeforeMs: NOW - DAY_MS,
     notAfterMs: NOW + DAY_MS,
   });
-  // It was cut to its root's end.
+  // The certificate's validity was capped at its root's expiry.
   t.is(fault(t, { certificatePem: late, rootPem: early.certificatePem }).fault, "expired");
   const error = fault(t, { rootPem: makeRootCa(NOW + 9 * DAY_MS).certificatePem + early.certificatePem });
   t.is(error.fault, "untrusted");

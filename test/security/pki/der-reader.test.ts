@@ -40,7 +40,7 @@ test("what is written is read as the same value", (t) => {
         t.is(BigInt(`0x0${inside.unsigned().toString("hex")}`), BigInt(`0x${Buffer.from(bytes).toString("hex")}`));
         t.deepEqual(inside.bitString(), { octets: masked, unusedBits });
         for (const one of id) t.is(inside.oid(), one);
-        // UTCTime has no century of its own: what is before 1950 and after 2049 is written long.
+        // UTCTime has no century, so years before 1950 and after 2049 are encoded as GeneralizedTime.
         t.is(inside.time(), seconds);
         t.true(inside.boolean());
         inside.end();
@@ -112,7 +112,7 @@ test("depth and size have their limits", (t) => {
 const ROOT = decodePem(makeRootCa(Date.UTC(2026, 0, 1)).certificatePem)[0]!.der;
 const CSR = decodePem(makeCsr({ commonName: "node" }).csrPem)[0]!.der;
 
-/** Bytes changed, cut out, doubled: close enough to the real thing to get far into it. */
+/** Mutations that change, remove or insert bytes, leaving the input valid enough to get deep into the parser. */
 const damage = fc.array(
   fc.record({ at: fc.nat({ max: 600 }), octet: fc.nat({ max: 255 }), kind: fc.constantFrom("set", "cut", "insert") }),
   { minLength: 1, maxLength: 4 },

@@ -12,7 +12,7 @@ import { crossSign, makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { foreignRoot, OpenSsl, P384, P521, RSA } from "./openssl.js";
 
 const HOUR_MS = 3_600_000;
-/** openssl and TLS sockets look at the host's own clock. */
+/** The real time, because openssl and TLS sockets use the host's clock. */
 const NOW = Math.floor(Date.now() / 1000) * 1000;
 
 function issue(ca: CertificateAuthority, options: Partial<IssueOptions> = {}) {
@@ -162,7 +162,7 @@ test("connections succeed for all combinations of old and new certificates and r
       if (await connects(one, other)) held.push(`${client} to ${server}`);
     }
   }
-  // Who has not heard of the next root and who has forgotten the old one do not meet: all have turned before one forgets.
+  // A node that lacks the new root never meets one that has dropped the old root, because all nodes rotate before any drops it.
   const pairs = Object.keys(nodes).flatMap((server) => Object.keys(nodes).map((client) => `${client} to ${server}`));
   const apart = new Set(["before to after", "after to before", "asked to after", "after to asked"]);
   t.deepEqual(held.sort(), pairs.filter((pair) => !apart.has(pair)).sort());

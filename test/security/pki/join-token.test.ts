@@ -20,7 +20,7 @@ interface Vector {
     readonly secret: string;
     readonly version: number;
   };
-  /** The reference takes what no token is; here it is refused. */
+  /** Set where the reference implementation accepts an invalid token, which tswarm refuses. */
   readonly reference_bug?: string;
 }
 

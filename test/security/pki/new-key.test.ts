@@ -1,11 +1,11 @@
-/** Keys are made while garbage is collected. */
+/** Tests generating keys during garbage collection. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 
 const MODULE = join(import.meta.dirname, "../../../src/security/pki/new-key.js");
-/** With a key as Node generates it, this never ends. */
+/** A program that deadlocks if it uses the key objects that Node generates directly. */
 const PROGRAM = `const { newPrivateKey } = await import(${JSON.stringify(MODULE)});
 for (let i = 0; i < 5000; i++) {
   const key = newPrivateKey();

@@ -6,7 +6,7 @@ import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import { type ForeignRootOptions, foreignRoot, OpenSsl, P256, P384, P521, RSA } from "./openssl.js";
 
-/** What openssl makes is valid from the host's own time on; the tests look a little later. */
+/** A time slightly in the future, because openssl's certificates are valid only from the moment of their creation. */
 const NOW = Date.now() + 600_000;
 const DAY_MS = 86_400_000;
 

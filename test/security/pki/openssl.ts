@@ -1,4 +1,4 @@
-/** The real openssl, on files in a folder of its own that goes when the test ends. */
+/** Runs the real openssl in a temporary folder that is removed when the test ends. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,12 +14,12 @@ export class OpenSsl {
     t.teardown(() => rmSync(this.folder, { recursive: true, force: true }));
   }
 
-  /** @returns what it wrote. @throws Error with what it said when it fails */
+  /** Runs openssl. @returns its output @throws Error with its message when it fails */
   run(...args: readonly string[]): string {
     return execFileSync("openssl", args, { cwd: this.folder, encoding: "utf8", timeout: TIMEOUT_MS, stdio: "pipe" });
   }
 
-  /** Everything it wrote, on both outputs, and whether it was content. */
+  /** Runs openssl, and returns whether it succeeded, with its standard output and standard error. */
   says(...args: readonly string[]): { readonly ok: boolean; readonly text: string } {
     const { status, stdout, stderr } = spawnSync("openssl", args, {
       cwd: this.folder,
@@ -34,7 +34,7 @@ export class OpenSsl {
     return name;
   }
 
-  /** Of a chain that comes in one text, as a peer shows it. */
+  /** Verifies a certificate chain that is given as one PEM text, as a peer presents it. */
   verify(
     chainPem: string,
     rootPem: string,
@@ -55,7 +55,7 @@ export interface ForeignRoot {
 const CA_EXTENSIONS = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"];
 
 export interface ForeignRootOptions {
-  /** As `openssl genpkey` takes it. */
+  /** The arguments for `openssl genpkey`. */
   readonly key?: readonly string[];
   readonly days?: number;
   readonly subject?: string;
@@ -78,7 +78,7 @@ export function foreignRoot(openssl: OpenSsl, options: ForeignRootOptions = {}):
   } = options;
   const keyPem = openssl.run("genpkey", ...key);
   const file = openssl.write("own.key", keyPem);
-  // Without a file of its own, openssl would add what the host's says.
+  // Without its own configuration file, openssl would apply the host's.
   const config = openssl.write("empty.cnf", "[req]\ndistinguished_name=dn\n[dn]\n");
   const certificatePem = openssl.run(
     ...["req", "-x509", "-new", "-config", config, "-key", file, "-subj", subject, "-days", String(days), digest],

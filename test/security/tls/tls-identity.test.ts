@@ -35,7 +35,7 @@ test("a client without a certificate can call only the RPCs that need none", asy
   }
 });
 
-/** A session that stands, and the messages that came by it. */
+/** Opens a session and collects the messages that it receives. */
 function session(bed: RemoteBed, identity: TlsIdentity) {
   const client = bed.client(identity.channelCredentials());
   const stream = client.makeServerStreamRequest(
@@ -131,7 +131,7 @@ interface Resumption {
   readonly isOpen: boolean;
 }
 
-/** One TLS connection, as a client that keeps tickets makes it; open when the server has sent its first HTTP/2 frame. */
+/** Makes one TLS connection as a client that keeps session tickets. It counts as open once the server has sent its first HTTP/2 frame. */
 function handshake(port: number, identity: TlsIdentity, session?: Buffer): Promise<Resumption> {
   const { certificatePem, keyPem, rootPem } = identity.current!;
   const secureContext = createSecureContext({ cert: certificatePem, key: keyPem, ca: rootPem });
@@ -152,7 +152,7 @@ function handshake(port: number, identity: TlsIdentity, session?: Buffer): Promi
       resolve({ reused: socket.isSessionReused(), ticket, isOpen });
       socket.destroy();
     };
-    // The server's settings.
+    // The first data is the server's HTTP/2 SETTINGS frame.
     socket.once("data", () => done(true));
     socket.once("close", () => done(false));
     socket.once("error", () => done(false));
@@ -172,7 +172,7 @@ test("a resumed session has the client's certificate; no ticket outlives a chang
   let now = Date.now();
   const bed = await RemoteBed.start(t, { now: () => now });
   const worker = bed.authority.worker(WORKER);
-  // Not every connection has a ticket by the time in which the server begins to speak HTTP/2.
+  // Retry, because the session ticket may not arrive before the server's first HTTP/2 frame.
   let ticket: Buffer | undefined;
   while (!ticket) {
     const first = await handshake(bed.port, worker);

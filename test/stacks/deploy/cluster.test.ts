@@ -1,4 +1,4 @@
-/** Stacks on a real cluster, by tsctl as people type it. Their services run processes, which need no engine. */
+/** Tests stacks on a real cluster through tsctl. Their services run processes, which need no engine. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -58,7 +58,7 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
     const file = ["-c", join(cluster.directory, "compose.yaml")];
     const deploy = ["deploy", "--verify", "0s", ...file];
 
-    // It comes in the order of depends_on.
+    // The stack is deployed in the order of depends_on.
     t.deepEqual(succeed(t, await stack(cluster, [...deploy, "shop"])), [
       "network shop_back created",
       "secret shop_key created",
@@ -68,13 +68,13 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
     ]);
     t.regex((await stack(cluster, ["ls"])).stdout, /^shop +3 +1 +1 +0$/m);
 
-    // Nothing to change restarts nothing.
+    // A deployment without changes restarts nothing.
     const before = await taskIds(cluster);
     t.regex((await stack(cluster, [...deploy, "shop"])).stderr, /nothing to change/);
     t.is((await stack(cluster, ["diff", "--exit-code", ...file, "shop"])).status, 0);
     t.deepEqual(await taskIds(cluster), before);
 
-    // What changes is told before, and done; the task finds the new secret in the same file.
+    // Changes are shown first and then applied; the task finds the new secret in the same file.
     writeFileSync(join(cluster.directory, "key.txt"), "second");
     const env = { LEVEL: "debug" };
     const difference = await stack(cluster, ["diff", "--exit-code", ...file, "shop"], env);
@@ -95,7 +95,7 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
     ]);
     t.is(cluster.control(["service", "logs", "--raw", "shop_web"]), "first\nsecond\n");
 
-    // A failure names the service, the task and its last words, and the whole stack is taken back.
+    // A failure names the service, the task and its last output, and the whole stack is rolled back.
     const broken = `
 services:
   api:
@@ -115,7 +115,7 @@ services:
     t.regex(failed.stderr, /^tsctl: .*shop_api.*exit \(3\).*; the stack is what it was before\n$/m);
     t.regex((await stack(cluster, ["diff", ...file, "shop"], env)).stderr, /nothing to change/);
 
-    // A second deployment that meets the first one wins, and the first one is told.
+    // Of two concurrent deployments the second wins, and the first reports that.
     const first = start(["-s", cluster.socket, "stack", "deploy", "--verify", "10m", ...file, "shop"], {
       LEVEL: "one",
     });
@@ -128,7 +128,7 @@ services:
       /service shop_web was changed by somebody else meanwhile \(env LEVEL\), as by another deployment/,
     );
 
-    // It goes with everything that belongs to it, and can come again at once.
+    // Removing the stack removes all its objects, and it can be deployed again at once.
     t.is((await stack(cluster, ["rm", "--detach", "shop"])).status, 0);
     succeed(t, await stack(cluster, [...deploy, "shop"]));
     t.is((await stack(cluster, ["rm", "shop"])).status, 0);

@@ -1,4 +1,4 @@
-/** A stack of containers, with the parts of Compose files that only engines know. */
+/** Tests a stack of containers, with the Compose features that need a Docker Engine. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";

@@ -1,4 +1,4 @@
-/** Which image a service gets, when the registry is asked or cannot be. */
+/** Tests which image a service gets when the registry is reachable and when it is not. */
 import test from "ava";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { containerOf } from "../../../src/model/workload.js";

@@ -1,4 +1,4 @@
-/** What a deployment would do, from a file and a cluster alone. */
+/** Tests the deployment plan that follows from a Compose file and a cluster's state. */
 import test from "ava";
 import type { ServiceSpec, TaskSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { containerOf } from "../../../src/model/workload.js";

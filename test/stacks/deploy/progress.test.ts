@@ -1,4 +1,4 @@
-/** How far a service of a stack is, and when others may start after it. */
+/** Tests the progress of a stack's service, and when its dependents may start. */
 import test from "ava";
 import { Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {

@@ -1,4 +1,4 @@
-/** A small stack for tests, and the cluster as it is once the stack is there. */
+/** A small stack for tests, and the cluster's state after its deployment. */
 import { Config, Network, Secret, Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { loadStack } from "../../../src/stacks/compose/load.js";
