@@ -1,11 +1,11 @@
 /**
- * Is there an order of a history's operations, each between its call and its answer, in which one object that does one thing after the other
- * gives just these answers? (Herlihy and Wing, Linearizability, 1990.) The search is that of Wing and Gong with Lowe's memory of places where
- * it has been: a place is the set of the operations done so far and the state (Lowe, Testing for linearizability, 2017).
+ * Checks that a history is linearizable: that its operations can be ordered, each between its call and its response, so that a sequential
+ * object gives the same responses (Herlihy and Wing, Linearizability, 1990). The search is Wing and Gong's, with Lowe's cache of visited
+ * configurations. A configuration (`Place`) is the set of linearized operations and the state (Lowe, Testing for linearizability, 2017).
  *
- * An operation with an unknown outcome may be done at any time after its call, or never: it is tried where the others alone lead nowhere.
- * Two rules keep the search short. What can change nothing and fits now is done now: later it would do no more. And an unknown
- * operation is done only for the sake of the very next one: if that one would have gone the same way without it, it need not have happened.
+ * An operation with an unknown outcome may take effect at any time after its call, or never. It is tried only when the others lead to a dead end.
+ * Two rules prune the search. An operation that changes nothing and matches the current state is linearized at once. An operation with an
+ * unknown outcome is linearized only if it makes a difference to the operation right after it.
  *
  *     const verdict = checkLinearizable(registerModel, readHistory(text));
  *     if (!verdict.ok) console.log(verdict.text);
@@ -19,7 +19,7 @@ export interface Linearizable {
   readonly ok: true;
   readonly operations: number;
   readonly keys: number;
-  /** Places that the search came to. */
+  /** The number of configurations that the search visited. */
   readonly places: number;
 }
 
@@ -28,26 +28,26 @@ export interface NotLinearizable<Input, Output> {
   /** "undecided": the search was given up after {@link CheckLimits.maxPlaces}. */
   readonly kind: "violation" | "undecided";
   readonly key: string;
-  /** The first answer, in time, that no order explains: before it all was well. Undefined when undecided. */
+  /** The operation with the earliest response that no order explains. Undefined when undecided. */
   readonly offender: Operation<Input, Output> | undefined;
-  /** What ran at the same time as the offender, itself included. */
+  /** The operations concurrent with the offender, including itself. */
   readonly window: readonly Operation<Input, Output>[];
   /** One of the orders that explain all answers before the offender's. */
   readonly before: readonly Operation<Input, Output>[];
-  /** For a person: all of this in lines. */
+  /** The verdict as readable lines. */
   readonly text: string;
 }
 
 export interface CheckLimits {
-  /** Of one key. */
+  /** The maximum number of configurations to visit per key. */
   readonly maxPlaces: number;
 }
 
 const LIMITS: CheckLimits = { maxPlaces: 1_000_000 };
-/** Lines of the order before the offender that are printed. */
+/** How many operations before the offender are printed. */
 const PRINTED_BEFORE = 8;
 
-/** Checks each key of the history by itself. @returns the first key's fault, if there is one */
+/** Checks each key of the history separately. @returns the verdict of the first key that fails, if any does */
 export function checkLinearizable<State, Input, Output>(
   model: Model<State, Input, Output>,
   history: readonly Operation<Input, Output>[],
@@ -70,16 +70,16 @@ export function checkLinearizable<State, Input, Output>(
   return { ok: true, operations: history.length, keys: byKey.size, places };
 }
 
-/** A place on the way: what was done last, and what may be done next. */
+/** A configuration on the search path, with the operation linearized last and the candidates for the next one. */
 interface Place<State> {
   readonly state: State;
   /** The operation that led here; -1 at the beginning. */
   readonly operation: number;
-  /** The state before an unknown operation that led here: the next one must need it. */
+  /** If an operation with an unknown outcome led here, the state before it. Used to check that the next operation depends on it. */
   readonly without: State | undefined;
-  /** Answered operations that were done although an earlier answer is still to be explained; ascending. */
+  /** The answered operations that are linearized although one with an earlier response is not yet, in ascending order. */
   readonly ahead: readonly number[];
-  /** Unknown operations that were done; ascending. */
+  /** The linearized operations with an unknown outcome, in ascending order. */
   readonly taken: readonly number[];
   readonly next: readonly number[];
   tried: number;
@@ -88,17 +88,17 @@ interface Place<State> {
 class Search<State, Input, Output> {
   readonly operations: readonly Operation<Input, Output>[];
   places = 0;
-  /** The farthest answer that was not explained, as an operation; and the way there. */
+  /** The operation whose response blocked the search at its farthest point. `way` is the order that led there. */
   stuckAt = -1;
   stuckState: State;
   way: readonly number[] = [];
 
   readonly #model: Model<State, Input, Output>;
   readonly #maxPlaces: number;
-  /** Calls and answers in time, a list from which what was done is taken out. An event is operation*2, or operation*2+1 for the answer. */
+  /** A linked list of calls and responses in time order, without those of linearized operations. A call is operation*2, its response operation*2+1. */
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
-  /** Place in time of an operation's answer. */
+  /** The position of each operation's response in time order. */
   readonly #answerRank: Int32Array;
   readonly #head: number;
   #open = 0;
@@ -121,7 +121,7 @@ class Search<State, Input, Output> {
       const operation = this.operations[event >> 1]!;
       return event & 1 ? operation.answeredAt! : operation.calledAt;
     };
-    // At the same moment calls come first: operations that touch may have run together.
+    // At equal times calls sort first, because operations whose intervals touch may have been concurrent.
     events.sort((a, b) => timeOf(a) - timeOf(b) || (a & 1) - (b & 1) || a - b);
     this.#head = this.operations.length * 2;
     this.#next = new Int32Array(this.#head + 1).fill(-1);
@@ -159,7 +159,7 @@ class Search<State, Input, Output> {
       );
       const taken = isKnown ? place.taken : withOne(place.taken, operation);
       const name = `${barrier}|${ahead.join()}|${taken.join()}|${this.#model.fingerprint(state)}`;
-      // After an unknown operation not every next one is tried: that the place was seen so says nothing of it otherwise.
+      // After an operation with an unknown outcome only some successors are tried, so such a visit is cached under a key of its own.
       const seenAs = isKnown ? name : `${name}|${this.#model.fingerprint(place.state)}`;
       if (been.has(name) || been.has(seenAs)) {
         this.#putBack(operation);
@@ -202,7 +202,7 @@ class Search<State, Input, Output> {
       const then = this.#do(state, candidate);
       return then !== undefined && this.#model.fingerprint(then) === now;
     });
-    // The one that has to be answered first is the likeliest to come first.
+    // The operation with the earliest response is the likeliest to come first.
     known.sort((a, b) => this.#answerRank[a]! - this.#answerRank[b]!);
     const next = free !== undefined && without === undefined ? [free] : [...known, ...unknown];
     return { state, operation, without, ahead, taken, next, tried: 0 };
@@ -236,7 +236,7 @@ class Search<State, Input, Output> {
     this.#open--;
   }
 
-  /** In the reverse order of {@link #takeOut}, so that the neighbours are those of then. */
+  /** Undoes {@link #takeOut}. Calls must come in reverse order, so that the saved list neighbours are still valid. */
   #putBack(operation: number): void {
     if (this.#answerRank[operation] !== -1) {
       this.#link(operation * 2 + 1);

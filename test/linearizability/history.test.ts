@@ -1,4 +1,4 @@
-/** Histories in files: what is read, and which line is refused why. */
+/** Tests parsing history files, and the errors for invalid lines. */
 import test from "ava";
 import { checkLinearizable } from "./check.js";
 import { HistoryFormatError, readHistory } from "./history.js";

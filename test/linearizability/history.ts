@@ -1,5 +1,5 @@
 /**
- * What clients asked and were answered, as the checker takes it, and as it stands in a file.
+ * Histories of client calls and responses: the checker's input, and its file format.
  *
  * A file has one JSON object a line. A client writes a line before it asks, and another when it knows the outcome; it asks one thing at a time:
  *
@@ -14,13 +14,13 @@
 
 export interface Operation<Input, Output> {
   readonly client: string;
-  /** Operations of different keys have nothing to do with each other. */
+  /** The object operated on. Operations on different keys are independent. */
   readonly key: string;
   readonly input: Input;
   readonly calledAt: number;
-  /** When the answer was there; undefined when nobody knows whether, or when, it took effect. */
+  /** When the response arrived; undefined if the outcome is unknown. */
   readonly answeredAt: number | undefined;
-  /** Undefined just when {@link answeredAt} is. */
+  /** The response; undefined exactly when {@link answeredAt} is. */
   readonly output: Output | undefined;
 }
 
@@ -29,7 +29,7 @@ export class History<Input, Output> {
   readonly #operations: Operation<Input, Output>[] = [];
   readonly #open = new Set<OpenOperation<Input, Output>>();
 
-  /** A client asks. One of the three ends it; one that nobody ends stays unknown. */
+  /** Records a call. End it with `answer`, `nothing` or `unknown`; a call that is never ended has an unknown outcome. */
   call(client: string, key: string, input: Input, calledAt: number): OpenOperation<Input, Output> {
     const open: OpenOperation<Input, Output> = {
       answer: (output, answeredAt) => {
@@ -45,7 +45,7 @@ export class History<Input, Output> {
     return open;
   }
 
-  /** All that was asked so far; what is still open is unknown from now on. */
+  /** Returns all operations so far, after marking the outcomes of the open ones as unknown. */
   operations(): readonly Operation<Input, Output>[] {
     for (const open of [...this.#open]) open.unknown();
     return this.#operations;
@@ -54,7 +54,7 @@ export class History<Input, Output> {
 
 export interface OpenOperation<_Input, Output> {
   answer(output: Output, answeredAt: number): void;
-  /** It surely had no effect, and told nothing. */
+  /** Drops the operation from the history, because it certainly had no effect and returned no information. */
   nothing(): void;
   unknown(): void;
 }

@@ -10,7 +10,7 @@ type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
 interface Asked {
   readonly client: number;
   readonly kind: "read" | "write" | "cas";
-  /** Of the values written so far, the one that a swap expects. */
+  /** Selects which of the values written so far a compare-and-swap expects. */
   readonly guess: number;
   readonly before: number;
   readonly takes: number;
@@ -31,7 +31,7 @@ const asked: fc.Arbitrary<Asked> = fc.record({
   ),
 });
 
-/** What clients see of one atomic register, each operation of which happens at one moment between call and answer. */
+/** Builds the history of an atomic register, where each operation takes effect at one instant between its call and its response. */
 function ofAtomicRegister(steps: readonly Asked[]): RegisterOperation[] {
   const clock = new Map<number, number>();
   const planned = steps.map((step, index) => {

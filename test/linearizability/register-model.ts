@@ -13,7 +13,7 @@ export type RegisterOutput =
   /** The register had another value. */
   | { readonly kind: "differs" };
 
-/** Null before the first write. */
+/** The register's sequential model. Its state is null before the first write. */
 export const registerModel: Model<string | null, RegisterInput, RegisterOutput> = {
   initial: null,
   changesNothing: (input, output) => input.kind === "read" || output?.kind === "differs",

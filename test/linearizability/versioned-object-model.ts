@@ -1,35 +1,35 @@
 /**
- * An object with a version that grows with every change, also from a removal to the next creation. Who changes it may name the version
- * that it has read, and is refused when that one is past.
+ * The model of an object whose version increases with every change, even across removal and re-creation. A write may name the version that it read, and is
+ * refused if that version is stale.
  */
 import type { Model } from "./model.js";
 
 export type ObjectInput =
   | { readonly kind: "read" }
   | { readonly kind: "create"; readonly value: string }
-  /** Without ifVersion it changes whatever is there. */
+  /** Updates the object, unconditionally if `ifVersion` is absent. */
   | { readonly kind: "update"; readonly value: string; readonly ifVersion?: number }
   | { readonly kind: "remove"; readonly ifVersion?: number }
-  /** Creates it or changes it. */
+  /** Creates or updates the object. */
   | { readonly kind: "put"; readonly value: string }
-  /** Changes what is there, and tells what that was. */
+  /** Updates the object and returns the version that it replaced. */
   | { readonly kind: "swap"; readonly value: string };
 
 export type ObjectOutput =
   | { readonly kind: "found"; readonly value: string; readonly version: number }
   | { readonly kind: "absent" }
-  /** With the version that the object got, where the client was told. */
+  /** The write succeeded. `version` is the new version, if the client learnt it. */
   | { readonly kind: "done"; readonly version?: number }
-  /** Of a swap: the version that it replaced. */
+  /** The swap succeeded. `from` is the version that it replaced. */
   | { readonly kind: "swapped"; readonly from: number; readonly version?: number }
   | { readonly kind: "refused"; readonly reason: "exists" | "not-found" | "out-of-sequence" };
 
 export interface ObjectState {
   /** Undefined while there is no object. */
   readonly value: string | undefined;
-  /** Undefined when nobody was told yet. */
+  /** The current version; undefined until a client has observed it. */
   readonly version: number | undefined;
-  /** The greatest version known to have been before: the object's own is greater. */
+  /** The highest known earlier version. The current version is greater. */
   readonly above: number;
 }
 
@@ -94,6 +94,6 @@ function refuses(state: ObjectState, input: ObjectInput, reason: string): boolea
   if (input.kind === "create") return reason === "exists" && exists;
   if (!exists) return reason === "not-found";
   if (reason !== "out-of-sequence" || !("ifVersion" in input) || input.ifVersion === undefined) return false;
-  // A version that nobody was told may be any other one.
+  // A version that no client has observed may differ from the expected one.
   return state.version !== input.ifVersion;
 }

@@ -1,4 +1,4 @@
-/** Nodes of a cluster that a manager in this process leads, with ids that tests choose: signed by the cluster's own root. */
+/** Creates nodes with chosen ids in the cluster of an in-process manager, with certificates signed by the cluster's root CA. */
 
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { InitClusterRequest } from "../../src/api/generated/tswarm/v1/node.js";
@@ -11,12 +11,12 @@ import type { Store } from "../../src/store/store.js";
 
 const YEAR_MS = 365 * 86_400_000;
 
-/** TLS goes by the time of this machine, whatever a test's clock says: certificates hold long before and after. */
+/** Cluster settings with long-lived certificates, because TLS validates them against the real time and not the test's clock. */
 export const LONG_LIVED = InitClusterRequest.fromPartial({
   spec: { caConfig: { nodeCertExpiry: { seconds: (15 * YEAR_MS) / 1000 } } },
 });
 
-/** The node object, unless there is one. @param store of the leader */
+/** Creates the node object unless it exists. @param store the leader's store */
 export async function admit(store: Store, nodeId: string, role: NodeRole): Promise<void> {
   await store.update((tx) => {
     if (tx.get("node", nodeId)) return;
@@ -24,7 +24,7 @@ export async function admit(store: Store, nodeId: string, role: NodeRole): Promi
   });
 }
 
-/** @param store of any manager */
+/** Signs a node certificate with the cluster's root CA. @param store any manager's store */
 export function sign(store: Store, nodeId: string, role: NodeRole, csr: string): CertificateAnswer {
   const cluster = store.view((read) => read.all("cluster"))[0]!;
   const { caCert, caKey } = cluster.rootCa!;
@@ -41,7 +41,7 @@ export function sign(store: Store, nodeId: string, role: NodeRole, csr: string):
   return { certificate, rootCa };
 }
 
-/** What an agent of that node shows. */
+/** Creates the TLS identity for an agent of the given node. */
 export function agentIdentity(store: Store, nodeId: string, role = NodeRole.WORKER): TlsIdentity {
   const { csrPem, keyPem } = makeCsr();
   const { certificate: certificatePem, rootCa: rootPem } = sign(store, nodeId, role, csrPem);

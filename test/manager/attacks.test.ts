@@ -1,4 +1,4 @@
-/** Tests what a compromised worker can do at a whole manager: only what its node may do. */
+/** Tests against a whole manager that a compromised worker can do only what its node is authorized to do. */
 import { type Client, type ClientReadableStream, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
@@ -12,7 +12,7 @@ import { makeCsr } from "../../src/security/pki/csr.js";
 import { agentIdentity } from "./admitted-nodes.js";
 import { nodeId, processService, TestCluster } from "./test-cluster.js";
 
-/** A second connection with the certificate of a node, as who has taken it over opens one. */
+/** Opens a second connection with a node's certificate, as an attacker on that node would. */
 function takenOver(t: ExecutionContext, cluster: TestCluster, number: number): Client {
   const identity = agentIdentity(cluster.manager.store, nodeId(number));
   const client = openChannel(`dns:127.0.0.1:${cluster.manager.remotePort}`, identity.channelCredentials(), true);

@@ -162,7 +162,7 @@ test("a new port replaces the tasks one after the other, each after the one befo
   }));
   const isNew = ({ id }: { readonly id: string }) => before.every((task) => task.id !== id);
   await cluster.until("all are new", () => cluster.running(web.id).filter(isNew).length === 3);
-  // They are watched for a while.
+  // Let the update's monitoring period pass.
   cluster.clock.advance(5001);
   await cluster.until(
     "the update is done",

@@ -32,14 +32,14 @@ export class FakeAgent {
   sessionId = "";
   /** Why the session ended. */
   ended: Error | undefined;
-  /** What a task that is to run comes to. */
+  /** Decides which state is reported for a task that should run. */
   outcome: (task: Task) => TaskState = () => TaskState.RUNNING;
-  /** What else it says of itself. */
+  /** Additional fields of the node description. */
   more: Parameters<typeof NodeDescription.fromPartial>[0] = {};
 
   /**
    * @param address the manager's socket or HOST:PORT
-   * @param credentials prove who it is; over the socket nothing is to be proven
+   * @param credentials the node's TLS credentials; not needed over the socket
    */
   constructor(
     address: string,

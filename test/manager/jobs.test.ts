@@ -7,7 +7,7 @@ import { processService, TestCluster } from "./test-cluster.js";
 const states = (cluster: TestCluster, serviceId: string) =>
   cluster.tasks(serviceId).map(({ status }) => TaskState[status!.state]);
 
-/** Ends one task that runs. */
+/** Reports the given final state for one running task. */
 async function end(agents: readonly FakeAgent[], state: TaskState): Promise<void> {
   for (const agent of agents) {
     for (const [id, reported] of agent.reported) {

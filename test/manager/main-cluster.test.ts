@@ -1,4 +1,4 @@
-/** The manager's program as a member of a cluster. */
+/** Tests the manager executable as a member of a cluster. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -62,13 +62,13 @@ class Place {
     });
   }
 
-  /** For the first manager of a cluster. */
+  /** Prepares the directory of a cluster's first manager. */
   static first(t: ExecutionContext): Place {
     const dir = mkdtempSync(join(tmpdir(), "tsw-main-"));
     return new Place(t, dir, ManagerLaunch.first(dir));
   }
 
-  /** For one that joins. */
+  /** Prepares the directory of a joining manager. */
   static async joining(t: ExecutionContext, manager: KnownManager): Promise<Place> {
     const dir = mkdtempSync(join(tmpdir(), "tsw-main-"));
     return new Place(t, dir, await ManagerLaunch.joining(dir, manager, (line) => t.log(line)));
@@ -78,7 +78,7 @@ class Place {
     return join(this.dir, "control.sock");
   }
 
-  /** For the first time. */
+  /** Runs the manager with the flags for its first start. */
   begin(...more: readonly string[]): Run {
     return this.run(...this.seat.firstFlags, ...more);
   }
@@ -103,7 +103,7 @@ class Place {
     }
   }
 
-  /** Again while something else was changed meanwhile, or nobody leads yet. */
+  /** Runs a change, retrying on version conflicts and while there is no leader. */
   async update<T>(change: () => Promise<T>): Promise<T> {
     const giveUpAt = Date.now() + PATIENCE_MS;
     for (;;) {
@@ -139,7 +139,7 @@ test("a manager joins with --join, restarts without it, and exits with status 3 
   });
   t.is(await again.ended, 3);
   t.regex(again.stderr, /^tswarm-manager: this manager was removed from the cluster$/m);
-  // It comes again from its folder: it is still told.
+  // Restarted from its state directory, the manager again learns that it was removed.
   const late = second.run();
   t.is(await late.ended, 3);
 });

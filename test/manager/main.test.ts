@@ -52,7 +52,7 @@ function folder(t: ExecutionContext): string {
   return dir;
 }
 
-/** A file that says which cluster to begin: the one that comes of itself. */
+/** Writes an empty bootstrap file, which requests a cluster with default settings. @returns the flags that name it */
 function bootstrap(dir: string): readonly string[] {
   const file = join(dir, "bootstrap");
   writeFileSync(file, "");
@@ -111,7 +111,7 @@ test("calls during startup are answered once the manager has started", async (t)
   const client = openChannel(grpcTarget(join(dir, "control.sock")), skipVerifyCredentials());
   t.teardown(() => client.close());
   run(t, flags(dir));
-  // It is sent as soon as the socket is there, which is before anything else.
+  // The call is sent as soon as the socket exists, which is the first step of startup.
   const settings = { timeoutMs: 30_000, metadata: new Metadata({ waitForReady: true }) };
   const { clusters } = await callUnary(client, ControlService.listClusters, { filters: undefined }, settings);
   t.is(clusters.length, 1);

@@ -19,10 +19,10 @@ import { nodeId } from "./test-cluster.js";
 
 const PATIENCE_MS = 60_000;
 const POLL_INTERVAL_MS = 10;
-// Elections that a busy machine does not disturb.
+// The election timeout is long enough that a busy machine does not trigger elections.
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
 
-/** A manager's place: what stays when its process ends. */
+/** The host of one manager. It holds the state that survives the manager's restarts. */
 export class ManagerHost {
   readonly number: number;
   readonly disk = new MemoryDisk();
@@ -102,7 +102,7 @@ export class ManagerHost {
     await manager?.stop();
   }
 
-  /** Calls by the control socket. */
+  /** Makes a unary call over the control socket. */
   call<Request, Response>(
     method: UnaryMethod<Request, Response>,
     request: Request,
@@ -138,8 +138,8 @@ export class ManagerGroup {
   }
 
   /**
-   * @param count managers; the first begins the cluster, the others join it
-   * @param settings of each
+   * @param count the number of managers; the first bootstraps the cluster and the others join it
+   * @param settings options for every manager
    */
   static async start(
     t: ExecutionContext,
@@ -159,7 +159,7 @@ export class ManagerGroup {
     return host;
   }
 
-  /** One more manager, that votes. */
+  /** Adds a manager and waits until it is a voter. */
   async join(): Promise<ManagerHost> {
     const host = this.add();
     await host.start(await this.joining(host));
@@ -171,7 +171,7 @@ export class ManagerGroup {
     return host;
   }
 
-  /** What a host that is to join is started with: its node is let in, and whoever leads signs its certificate. */
+  /** Admits the host's node and returns the options with which it joins. The leader signs its certificate. */
   async joining(host: ManagerHost): Promise<Partial<ManagerOptions>> {
     const { manager, address } = await this.leader();
     await admit(manager.store, host.nodeId, NodeRole.MANAGER);
@@ -185,7 +185,7 @@ export class ManagerGroup {
     return this.hosts.filter(({ isRunning }) => isRunning);
   }
 
-  /** Waits for a manager that leads and does a leader's work. */
+  /** Waits for a manager that is the leader and has started its leader loops. */
   async leader(): Promise<ManagerHost> {
     await this.until("somebody leads", () => this.running.some(({ manager }) => manager.isLeading));
     return this.running.find(({ manager }) => manager.isLeading)!;
@@ -209,7 +209,7 @@ export class ManagerGroup {
     return agent;
   }
 
-  /** Changes a node by a manager, again when something else has changed it meanwhile. */
+  /** Updates a node through the given manager, retrying on version conflicts. */
   async updateNode(by: ManagerHost, id: string, change: (spec: NodeSpec) => NodeSpec): Promise<void> {
     for (;;) {
       const { node } = await by.call(ControlService.getNode, { nodeId: id });

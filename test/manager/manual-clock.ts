@@ -21,12 +21,12 @@ export class ManualClock implements Clock {
   after(delayMs: number, action: () => void): () => void {
     const alarm: ServiceTimer = { at: this.#now + delayMs, action };
     this.#alarms.add(alarm);
-    // What is due already does not wait for the test.
+    // A timer that is already due fires without the test advancing the clock.
     if (delayMs <= 0) setImmediate(() => this.#ring(alarm));
     return () => this.#alarms.delete(alarm);
   }
 
-  /** Moves on, and rings what is due on the way in its order. */
+  /** Advances the clock and fires the timers that become due, in order. */
   advance(ms: number): void {
     const end = this.#now + ms;
     for (;;) {
@@ -38,7 +38,7 @@ export class ManualClock implements Clock {
     this.#now = end;
   }
 
-  /** Time passes in which nothing runs, as when the machine was suspended; then all that is due rings. */
+  /** Jumps ahead as if the machine had been suspended, then fires all overdue timers. */
   sleep(ms: number): void {
     this.#now += ms;
     this.advance(0);
@@ -53,7 +53,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Bytes that repeat for a seed. */
+/** Returns a deterministic source of pseudo-random bytes. */
 export function seededBytes(seed: number): (count: number) => Uint8Array {
   let state = seed >>> 0;
   return (count) =>

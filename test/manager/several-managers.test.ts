@@ -69,7 +69,7 @@ test("each manager's status is in the store: who leads, who can be reached", asy
 });
 
 test("the leader goes: another takes over, its loops run there, and agents are not disturbed", async (t) => {
-  // Its agent sends no heartbeats.
+  // The period is long because this test's agent sends no heartbeats.
   const group = await ManagerGroup.start(t, 3, { heartbeatPeriodMs: 3_600_000 });
   const [one, two] = await group.followers();
   const leader = await group.leader();
@@ -172,7 +172,7 @@ test("promoted, demoted, removed", async (t) => {
   t.is(one!.node(two!.nodeId)?.managerStatus, undefined);
   t.is(leader.manager.raft!.members().length, 2);
   await two!.stop();
-  // The leader itself: the other takes over and removes it.
+  // Demote the leader itself: the other manager takes over and removes it.
   await demote(one!, leader);
   await group.until("the old leader is told", () => leader.removed);
   await group.until("it is a worker", () => one!.node(leader.nodeId)?.role === NodeRole.WORKER);

@@ -25,7 +25,7 @@ const BEAT_MS = 5000;
 
 export type PartialServiceSpec = Parameters<typeof ServiceSpec.fromPartial>[0];
 
-/** A service of processes. */
+/** Builds the spec of a service with the process runtime. */
 export function processService(name: string, replicas: number, more: PartialServiceSpec = {}): ServiceSpec {
   const payload = Any.fromPartial({
     typeUrl: "type.googleapis.com/tswarm.v1.ProcessSpec",
@@ -64,7 +64,7 @@ export class TestCluster {
     this.client = openChannel(grpcTarget(this.socket), skipVerifyCredentials());
   }
 
-  /** @param nodes how many agents come at once */
+  /** @param nodes how many agents connect at the start */
   static async start(t: ExecutionContext, nodes: number, options: Partial<ManagerOptions> = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options);
     t.teardown(() => cluster.stop());
@@ -110,7 +110,7 @@ export class TestCluster {
   }
 
   async updateService(id: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<Service> {
-    // What the reconcilers write changes the version too.
+    // Wait for the reconcilers, because their writes change the service's version too.
     await this.manager.idle();
     const { service } = await this.call(ControlService.getService, { serviceId: id, insertDefaults: false });
     const request = {
@@ -136,7 +136,7 @@ export class TestCluster {
     );
   }
 
-  /** Lets time pass in which these agents show that they live. */
+  /** Advances the clock while the given agents send heartbeats. */
   async pass(ms: number, agents: readonly FakeAgent[] = this.agents): Promise<void> {
     for (let left = ms; left > 0; left -= BEAT_MS) {
       this.clock.advance(Math.min(left, BEAT_MS));
@@ -145,7 +145,7 @@ export class TestCluster {
     }
   }
 
-  /** Waits until a condition holds; it is looked at after every change of the store. */
+  /** Waits until a condition holds, checking it after every change of the store. */
   until(what: string, holds: () => boolean): Promise<void> {
     if (holds()) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -166,7 +166,7 @@ export class TestCluster {
         kinds.map((kind) => ({ kind })),
         () => setImmediate(look),
       );
-      // Agents change without the store.
+      // Poll too, because an agent's state can change without a store event.
       const poll = setInterval(look, 5);
       const timer = setTimeout(() => {
         finish();

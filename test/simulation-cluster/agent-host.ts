@@ -1,4 +1,4 @@
-/** A node of the simulated cluster: the real session with a manager and the real worker, on a host that runs nothing real. */
+/** A node of the simulated cluster: the real agent session and the real worker, with a fake executor. */
 import { DispatcherSession } from "../../src/agent/session/dispatcher-session.js";
 import { type DispatcherTransport, grpcDispatcher } from "../../src/agent/session/dispatcher-transport.js";
 import { ManagerList, ManagerPicker } from "../../src/agent/session/manager-picker.js";
@@ -19,29 +19,29 @@ import { FakeHost } from "./fake-host.js";
 import { SimulatedClient } from "./simulated-grpc.js";
 import { TurnHost } from "./virtual-timers.js";
 
-/** How an agent speaks with managers. */
+/** The protocol that an agent uses with managers. */
 export type AgentKind =
-  /** By tswarm's stream. */
+  /** The session stream of tswarm. */
   | "tswarm"
-  /** By SwarmKit's calls. */
+  /** SwarmKit's dispatcher RPCs. */
   | "swarmkit";
 
 export class AgentHost {
   readonly machine: TurnHost;
   readonly host: FakeHost;
-  /** It will not start again. */
+  /** Whether the node is shut down permanently. */
   isGone = false;
   worker: Worker | undefined;
   session: DispatcherSession | undefined;
-  /** Messages with assignments that are lost from now on, before the connection breaks. */
+  /** How many more assignment messages are dropped before the connection breaks. */
   losing = 0;
   readonly #world: ClusterWorld;
   readonly #random: SeededRandom;
   #managers: readonly string[];
 
   /**
-   * @param name where it is, as the network names it
-   * @param managers places of managers that it was told of
+   * @param name the host's address in the simulated network
+   * @param managers the addresses of the managers that the agent knows at first
    */
   constructor(
     world: ClusterWorld,
@@ -76,7 +76,7 @@ export class AgentHost {
     this.#world.time.after(afterMs, () => this.start());
   }
 
-  /** @param power the host goes down with all that runs there; else the agent alone */
+  /** Kills the agent. @param power whether the host loses power, which kills its tasks too */
   crash(power: boolean): void {
     if (!this.isUp) return;
     this.#world.trace.note(this.name, power ? "node: power fails" : "node: the agent is killed");
@@ -86,7 +86,7 @@ export class AgentHost {
     if (power) this.host.losePower();
   }
 
-  /** For good. */
+  /** Shuts the node down permanently. */
   end(): void {
     this.crash(true);
     this.isGone = true;
@@ -139,7 +139,7 @@ export class AgentHost {
   #assigned(worker: Worker, message: AssignmentsMessage, process: SimulatedProcess): "applied" | "resync" {
     if (!process.isAlive) return "applied";
     if (this.losing > 0) {
-      // What follows may get through, on top of what was lost.
+      // The connection breaks after a delay, so later messages may still arrive after the gap.
       if (--this.losing === 0)
         this.#world.time.after(this.#random.between(1, 2000), () => this.#world.lines.sever(process));
       this.#world.trace.note(this.name, "node: assignments are lost");
@@ -172,7 +172,7 @@ export class AgentHost {
 function clockOf(process: SimulatedProcess, time: VirtualTime): Clock {
   return {
     now: () => process.now(),
-    // However often the clock is set.
+    // Monotonic time, unaffected by steps of the host's clock.
     steady: () => time.now,
     pause: (durationMs, signal) =>
       new Promise((resolve) => {
@@ -227,7 +227,7 @@ function dispatcherCalls(client: SimulatedClient): DispatcherClient {
   return calls as unknown as DispatcherClient;
 }
 
-/** What a node says of itself. @param random decides what it has */
+/** Builds a node description. @param random chooses the node's resources */
 export function describeNode(name: string, random: SeededRandom): NodeDescription {
   const gpus = random.chance(0.5) ? ["GPU-1", "GPU-2"] : [];
   const named = gpus.map((value) => ({

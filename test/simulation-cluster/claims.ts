@@ -5,7 +5,7 @@ export class Claims {
   readonly #holders = new Map<string, string>();
   readonly #held = new Map<string, readonly string[]>();
 
-  /** @param what for people: "an address" */
+  /** @param what names the kind of object in error messages, such as "an address" */
   constructor(what: string, twice: (text: string) => void) {
     this.#what = what;
     this.#twice = twice;
@@ -26,7 +26,7 @@ export class Claims {
     this.#held.delete(holder);
   }
 
-  /** After {@link release}. */
+  /** Records `holder` as the owner of `things` and reports conflicts. Call {@link release} first. */
   claim(holder: string, things: readonly string[]): void {
     if (things.length === 0) return;
     for (const thing of things) {

@@ -1,15 +1,15 @@
-/** What is done to a simulated cluster besides what is done to its managers, as data: a story can be made shorter by leaving some of it out. */
+/** Node faults and user requests for the cluster simulation. They are plain data, so that a failing plan can be shrunk. */
 import { type Action, describeAction, type Fault } from "../simulation/actions.js";
 
-/** A node by its place among those that there are then. */
+/** An index into the nodes that exist when the action runs. */
 export type NodeNumber = number;
 
 export type NodeFault =
-  /** The agent is killed, and what it runs goes on; or the power fails, and nothing does. */
+  /** The agent is killed and its tasks keep running or, with `power`, the whole host goes down. */
   | { readonly kind: "node-crash"; readonly node: NodeNumber; readonly power: boolean; readonly downMs: number }
-  /** The same at all nodes but those with the letter b. */
+  /** Like node-crash, on every node whose letter in `sides` is not b. */
   | { readonly kind: "nodes-crash"; readonly sides: string; readonly power: boolean; readonly downMs: number }
-  /** Nothing goes out of a node, or nothing comes in, or neither. */
+  /** A node's outgoing traffic, incoming traffic or both are dropped. */
   | {
       readonly kind: "node-cut";
       readonly node: NodeNumber;
@@ -21,11 +21,11 @@ export type NodeFault =
   | { readonly kind: "node-pause"; readonly node: NodeNumber; readonly forMs: number }
   | { readonly kind: "node-clock"; readonly node: NodeNumber; readonly byMs: number }
   | { readonly kind: "node-clock-rate"; readonly node: NodeNumber; readonly rate: number }
-  /** So many messages with assignments do not arrive, and then the connection breaks. */
+  /** The given number of assignment messages are dropped, and then the connection breaks. */
   | { readonly kind: "lose-assignments"; readonly node: NodeNumber; readonly messages: number }
-  /** Connections of all nodes but those with the letter b break, so often. */
+  /** The connections of every node whose letter in `sides` is not b break repeatedly. */
   | { readonly kind: "storm"; readonly sides: string; readonly times: number; readonly everyMs: number }
-  /** A node is switched off for good and removed, and another one comes. */
+  /** A node is shut down permanently and removed, and a new one joins. */
   | { readonly kind: "replace-node"; readonly node: NodeNumber };
 
 export const PEOPLE_ACTS = [
@@ -43,13 +43,13 @@ export const PEOPLE_ACTS = [
   "label",
 ] as const;
 
-/** Somebody asks a manager for something. */
+/** A user's request to a manager. */
 export interface PeopleAction {
   readonly kind: "people";
   readonly act: (typeof PEOPLE_ACTS)[number];
-  /** What it is done to, by its place among those that there are then. */
+  /** The index of the target among the objects that exist when the action runs. */
   readonly pick: number;
-  /** Decides all else. */
+  /** Seeds all other choices of the request. */
   readonly seed: number;
   /** The manager that is asked. */
   readonly host: number;

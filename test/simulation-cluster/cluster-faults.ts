@@ -1,4 +1,4 @@
-/** Does to a swarm what a plan says. */
+/** Applies a plan's actions to the simulated cluster. */
 import type { Fault } from "../simulation/actions.js";
 import { injectFault } from "../simulation/faults.js";
 import type { ClusterAction, NodeFault, PeopleAction } from "./cluster-actions.js";

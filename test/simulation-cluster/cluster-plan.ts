@@ -1,4 +1,4 @@
-/** Makes a seed's plan: how large the cluster is, and what is done to it when. */
+/** Generates the plan for a seed: the cluster's size and a schedule of faults and requests. */
 import type { RaftSettings } from "../../src/raft/node/settings.js";
 import type { Fault } from "../simulation/actions.js";
 import { planOf } from "../simulation/plan.js";
@@ -8,31 +8,31 @@ import { type ClusterAction, type NodeFault, PEOPLE_ACTS, type PeopleAction } fr
 export interface ClusterPlan {
   readonly seed: number;
   readonly managers: number;
-  /** Besides those of the managers. */
+  /** The number of agents, not counting those on manager nodes. */
   readonly agents: number;
   readonly settings: Partial<RaftSettings>;
   readonly hasTies: boolean;
   readonly heartbeatMs: number;
   /** Length of the networks' prefixes: small ones, so that addresses run out. */
   readonly subnetBits: number;
-  /** Share of agents that speak SwarmKit's calls. */
+  /** The fraction of agents that use SwarmKit's dispatcher RPCs. */
   readonly swarmkit: number;
-  /** By time. */
+  /** The actions, sorted by time. */
   readonly actions: readonly ClusterAction[];
-  /** When the trouble ends, ms. */
+  /** When fault injection ends, in ms. */
   readonly endsAt: number;
-  /** So long all that is asked for may take afterwards, ms: lost nodes are found lost, failed tasks wait, updates have their delays. */
+  /** The time allowed for convergence after the faults end. It covers detecting lost nodes, restart delays and update delays. */
   readonly patienceMs: number;
 }
 
 export interface ClusterPlanOptions {
-  /** 3 to 7; by the seed when undefined. */
+  /** The number of managers, 3 to 7. The seed chooses it when undefined. */
   readonly members?: number | undefined;
-  /** By the seed when undefined. */
+  /** The number of worker nodes. The seed chooses it when undefined. */
   readonly agents?: number | undefined;
-  /** What is done to managers and nodes. */
+  /** The number of faults injected into managers and nodes. */
   readonly faults: number;
-  /** What people ask for. */
+  /** The number of user requests. */
   readonly requests: number;
   /** See {@link ClusterPlan}. */
   readonly patienceMs?: number;
@@ -44,7 +44,7 @@ export const DEFAULT_CLUSTER: ClusterPlanOptions = { faults: 30, requests: 48 };
 const FAULT_INTERVAL_MS = 2000;
 const QUIET_START_MS = 4000;
 const PATIENCE_MS = 600_000;
-/** The plan of managers' faults is made in the time of their own simulation. */
+/** The Raft simulation's mean time between faults. Manager faults are planned on that time scale. */
 const RAFT_FAULT_INTERVAL_MS = 180;
 const RAFT_QUIET_MS = 800;
 const FULL = { managers: 7, agents: 50 };
@@ -79,7 +79,7 @@ interface Maker {
 }
 
 const node = (random: SeededRandom) => random.int(1000);
-/** From blinks to what makes a node be declared lost. */
+/** Draws a fault's duration, from very brief to long enough for a node to be declared down. */
 const span = (random: SeededRandom) => (random.chance(0.6) ? random.between(50, 3000) : random.between(3000, 40_000));
 
 const MAKERS: readonly Maker[] = [
@@ -141,13 +141,13 @@ const ACTS: readonly (readonly [weight: number, act: PeopleAction["act"]])[] = P
 
 export function clusterPlanOf(seed: number, options: ClusterPlanOptions = DEFAULT_CLUSTER): ClusterPlan {
   const random = new SeededRandom(seed, "cluster plan");
-  // Every third is as large as it gets.
+  // Every third seed uses the largest cluster.
   const isFull = seed % 3 === 0;
   const managers = options.members ?? (isFull ? FULL.managers : 3 + random.int(5));
   const agents = options.agents ?? (isFull ? FULL.agents : random.pick([5, 10, 20, 35]));
   const spanMs = options.faults * FAULT_INTERVAL_MS;
   const moment = () => QUIET_START_MS + random.next() * spanMs;
-  // Each seed leaves out some kinds: what is rare among many happens often where there are few.
+  // Each seed omits some kinds of fault, so that otherwise rare combinations of the rest occur often.
   const ofManagers = OF_MANAGERS.filter(() => random.chance(0.6));
   const makers = MAKERS.filter(() => random.chance(0.6));
   const ofNodes = makers.length > 0 ? makers : MAKERS;
@@ -166,7 +166,7 @@ export function clusterPlanOf(seed: number, options: ClusterPlanOptions = DEFAUL
     actions.push({ at: moment(), ...random.weighted(choices).make(random) });
   }
   for (let n = 0; n < options.requests; n++) {
-    // Something to be disturbed is there first.
+    // Some requests come before the first fault, so that there is a workload to disturb.
     const isEarly = n < options.requests / 6;
     actions.push({
       at: isEarly ? random.next() * QUIET_START_MS : moment(),
@@ -195,7 +195,7 @@ export function clusterPlanOf(seed: number, options: ClusterPlanOptions = DEFAUL
   };
 }
 
-/** What lasts for some time does so for longer: elections, sessions and updates take seconds here. */
+/** Stretches a fault's duration, because elections, sessions and updates take seconds in this simulation. */
 function slowly(action: ClusterAction): ClusterAction {
   const longer = Object.fromEntries(
     Object.entries(action).map(([name, value]) => [name, name === "forMs" || name === "downMs" ? value * 6 : value]),

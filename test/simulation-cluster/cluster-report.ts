@@ -1,4 +1,4 @@
-/** A seed for a person: how it went, and when it went wrong a shorter story that goes wrong in the same way. */
+/** Reports the run of a seed and, if it fails, a shrunk plan that fails in the same way. */
 import { reportFailedRun } from "../simulation/failure-report.js";
 import { type ClusterAction, describeClusterAction } from "./cluster-actions.js";
 import { type ClusterPlan, clusterPlanOf, DEFAULT_CLUSTER } from "./cluster-plan.js";
@@ -7,19 +7,19 @@ import { type ClusterOutcome, simulateCluster } from "./simulate-cluster.js";
 
 export interface ClusterReportOptions {
   readonly members?: number | undefined;
-  /** Nodes besides those of the managers. */
+  /** The number of worker nodes. */
   readonly agents?: number | undefined;
-  /** Faults. */
+  /** The number of faults. */
   readonly steps?: number | undefined;
-  /** Also a story that ends well. */
+  /** Includes the trace even if the run succeeds. */
   readonly isTold?: boolean;
-  /** Leaves nothing out of a story that does not end well. */
+  /** Disables shrinking of a failing plan. */
   readonly isWhole?: boolean;
 }
 
-/** A run takes seconds: what is short enough to be read is short enough. */
+/** Kept low because a run takes seconds, and the plan need only be short enough to read. */
 const MAX_SHRINK_RUNS = 40;
-/** Lines of a story's end. */
+/** How many lines from the end of the trace are printed. */
 const MAX_LINES = 150;
 
 export async function simulateClusterAndReport(

@@ -1,4 +1,4 @@
-/** All that a simulated cluster of managers and nodes lives in. */
+/** The shared environment of a simulated cluster of managers and nodes. */
 import { Cluster } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { durationOf } from "../../src/api/time.js";
 import { type NewCluster, newCluster } from "../../src/manager/ca/new-cluster.js";
@@ -18,9 +18,9 @@ import { Exchange } from "./simulated-grpc.js";
 import { SimulatedManager } from "./simulated-manager.js";
 import { TurnHost, TurnTime } from "./virtual-timers.js";
 
-/** Where the clocks of all hosts begin; see ProcessHost. */
+/** The initial time of every host's clock; see ProcessHost. */
 export const EPOCH_MS = 1_700_000_000_000;
-/** Certificates of the simulation are not signed: nothing but texts. */
+/** A placeholder root certificate. Simulated certificates are plain text and unsigned. */
 const ROOT = Buffer.from("the root of a simulated cluster\n");
 
 export class ClusterWorld extends World {

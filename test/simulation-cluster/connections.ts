@@ -1,6 +1,6 @@
 /**
- * Connections between processes of the simulated cluster, as TCP makes them: what is sent comes in order and once, or the connection breaks.
- * What the network loses is sent again; where it lets nothing through, either side learns that late, and at a time of its own.
+ * Simulates TCP connections between processes: data arrives in order and once, or the connection breaks. Lost packets are retransmitted. Each side detects a
+ * partition independently, after a delay.
  */
 import type { Network } from "../simulation/network.js";
 import type { SimulatedProcess } from "../simulation/process-host.js";
@@ -8,21 +8,21 @@ import type { SeededRandom } from "../simulation/random.js";
 import type { VirtualTime } from "../simulation/virtual-time.js";
 
 const RETRANSMIT_MS = 200;
-/** Keepalive's period and patience together, as src/api/transport-options.ts has them. */
+/** The keepalive interval plus its timeout, as set in src/api/transport-options.ts. */
 const SILENCE_MS = 20_000;
 const POLL_INTERVAL_MS = 5000;
-/** Of unread messages, before a writer is told to hold back. */
+/** How many unread bytes may accumulate before the writer gets backpressure. */
 const WINDOW_BYTES = 16 << 10;
 
 /** One side of a connection. */
 export interface ConnectionEnd {
   readonly process: SimulatedProcess;
-  /** Where it is, as the network names it. */
+  /** The host's address in the simulated network. */
   readonly place: string;
   received(frame: unknown): void;
-  /** The other side reads again. */
+  /** Called when backpressure ends. */
   drained(): void;
-  /** Once, and nothing comes afterwards. */
+  /** Called once when the connection breaks. Nothing is received afterwards. */
   broken(): void;
 }
 
@@ -59,12 +59,12 @@ export class SimulatedConnections {
     return line;
   }
 
-  /** Those of a process break. */
+  /** Breaks all connections of a process. */
   sever(process: SimulatedProcess): void {
     for (const line of [...this.#open]) if (line.belongsTo(process)) line.sever();
   }
 
-  /** Half of the time the others hear of it at once: the host has not gone with the process. */
+  /** Ends the connections of a dead process. Each peer has an even chance of noticing at once, as when the host outlives the process. */
   died(process: SimulatedProcess): void {
     for (const line of [...this.#open]) if (line.belongsTo(process)) line.endDied(process, this.random.chance(0.5));
   }
@@ -74,7 +74,7 @@ export class SimulatedConnection {
   readonly #lines: SimulatedConnections;
   readonly #pipes: readonly [Pipe, Pipe];
   readonly #closed: () => void;
-  /** Sides that know of the end already. */
+  /** The sides that already know that the connection has ended. */
   readonly #over = new Set<ConnectionEnd>();
   #passedAt: number;
 
@@ -102,7 +102,7 @@ export class SimulatedConnection {
     return !pipe.isFull;
   }
 
-  /** One side lets go at once; the other one hears of it, if anything passes. */
+  /** Closes one side at once. The other side is notified if the network allows it. */
   close(from: ConnectionEnd): void {
     if (this.#over.has(from)) return;
     const pipe = this.#pipeFrom(from);
@@ -118,7 +118,7 @@ export class SimulatedConnection {
     }
   }
 
-  /** It breaks, and both sides hear of it. */
+  /** Breaks the connection and notifies both sides. */
   sever(): void {
     for (const { from } of this.#pipes) this.#break(from);
   }
@@ -143,7 +143,7 @@ export class SimulatedConnection {
       else time.after(RETRANSMIT_MS, () => this.#transmit(pipe, frame, sinceMs));
     };
     const come = () => {
-      // Whoever has gone answers with a reset.
+      // A closed side responds with a reset.
       if (this.#over.has(to)) return this.#tell(from);
       frame.hasCome = true;
       this.#deliver(pipe);
@@ -172,7 +172,7 @@ export class SimulatedConnection {
     });
   }
 
-  /** Keepalive: who hears nothing for so long gives up. */
+  /** Simulates keepalive: the connection breaks after {@link SILENCE_MS} without contact. */
   #watch(): void {
     const { time, network } = this.#lines;
     time.after(POLL_INTERVAL_MS * this.#lines.random.between(0.8, 1.2), () => {

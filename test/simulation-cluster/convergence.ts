@@ -23,12 +23,12 @@ import type { Swarm } from "./swarm.js";
 const RETRY_MS = 1000;
 const MAX_REPLICAS = 5;
 const QUICKLY = { parallelism: 0, delay: undefined, monitor: { seconds: 1, nanos: 0 } };
-/** Begins what peace asks for; the rest of the name is by chance. */
+/** The prefix of the image names that services get in the convergence phase. The rest of the name is random. */
 const PEACEFUL = `${GOOD}-in-peace`;
 
 type Wish = () => { readonly what: string; readonly ask: (leader: SimulatedManager) => Promise<unknown> } | undefined;
 
-/** Every node is open, every service fits everywhere and its tasks do well. @returns what could not be asked for yet */
+/** Activates every node, and updates every service to a healthy spec that fits any node. @returns a function that lists the outstanding requests */
 export function requestConvergence(world: ClusterWorld, swarm: Swarm): () => readonly string[] {
   const { ledger } = world;
   const random = new SeededRandom(world.seed, "peace");
@@ -52,7 +52,7 @@ export function requestConvergence(world: ClusterWorld, swarm: Swarm): () => rea
             changeService(leader, service.id, (spec) => ({
               ...spec,
               annotations: { ...spec.annotations!, labels: { [PROGRESS_DEADLINE_LABEL]: "5m" } },
-              // No network is too small for all that is on it.
+              // Scale down, so that no network runs out of addresses.
               mode: fewer(spec.mode),
               task: {
                 ...taskSpecOf(random, PEACEFUL, secretsOf({ spec: spec.task } as Task)),
@@ -61,9 +61,9 @@ export function requestConvergence(world: ClusterWorld, swarm: Swarm): () => rea
                 resources: undefined,
                 restart: { ...DEFAULT_RESTART, delay: { seconds: 1, nanos: 0 } },
               },
-              // At once: how long updates take is shown elsewhere.
+              // Update without delays; other tests cover the timing of updates.
               ...(spec.update ? { update: { ...spec.update, ...QUICKLY } } : {}),
-              // A port of its own: two services cannot be on every node's 9000.
+              // Drop the published ports, because two services cannot both use port 9000 on every node.
               endpoint: spec.endpoint && { ...spec.endpoint, ports: [] },
             })),
         }
@@ -73,7 +73,7 @@ export function requestConvergence(world: ClusterWorld, swarm: Swarm): () => rea
   return insist(world, swarm, wishes);
 }
 
-/** @returns what could not be removed yet */
+/** Requests the removal of everything that users created. @returns a function that lists the outstanding requests */
 export function removeAll(world: ClusterWorld, swarm: Swarm): () => readonly string[] {
   const { ledger } = world;
   return insist(world, swarm, [
@@ -98,7 +98,7 @@ export function removeAll(world: ClusterWorld, swarm: Swarm): () => readonly str
   ]);
 }
 
-/** Asks for one thing after the other, again and again. @returns what is to be asked for still */
+/** Sends the requests one at a time, with retries. @returns a function that lists the outstanding requests */
 function insist(world: ClusterWorld, swarm: Swarm, wishes: readonly Wish[]): () => readonly string[] {
   const { time, trace } = world;
   const next = () => {
@@ -118,7 +118,7 @@ function insist(world: ClusterWorld, swarm: Swarm, wishes: readonly Wish[]): () 
       time.after(afterMs, () => {
         if (asked === number) ask();
       });
-    // A manager that dies answers nothing.
+    // Retry after a timeout, because a manager that dies never responds.
     again(5 * RETRY_MS);
     if (!leader) return;
     wanted.ask(leader).then(
@@ -136,7 +136,7 @@ function insist(world: ClusterWorld, swarm: Swarm, wishes: readonly Wish[]): () 
   };
 }
 
-/** By the store and by what runs. */
+/** Lists what has not converged yet, judging by both the store and the tasks that really run. */
 export function whatIsMissing(world: ClusterWorld, swarm: Swarm): readonly string[] {
   const { ledger } = world;
   const missing: string[] = [];
@@ -152,7 +152,7 @@ export function whatIsMissing(world: ClusterWorld, swarm: Swarm): readonly strin
   for (const service of ledger.services.values()) {
     missing.push(...missingOf(swarm, service, byService.get(service.id) ?? []));
   }
-  // What runs is what is wanted, and nothing else.
+  // Only tasks that are desired to run may be running.
   for (const { host, nodeId } of swarm.nodes) {
     for (const { id } of host.running()) {
       const task = ledger.tasks.get(id);

@@ -1,4 +1,4 @@
-/** What a simulated host runs, whoever started it: processes that prepare, start, fail, end, and outlive their agent, but not the power. */
+/** A fake executor whose processes prepare, start, fail and exit. They survive a crash of the agent, but not a power failure. */
 import {
   type Executor,
   PLAIN_RUNTIME,
@@ -15,7 +15,7 @@ import type { SeededRandom } from "../simulation/random.js";
 import type { VirtualTime } from "../simulation/virtual-time.js";
 import type { PlantedInCluster } from "./planted.js";
 
-/** Told of what really happens on a host. */
+/** Observes the tasks that really start and end on a host. */
 export interface HostWatch {
   started(nodeId: string, task: Task): void;
   ended(nodeId: string, task: Task): void;
@@ -30,7 +30,7 @@ const SANDBOX: TaskSandbox = { namespacePath: "/run/netns/task", hostname: "task
 const POWER_LOSS: TaskExit = { code: 255, message: "the host went down" };
 
 export class FakeHost {
-  /** What is on the disk of the agent. */
+  /** The task records on the agent's disk. */
   readonly records = new Map<string, Task>();
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
@@ -53,7 +53,7 @@ export class FakeHost {
     this.#flaws = flaws;
   }
 
-  /** Tasks of which something runs now. */
+  /** Lists the tasks that have a running process. */
   running(): readonly Task[] {
     return [...this.#runs.values()].map(({ task }) => task);
   }
@@ -62,7 +62,7 @@ export class FakeHost {
     return this.#runs.has(taskId);
   }
 
-  /** Tasks of which something is left here. */
+  /** The number of tasks that have not been cleaned up on this host. */
   get traces(): number {
     return this.#traces.size;
   }
@@ -71,7 +71,7 @@ export class FakeHost {
     for (const id of [...this.#runs.keys()]) this.#end(id, POWER_LOSS);
   }
 
-  /** The disk as one life of the agent sees it. */
+  /** Returns the task records for one agent process. Its writes are ignored once it has died. */
   recordsFor(process: SimulatedProcess): TaskRecords {
     const write = (action: () => void) => {
       if (process.isAlive) action();

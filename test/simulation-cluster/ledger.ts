@@ -1,15 +1,15 @@
 /**
- * What the cluster has decided, entry by entry, as whoever applies an entry first sees it; and what must be true of each:
+ * Tracks the cluster's committed state as each entry is first applied by any manager, and checks these invariants:
  *
- * - A task's state and what it is meant to be only grow.
- * - Nobody has the same address, published port, VXLAN id, subnet, generic resource or host port as somebody else, nor more of a node
- *   than that has. What a task holds is its own until it has ended.
- * - Of one slot at most one task is meant to run that has not ended, but for those of a node that was declared lost and for services that
+ * - A task's observed and desired states never decrease.
+ * - No address, published port, VXLAN id, subnet, generic resource or host port has two owners, and no node is
+ *   overcommitted. A task keeps its allocations until it has terminated.
+ * - Each slot has at most one unterminated task that is desired to run, except for tasks on nodes declared down and for services that
  *   start the new task first.
- * - A task that runs is not forgotten, unless its node is lost.
+ * - A running task is not deleted, unless its node is lost.
  *
- * A task whose node was DOWN since it was assigned, or was removed, is *excused* from then on: nobody can promise what it does. Its
- * node keeps it while it hears of no manager, and its replacement runs elsewhere.
+ * A task is *excused* once its node has been DOWN or removed since its assignment: nothing is guaranteed about it. Its
+ * node keeps running it while it cannot reach a manager, and its replacement runs elsewhere.
  */
 import { BlockList, isIPv6 } from "node:net";
 import type { Network, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -36,7 +36,7 @@ export class Ledger {
   readonly networks = new Map<string, Network>();
   readonly secrets = new Set<string>();
   readonly excused = new Set<string>();
-  /** Of the last entry that somebody has applied. */
+  /** The index of the last entry that any manager has applied. */
   version = 0;
   onForgotten: (task: Task) => void = () => undefined;
   readonly #broken: Broken;
@@ -44,7 +44,7 @@ export class Ledger {
   readonly #ports: Claims;
   readonly #vnis: Claims;
   readonly #things: Claims;
-  /** Also of tasks that are forgotten by now: the node that each was assigned to. */
+  /** The node that each task was assigned to, including deleted tasks. */
   readonly #assigned = new Map<string, string>();
   readonly #slots = new Map<string, Set<string>>();
   readonly #onNode = new Map<string, Set<string>>();
@@ -58,7 +58,7 @@ export class Ledger {
     this.#things = once("what a node has one of");
   }
 
-  /** @param store of a manager, before anything is in it */
+  /** Follows a store's commits. @param store a manager's store, still empty */
   watch(store: Store): void {
     const kinds = ["task", "node", "service", "network", "secret"] as const;
     store.watch(
@@ -75,7 +75,7 @@ export class Ledger {
     return this.#assigned.get(taskId);
   }
 
-  /** What is held, for people: it must be nothing when all is removed, but for addresses of nodes. */
+  /** Describes all allocations except the addresses of nodes. The list must be empty once everything is removed. */
   held(): readonly string[] {
     const own = [...this.#addresses.entries()].filter(([, holder]) => !holder.startsWith("node "));
     const rest = [this.#ports, this.#things].flatMap((claims) => [...claims.entries()]);
@@ -83,7 +83,7 @@ export class Ledger {
   }
 
   #see(events: readonly StoreEvent[]): void {
-    // What one object gives back in an entry another one may be given in it.
+    // Releases come first, because one entry may move an allocation from one object to another.
     for (const event of events) this.#release(event);
     for (const event of events) this.#take(event);
     for (const event of events) if (event.kind === "task") this.#checkSlot(event.object);
@@ -153,7 +153,7 @@ export class Ledger {
     this.#checkRoom(nodeId);
   }
 
-  /** CPUs, memory and numbers of a kind. */
+  /** Checks that the reservations on a node do not exceed its resources. */
   #checkRoom(nodeId: string): void {
     const description = this.nodes.get(nodeId)?.description;
     if (!description) return;
@@ -161,7 +161,7 @@ export class Ledger {
     const counts = new Map<string, number>();
     for (const id of this.#onNode.get(nodeId) ?? []) {
       const task = this.tasks.get(id)!;
-      // A global service's task has a node before that has room for it.
+      // A global service's task has a node id before the scheduler has checked that it fits.
       if (hasEnded(task) || stateOf(task) < TaskState.ASSIGNED) continue;
       cpus += task.spec?.resources?.reservations?.nanoCpus ?? 0;
       for (const { resource } of task.assignedGenericResources) {
@@ -217,7 +217,7 @@ export class Ledger {
     );
   }
 
-  /** Networks that people have made. */
+  /** The user-created networks. */
   get ownNetworks(): readonly Network[] {
     return [...this.networks.values()].filter(
       (network) => !network.spec?.ingress && nodeLocalDriver(network) === undefined,
@@ -252,12 +252,12 @@ function isMeantToRun(task: Task): boolean {
   return isWanted(task) && task.desiredState >= TaskState.RUNNING;
 }
 
-/** Of a service that starts the new task first; it says so in its name, as tasks outlive their service. */
+/** Whether the task's service updates start-first. The service's name encodes this, because tasks outlive their service. */
 export function startsFirst(task: Task): boolean {
   return task.serviceAnnotations?.name.startsWith("first") ?? false;
 }
 
-/** Where at most one task runs. */
+/** Returns the key of the task's slot, in which at most one task may run. */
 export function slotOf(task: Task): string {
   return `${task.serviceId}/${task.slot || task.nodeId}`;
 }
@@ -283,7 +283,7 @@ function sharedSubnet(one: Network, other: Network): string | undefined {
   return undefined;
 }
 
-/** The first address of the other one is in it. @param subnet "10.0.1.0/24" */
+/** Whether `subnet` contains the first address of `other`. @param subnet in CIDR notation, such as "10.0.1.0/24" */
 function holds(subnet: string, other: string): boolean {
   const [address = "", bits] = subnet.split("/");
   const [first = ""] = other.split("/");

@@ -1,10 +1,10 @@
 /**
- * What must be true of what nodes really run and hold, at the moment of its happening:
+ * Invariants on what nodes really run and hold, checked as each event happens:
  *
  * - A node runs only what it was assigned.
  * - No two tasks of one slot run at once anywhere, unless the service starts the new one first, or one of them is excused: its node was
- *   declared lost while it was there (see ledger.ts). That a node is cut off, and nobody says so yet, excuses nothing.
- * - A task that runs is not forgotten, unless it is excused.
+ *   declared down while it was there (see ledger.ts). A partition that has not been detected yet excuses nothing.
+ * - A running task is not deleted from the store, unless it is excused.
  * - A node holds a secret only while a task that it is to run needs it.
  */
 import type { Assignments } from "../../src/agent/worker/assignment-set.js";
@@ -17,9 +17,9 @@ import { type Ledger, slotOf, startsFirst, tell } from "./ledger.js";
 export class NodeRules implements HostWatch {
   readonly #ledger: Ledger;
   readonly #broken: (rule: string, text: string) => void;
-  /** By slot: what runs, and where. */
+  /** For each slot, maps the id of each running task to its node. */
   readonly #running = new Map<string, Map<string, string>>();
-  /** Tasks that were ever started. */
+  /** The number of tasks started so far. */
   starts = 0;
 
   constructor(ledger: Ledger, broken: (rule: string, text: string) => void) {
@@ -51,13 +51,13 @@ export class NodeRules implements HostWatch {
     this.#running.get(slotOf(task))?.delete(task.id);
   }
 
-  /** The cluster does not know the task any more. */
+  /** Called when a task is deleted from the store. */
   forgotten(task: Task): void {
     const where = this.#running.get(slotOf(task))?.get(task.id);
     if (where !== undefined) this.#broken("what runs is not forgotten", `${tell(task)} runs on ${where}`);
   }
 
-  /** A node has taken in what it is told. */
+  /** Called when a node has applied its assignments. */
   assigned(nodeId: string, { tasks, secrets }: Assignments): void {
     if (secrets.size === 0) return;
     const needed = new Set<string>();

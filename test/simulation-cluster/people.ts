@@ -1,4 +1,4 @@
-/** Those who create, change and remove services, networks and secrets, and take nodes out of service: by the API, at some manager. */
+/** Simulated users, who call any manager's API to create, update and remove services, networks and secrets, and to take nodes out of service. */
 import { type Network, Secret, type Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -53,7 +53,7 @@ class Person {
     this.#random = new SeededRandom(action.seed, "people");
   }
 
-  /** @returns what was done */
+  /** Performs the action. @returns a description of what was done */
   async act(): Promise<string> {
     const random = this.#random;
     switch (this.#action.act) {
@@ -138,7 +138,7 @@ class Person {
     return nodeId;
   }
 
-  /** The API has none for them yet: the leader writes it. */
+  /** Creates a secret by writing directly to the leader's store. */
   async #createSecret(): Promise<string> {
     const leader = this.#swarm.leader();
     if (!leader || this.#world.ledger.secrets.size >= MAX_SECRETS) return "not now";
@@ -155,7 +155,7 @@ class Person {
   }
 }
 
-/** Gets the service as it is, and changes that. Rejects when it has changed meanwhile. */
+/** Reads a service and updates it. Rejects if it has changed in between. */
 export async function changeService(
   manager: SimulatedManager,
   serviceId: string,
@@ -237,7 +237,7 @@ function newSpec(
   const task = taskSpecOf(random, isJob ? GOOD : random.pick(IMAGES), secrets);
   return ServiceSpec.fromPartial({
     annotations: {
-      // Its tasks carry the name: how they are replaced can be told from it when the service is gone.
+      // The name encodes the update order, so that it can be read from the tasks after the service is gone.
       name: `${order === Order.START_FIRST ? "first" : "stop"}${random.int(1e6)}`,
       labels: { "tswarm.update.progress-deadline": random.pick(["15s", "1m"]) },
     },

@@ -13,7 +13,7 @@ import { simulateCluster } from "./simulate-cluster.js";
 
 const MAX_SEEDS = 12;
 
-/** What is written of tasks. */
+/** Plants a bug that alters or drops the writes of tasks. */
 const tasks = (change: (task: Task) => Task | undefined): PlantedInCluster => ({
   write: (kind, object) => (kind === "task" ? change(object as Task) : object),
 });
@@ -26,7 +26,7 @@ const networks = (change: (network: Network) => Network): PlantedInCluster => ({
 
 const withState = (task: Task, state: TaskState): Task => ({ ...task, status: { ...task.status!, state } });
 
-/** Some tasks, always the same. */
+/** Selects a deterministic subset of tasks. */
 const isChosen = ({ id }: Task) => id.charCodeAt(0) % 2 === 0;
 
 function keepsSecrets(message: AssignmentsMessage): AssignmentsMessage {

@@ -1,4 +1,4 @@
-/** Faults that are planted in the cluster's parts, so that it can be shown that the simulation finds such. */
+/** Hooks for planting bugs in the cluster's components, to show that the simulation detects them. */
 import type { AssignmentsMessage } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { Store } from "../../src/store/store.js";
@@ -6,19 +6,19 @@ import type { Kind, ObjectTypes } from "../../src/store/tables.js";
 import type { Transaction } from "../../src/store/transaction.js";
 
 export interface PlantedInCluster {
-  /** Of what managers write, as they wanted it; undefined: it is not written at all. */
+  /** Alters an object that a manager writes. Returning undefined drops the write. */
   readonly write?: (kind: Kind, object: ObjectTypes[Kind], tx: Transaction) => ObjectTypes[Kind] | undefined;
-  /** What is not forgotten though it should be. */
+  /** Returns true to suppress the removal of an object. */
   readonly keep?: (kind: Kind, id: string) => boolean;
-  /** Of what nodes are told. */
+  /** Alters the assignment messages that nodes receive. */
   readonly assignments?: (message: AssignmentsMessage) => AssignmentsMessage;
-  /** Of what a host starts: another task than it was told to. */
+  /** Alters the task that a host starts. */
   readonly run?: (task: Task) => Task;
 }
 
 export const SOUND_CLUSTER: PlantedInCluster = {};
 
-/** The store as a manager's parts have it. */
+/** Wraps a store so that the planted bugs affect the writes of the manager's components. */
 export function plantedStore(store: Store, flaws: PlantedInCluster): Store {
   if (!flaws.write && !flaws.keep) return store;
   const { write = (_kind, object) => object, keep = () => false } = flaws;
@@ -43,7 +43,7 @@ export function plantedStore(store: Store, flaws: PlantedInCluster): Store {
   });
 }
 
-/** As `sound`, but for these. */
+/** Returns a proxy for `sound` with the members in `changed` overridden. */
 function instead<T extends object>(sound: T, changed: Partial<T>): T {
   return new Proxy(sound, {
     get(target, name) {

@@ -1,6 +1,6 @@
 /**
- * One run: managers and nodes, a plan of what is done to them, what must be true all along (ledger.ts, node-rules.ts, and the rules of the
- * log itself); then the trouble ends, and all that is asked for must run; then all is removed, and nothing must be left.
+ * Runs one simulation of managers and nodes: executes a plan while checking the invariants (ledger.ts, node-rules.ts and those of Raft). Then the faults end
+ * and the cluster must converge. Finally everything is removed, and nothing may be left.
  */
 import { HEALTHY_NETWORK } from "../simulation/network.js";
 import type { InvariantViolation } from "../simulation/rules.js";
@@ -16,25 +16,25 @@ import { virtualTimers } from "./virtual-timers.js";
 export interface ClusterOutcome {
   readonly seed: number;
   readonly breach: InvariantViolation | undefined;
-  /** Equal for runs that went alike in everything. */
+  /** A hash of the trace, equal for identical runs. */
   readonly hash: string;
   readonly trace: readonly string[];
   readonly events: number;
   readonly simulatedMs: number;
   readonly entries: number;
   readonly terms: number;
-  /** Tasks that began to run on some node. */
+  /** The number of tasks that started on any node. */
   readonly starts: number;
-  /** From the end of the trouble until all that is asked for runs. */
+  /** The time from the end of the faults until convergence. */
   readonly healedInMs: number;
-  /** From the removal of everything until nothing is left. */
+  /** The time from the removal of everything until nothing is left. */
   readonly emptiedInMs: number;
 }
 
 const FOUNDING_MS = 60_000;
 const POLL_INTERVAL_MS = 500;
 
-/** Not two at once in one process. */
+/** Runs a plan. Only one simulation may run at a time in a process. */
 export async function simulateCluster(
   plan: ClusterPlan,
   planted: PlantedInCluster = SOUND_CLUSTER,
@@ -67,7 +67,7 @@ export async function simulateCluster(
 async function run(world: ClusterWorld, plan: ClusterPlan) {
   const { time, rules, trace, network } = world;
   const took = { healedInMs: 0, emptiedInMs: 0 };
-  // From here on all that happens happens in events, each with its microtasks.
+  // Continue in a microtask. From here on everything runs in simulated events, each followed by its microtasks.
   await undefined;
   const swarm = new Swarm(world, plan);
   const isFounded = await until(world, FOUNDING_MS, () => (isWhole(swarm) ? [] : ["it is not whole"]));
@@ -114,7 +114,7 @@ async function run(world: ClusterWorld, plan: ClusterPlan) {
   return took;
 }
 
-/** @param missing asked every now and then @returns what is missing in the end, or nothing as soon as that is so */
+/** Runs the simulation, polling `missing` until it is empty or `forMs` has passed. @returns what is still missing */
 async function until(world: ClusterWorld, forMs: number, missing: () => readonly string[]): Promise<readonly string[]> {
   const { time, rules } = world;
   let last: readonly string[] = ["nothing was looked at"];
@@ -138,7 +138,7 @@ function isWhole(swarm: Swarm): boolean {
   return swarm.isSettled() && swarm.leader() !== undefined && swarm.nodes.every(({ isRegistered }) => isRegistered);
 }
 
-/** Managers that have applied the same hold the same. */
+/** Checks that managers with the same applied index have the same store contents. */
 function checkStores(world: ClusterWorld, swarm: Swarm): void {
   for (const { name, machine } of swarm.managers()) {
     if (!machine.isConsistent()) world.rules.broken("events tell what the store holds", `${name}: they do not`);

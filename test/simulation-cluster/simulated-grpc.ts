@@ -1,6 +1,6 @@
 /**
- * gRPC between processes of the simulated cluster: clients and servers as the parts of managers and agents know them, over simulated
- * connections. Messages travel as bytes, through the codecs of their services; each call has a connection of its own.
+ * Simulates the grpc-js clients and servers that managers and agents use, over simulated connections. Messages are serialized with their services' codecs, and
+ * each call has its own connection.
  */
 import { EventEmitter } from "node:events";
 import {
@@ -14,7 +14,7 @@ import type { Method } from "../../src/api/proxy/raw-service.js";
 import type { SimulatedProcess } from "../simulation/process-host.js";
 import type { ConnectionEnd, SimulatedConnection, SimulatedConnections } from "./connections.js";
 
-/** What a certificate would say. */
+/** The subject that the caller's certificate would have. */
 export interface Subject {
   readonly nodeId: string;
   /** "swarm-worker" or "swarm-manager" */
@@ -25,7 +25,7 @@ export interface Subject {
 
 export interface Place {
   readonly process: SimulatedProcess;
-  /** As the network names it. */
+  /** The host's address in the simulated network. */
   readonly name: string;
 }
 
@@ -48,10 +48,10 @@ const NOBODY: Ending = {
   details: "No connection established. Last error: connect ECONNREFUSED",
 };
 const FRAME_BYTES = 20;
-/** A connection that nothing comes back for is given up. */
+/** How long a connection attempt may go unanswered. */
 const CONNECT_TIMEOUT_MS = 20_000;
 
-/** All servers, by where they are. */
+/** The registry of simulated servers, by address. */
 export class Exchange {
   readonly #servers = new Map<string, SimulatedServer>();
 
@@ -91,7 +91,7 @@ export class SimulatedServer {
   }
 }
 
-/** A call as its server sees it: what its handlers use of grpc-js' calls. */
+/** The server side of a call. It implements the part of the grpc-js call API that handlers use. */
 class ServerCall extends EventEmitter implements ConnectionEnd {
   readonly process: SimulatedProcess;
   readonly place: string;
@@ -157,7 +157,7 @@ class ServerCall extends EventEmitter implements ConnectionEnd {
     while (!this.#isPaused && this.#waiting.length > 0) this.#give(this.#waiting.shift());
   }
 
-  /** null: there will be no more. */
+  /** Delivers a message to the handler. null ends the stream. */
   push(message: unknown): boolean {
     if (this.#isPaused) this.#waiting.push(message);
     else this.#give(message);
@@ -196,7 +196,7 @@ class ServerCall extends EventEmitter implements ConnectionEnd {
   #take(bytes: Buffer): void {
     const { method, handler } = this.#registered!;
     if (method.requestStream) {
-      // As read by the service's own codec: handlers of forwarded services take bytes.
+      // Decode with the registered service's codec, because handlers of forwarded services take raw bytes.
       this.push(method.requestDeserialize(bytes));
       return;
     }
@@ -248,7 +248,7 @@ class ClientCall extends EventEmitter implements ConnectionEnd {
     this.process = place.process;
     this.place = place.name;
     this.#method = method;
-    // An error that nobody listens for is nobody's.
+    // Ignore errors that have no other listener.
     this.on("error", () => undefined);
   }
 
@@ -298,7 +298,7 @@ class ClientCall extends EventEmitter implements ConnectionEnd {
   finish({ code, details, metadata = new Metadata() }: Ending): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    // In the order of grpc-js: no message comes any more, how it ended, the same as an error.
+    // Emit the events in the same order as grpc-js: end, status, error.
     this.emit("end");
     this.emit("status", { code, details, metadata });
     if (code !== status.OK) this.emit("error", Object.assign(new Error(details), { code, details, metadata }));
@@ -309,7 +309,7 @@ class ClientCall extends EventEmitter implements ConnectionEnd {
     if (frame.kind === "message") this.emit("data", this.#method.responseDeserialize(frame.bytes));
     else if (frame.kind === "metadata") this.emit("metadata", frame.metadata);
     else if (frame.kind === "status") {
-      // Whoever reads a status has heard of the server.
+      // The content type marks the status as one that came from the server.
       const metadata = frame.ending.metadata?.clone() ?? new Metadata();
       metadata.set("content-type", "application/grpc");
       this.finish({ ...frame.ending, metadata });
@@ -318,7 +318,7 @@ class ClientCall extends EventEmitter implements ConnectionEnd {
   }
 }
 
-/** To one server. */
+/** A gRPC client for one simulated server. */
 export class SimulatedClient {
   readonly #exchange: Exchange;
   readonly #place: Place;
@@ -332,7 +332,7 @@ export class SimulatedClient {
     this.#subject = subject;
   }
 
-  /** As the parts of managers and agents take it. */
+  /** This object, typed as the grpc-js client that managers and agents expect. */
   get client(): Client {
     return this as unknown as Client;
   }
@@ -385,7 +385,7 @@ export class SimulatedClient {
     return call;
   }
 
-  /** What is under way goes on until it ends, as with grpc-js. */
+  /** Does nothing: calls in progress continue until they end, as in grpc-js. */
   close(): void {}
 
   #begin(method: Method, given: unknown): ClientCall {

@@ -1,4 +1,4 @@
-/** A manager of the simulated cluster: all that a running member of the log is, served as it serves nodes and people. */
+/** A manager of the simulated cluster: the real components on top of a running Raft member, serving nodes and users. */
 import { Metadata } from "@grpc/grpc-js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { type CallContext, rememberCallContext } from "../../src/api/server-call.js";
@@ -46,7 +46,7 @@ export class SimulatedManager {
       raft: raft as never,
       keys: { isLocked: false, version: 0, reseal: async () => undefined },
       clock: process,
-      // Timers of a real host are no finer: what rounding leaves of a wait would be waited for without end.
+      // Timers have a minimum delay, as on a real host. Otherwise the rounding remainder of a wait would be rescheduled forever.
       steadyClock: {
         now: () => world.time.now,
         after: (delayMs, action) => process.after(Math.max(delayMs, FINEST_MS), action),
@@ -85,7 +85,7 @@ export class SimulatedManager {
     services.addToControlSocket(this.#people as never);
   }
 
-  /** A call by the control socket of this host. Rejects with what the caller is told; never ends when the manager dies. */
+  /** Makes a call as if over this host's control socket. Rejects with the call's error, and never settles if the manager dies. */
   ask<Response>(name: ControlMethod, request: object): Promise<Response> {
     const { path, requestSerialize, responseSerialize, responseDeserialize } = ControlService[name] as {
       readonly path: string;

@@ -1,18 +1,18 @@
 /**
- * Whole clusters, managers and nodes, each from a seed: see simulate-cluster.ts for what is done to them, ledger.ts and node-rules.ts for
- * what must be true. More seeds, and larger ones: npm run sim -- --world cluster --seeds 1000.
+ * Simulates whole clusters of managers and nodes, one per seed: see simulate-cluster.ts for the phases, and ledger.ts and node-rules.ts for
+ * the invariants. For more seeds and larger runs: npm run sim -- --world cluster --seeds 1000.
  */
 import test from "ava";
 import { clusterPlanOf } from "./cluster-plan.js";
 import { simulateClusterAndReport } from "./cluster-report.js";
 import { type ClusterOutcome, simulateCluster } from "./simulate-cluster.js";
 
-/** Between them every kind of trouble comes, most kinds several times. */
+/** Together these seeds cover every kind of fault, most of them several times. */
 const SEEDS = [
   [3, 10, 11],
   [13, 14, 15],
 ];
-/** Half of what is usual: a run takes seconds. */
+/** Fewer faults than the default, because a run takes seconds. */
 const FAULTS = 10;
 const REQUESTS = 16;
 

@@ -1,4 +1,4 @@
-/** Managers and nodes of a simulated cluster, and the operator who takes them in and out. */
+/** The managers and nodes of a simulated cluster, and the operator who adds and removes them. */
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { newNode } from "../../src/manager/new-node.js";
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
@@ -17,7 +17,7 @@ export class Swarm extends Cluster {
   readonly #world: ClusterWorld;
   readonly #random: SeededRandom;
   readonly #swarmkit: number;
-  /** Nodes that are switched off for good, to be removed. */
+  /** The nodes that are shut down permanently and await removal. */
   readonly #leaving = new Set<string>();
   #count = 0;
 
@@ -34,7 +34,7 @@ export class Swarm extends Cluster {
     return this.nodes[number % this.nodes.length]!;
   }
 
-  /** The parts of a manager that runs, whichever. */
+  /** Picks a running manager by index, modulo their number. */
   managerAt(number: number): SimulatedManager | undefined {
     const managers = this.managers();
     return managers.length === 0 ? undefined : this.#world.partsOf(managers[number % managers.length]!);
@@ -50,7 +50,7 @@ export class Swarm extends Cluster {
     this.#start(name, `node-${name}`);
   }
 
-  /** The node is off for good, and somebody removes it. */
+  /** Shuts a node down permanently and queues it for removal. */
   retireNode(node: AgentHost): void {
     node.end();
     this.#leaving.add(node.nodeId);
@@ -67,7 +67,7 @@ export class Swarm extends Cluster {
     }
   }
 
-  /** As after a certificate was signed: the node is known as a manager's before its manager asks to be taken in. */
+  /** Records the node with the manager role, as issuing its certificate would, and then adds it to the Raft group. */
   protected override async takeIn(leader: Manager, host: SimulatedHost): Promise<JoinResult> {
     await leader.store.update((tx) => {
       const known = tx.get("node", host.nodeId);
@@ -81,7 +81,7 @@ export class Swarm extends Cluster {
     return super.takeIn(leader, host);
   }
 
-  /** As by `tsctl node demote`: the leader does the rest. */
+  /** Demotes the node like `tsctl node demote`. The leader then removes it from the Raft group. */
   protected override async takeOut(leader: Manager, { nodeId }: Member): Promise<void> {
     const node = leader.store.view((read) => read.get("node", nodeId));
     if (!node?.spec || node.spec.desiredRole === NodeRole.WORKER) return;
@@ -97,7 +97,7 @@ export class Swarm extends Cluster {
     node.startLater(this.#random.between(0, 2000));
   }
 
-  /** Agents beside managers come and go with them; nodes that are off for good are removed. */
+  /** Periodically adds and retires the agents of manager hosts, and removes nodes that are shut down permanently. */
   #tend(): void {
     this.time.after(OPERATOR_INTERVAL_MS, () => {
       this.#tend();
@@ -118,7 +118,7 @@ export class Swarm extends Cluster {
       const known = leader.store.view((read) => read.get("node", nodeId));
       const isMember = leader.raft.members().some((member) => member.nodeId === nodeId);
       if (!known || isMember) continue;
-      // It may have registered at the last moment: it is asked for again.
+      // The node may have registered at the last moment. A failed removal is retried in the next round.
       this.#world
         .partsOf(leader)
         .ask("removeNode", { nodeId, force: true })

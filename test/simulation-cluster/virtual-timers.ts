@@ -1,12 +1,12 @@
 /**
- * Whose turn it is: timers that a part asks of the machine, as pacing of I/O does, belong to the process that runs then. They wait while
- * its host is paused, and nothing comes of them once it has died.
+ * Attributes global timers, such as those that pace I/O, to the simulated process that is running when they are set. They are deferred while its host is
+ * paused, and never fire after it has died.
  */
 import { ProcessHost, type SimulatedProcess } from "../simulation/process-host.js";
 import { VirtualTime } from "../simulation/virtual-time.js";
 
 export class TurnTime extends VirtualTime {
-  /** undefined: nobody's in the simulated cluster. */
+  /** The process whose code is running; undefined outside any simulated process. */
   running: SimulatedProcess | undefined;
 
   override after(delayMs: number, action: () => void): () => void {
@@ -54,8 +54,9 @@ interface Handle {
 }
 
 /**
- * Puts simulated time in the place of the machine's clocks and timers. @param broken told of who asks the machine for chance
- * @returns a function that gives the real ones back
+ * Replaces the global clocks and timers with simulated time.
+ * @param broken called when code uses unseeded randomness
+ * @returns a function that restores the real ones
  */
 export function virtualTimers(time: TurnTime, epochMs: number, broken: (text: string) => void): () => void {
   const { setTimeout, clearTimeout, setInterval, setImmediate, clearImmediate } = globalThis;

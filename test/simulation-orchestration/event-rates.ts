@@ -1,12 +1,12 @@
 /** The probabilities of events in a simulated world, per step. */
 export interface EventRates {
-  /** That a task that runs fails. */
+  /** The probability that a running task fails. */
   readonly failure: number;
-  /** That a node is cut off, loses its power, comes back, is drained, or is removed. */
+  /** The probability that a node is partitioned, loses power, comes back, is drained or is removed. */
   readonly node: number;
-  /** That somebody creates, changes or removes a service. */
+  /** The probability that a user creates, updates or removes a service. */
   readonly service: number;
-  /** That another manager takes over. */
+  /** The probability of a leader change. */
   readonly leader: number;
 }
 

@@ -1,4 +1,4 @@
-/** A node as far as orchestration can tell: tasks that prepare, start, run, fail, stop, by the real agent's state machine. */
+/** A fake node whose tasks prepare, start, run, fail and stop according to the real agent's state machine. */
 
 import { applyOutcome, type CallOutcome, type ControllerCall, nextAction } from "../../src/agent/worker/task-step.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -11,20 +11,20 @@ import type { EventRates } from "./event-rates.js";
 interface Run {
   task: Task;
   state: TaskState;
-  /** The end of the step, by which it has not been told. */
+  /** Whether the current state has been reported. */
   isTold: boolean;
 }
 
 export type Reach =
   | "up"
-  /** It works, and nobody hears of it. */
+  /** The node runs, but is partitioned from the managers. */
   | "cut"
   | "off";
 
 export class FakeNode {
   readonly id: string;
   reach: Reach = "up";
-  /** Since when it has not been heard of. */
+  /** When the node became unreachable. */
   silentSinceMs: number | undefined;
   readonly #random: SeededRandom;
   readonly #runs = new Map<string, Run>();
@@ -34,7 +34,7 @@ export class FakeNode {
     this.#random = random;
   }
 
-  /** Tasks of which something runs there, whatever anybody believes. */
+  /** Lists the tasks that really run on the node, whatever the store says. */
   running(): readonly Task[] {
     const isAlive = ({ state }: Run) => state >= TaskState.STARTING && state < TaskState.COMPLETE;
     return [...this.#runs.values()].filter(isAlive).map(({ task }) => task);
@@ -43,12 +43,12 @@ export class FakeNode {
   setReach(reach: Reach, nowMs: number): void {
     if (reach === "up") this.silentSinceMs = undefined;
     else this.silentSinceMs ??= nowMs;
-    // What ran is dead when the power comes back.
+    // A power failure terminates all tasks.
     if (reach === "off") for (const run of this.#runs.values()) this.#set(run, endOf(run.state));
     this.reach = reach;
   }
 
-  /** Takes in what it is to run: all of it. */
+  /** Applies a complete set of assignments. */
   assign(tasks: readonly Task[]): void {
     const ids = new Set(tasks.map(({ id }) => id));
     for (const id of this.#runs.keys()) if (!ids.has(id)) this.#runs.delete(id);
@@ -59,7 +59,7 @@ export class FakeNode {
     }
   }
 
-  /** A moment passes. */
+  /** Advances each task by a few state transitions. */
   step(temper: EventRates): void {
     if (this.reach === "off") return;
     for (const run of this.#runs.values()) {
@@ -67,7 +67,7 @@ export class FakeNode {
     }
   }
 
-  /** What has changed since it was asked last. */
+  /** Returns the status changes since the previous call. */
   reports(nowMs: number): readonly { readonly id: string; readonly status: TaskStatus }[] {
     const changed = [...this.#runs.values()].filter(({ isTold }) => !isTold);
     return changed.map((run) => {
@@ -89,7 +89,7 @@ export class FakeNode {
     });
   }
 
-  /** @returns whether there may be more to do at once */
+  /** Attempts one state transition. @returns whether another may follow at once */
   #move(run: Run, temper: EventRates): boolean {
     const action = nextAction(run.task.desiredState, run.state);
     if (action.kind === "rest") return false;
@@ -103,7 +103,7 @@ export class FakeNode {
     return true;
   }
 
-  /** @returns undefined while it is under way */
+  /** Simulates a controller call. @returns its outcome, or undefined while it is in progress */
   #call(call: ControllerCall, { task }: Run, temper: EventRates): CallOutcome | undefined {
     const image = task.spec?.runtime?.$case === "container" ? task.spec.runtime.value.image : "";
     const failed = { kind: "fatal", error: "it did not go well" } as const;

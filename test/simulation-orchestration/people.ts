@@ -1,4 +1,4 @@
-/** Those who create, change and remove services, and what happens to nodes. */
+/** Simulated users who create, update and remove services, and random node events. */
 import {
   NodeSpec_Availability as Availability,
   ServiceSpec,

@@ -1,4 +1,4 @@
-/** In the place of allocator and scheduler: each task goes to the least loaded node that it fits, if there is one. */
+/** Stands in for the allocator and scheduler: assigns each task to the least loaded node that it fits, if any. */
 import type { Node, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";

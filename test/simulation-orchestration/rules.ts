@@ -1,4 +1,4 @@
-/** What must be true in every world, after every step. */
+/** The invariants of the orchestration simulation, checked after every step. */
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeStatus_State as NodeState,
@@ -16,7 +16,7 @@ import type { StoreEvent } from "../../src/store/change.js";
 import type { EventRates } from "./event-rates.js";
 import type { World } from "./world.js";
 
-/** Watches a world from now on. @returns checks what holds between steps */
+/** Starts checking the store's events. @returns a function that checks the invariants between steps */
 export function watchInvariants(world: World): (temper: EventRates) => void {
   world.store.watch([{ kind: "task" }, { kind: "service" }], (events) => {
     for (const event of events) {
@@ -36,7 +36,7 @@ function breach(world: World, text: string): void {
   world.tell(text);
 }
 
-/** Who has just been told everything wants nothing that the leader, which was told bit by bit, has not done. */
+/** Checks that a fresh reconciler, given the full state, finds no work that the incrementally updated leader has missed. */
 function anotherWouldWantNothing(world: World): void {
   const view = serviceStoreView(world.store, world.clock.now());
   const gone = world.tasks().map(({ serviceId }) => serviceId);
@@ -47,14 +47,14 @@ function anotherWouldWantNothing(world: World): void {
     ).pass(view);
     let step = work.next();
     while (!step.done) step = work.next();
-    // How long an update was to be watched for a slot that takes no part any more only the present leader knows.
+    // Ignore update status: only the current leader knows the monitoring period of a slot that is no longer part of the update.
     const wanted = step.value.steps.find(([first]) => first?.kind !== "update-status");
     if (wanted)
       breach(world, `${nameOf(world, id)}: another leader would want ${JSON.stringify(wanted).slice(0, 200)}`);
   }
 }
 
-/** A rollback brings back what was there before. */
+/** Checks that a rollback restores the previous spec. */
 function seeService(world: World, { object: service, previous }: StoreEvent & { readonly kind: "service" }): void {
   const isBegin = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   if (!isBegin || !previous || previous.updateStatus?.state === UpdateState.ROLLBACK_STARTED) return;
@@ -62,7 +62,7 @@ function seeService(world: World, { object: service, previous }: StoreEvent & { 
     breach(world, `${nameOf(world, service.id)} was rolled back to nothing known`);
 }
 
-/** In a world in which nothing goes wrong by itself an update has no more slots under way than it may. */
+/** Checks that, in the absence of faults, an update does not exceed its parallelism. */
 function notTooManyAtOnce(world: World): void {
   for (const service of world.services()) {
     const update = updateInProgress(service);
@@ -88,7 +88,7 @@ function seeTask(world: World, { action, object: task, previous }: StoreEvent & 
   if (runs) breach(world, `task ${id} is forgotten, and runs`);
 }
 
-/** Start-first: while a service of that kind is changed, what is up is stopped only for something that is up. */
+/** Checks that a start-first update stops a running task only when its replacement is running. */
 function noSlotIsEmptied(world: World, stopped: Task): void {
   const service = world.services().find(({ id }) => id === stopped.serviceId);
   if (!service || !isStartFirst(world, stopped.serviceId) || stateOf(stopped) !== TaskState.RUNNING) return;
@@ -97,7 +97,7 @@ function noSlotIsEmptied(world: World, stopped: Task): void {
     node: (id: string) => world.storedNodes().find((node) => node.id === id),
   };
   if (nodeCondition(stopped, around) !== "suitable") return;
-  // A global service ends at once where it is not wanted any more.
+  // A global service's task stops at once on a node that no longer meets its constraints.
   const isUnfit = (service.spec?.task?.placement?.constraints.length ?? 0) > 0;
   if (service.spec?.mode?.$case === "global" && isUnfit) return;
   const others = world.tasks(stopped.serviceId).filter((task) => task.slot === stopped.slot && task.id !== stopped.id);
@@ -105,7 +105,7 @@ function noSlotIsEmptied(world: World, stopped: Task): void {
   if (!isUp) breach(world, `slot ${stopped.slot} of ${nameOf(world, stopped.serviceId)} is empty by start-first`);
 }
 
-/** What really runs, wherever: one task of a slot, unless its node was given up, or the service starts the new one first. */
+/** Checks that at most one task per slot really runs, unless its node was declared down or the service updates start-first. */
 function noSlotRunsTwice(world: World): void {
   const seen = new Map<string, string>();
   for (const node of world.nodes.values()) {
@@ -124,7 +124,7 @@ function runsSomewhere(world: World, taskId: string): boolean {
   return [...world.nodes.values()].some((node) => node.running().some(({ id }) => id === taskId));
 }
 
-/** By its name: a service keeps its order for all its life here. */
+/** Whether a service updates start-first. The order never changes in this simulation, so the name tells it once the service is gone. */
 function isStartFirst(world: World, serviceId: string): boolean {
   const service = world.services().find(({ id }) => id === serviceId);
   if (service) return service.spec?.update?.order === Order.START_FIRST;

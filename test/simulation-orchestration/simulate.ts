@@ -1,4 +1,4 @@
-/** One world from one seed: trouble, then peace in which everything asked for must come about, then nothing must be left. */
+/** Simulates one seed: faults, then a calm phase in which all services must converge, then their removal, which must leave nothing. */
 import type { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -17,11 +17,11 @@ import { watchInvariants } from "./rules.js";
 import { World } from "./world.js";
 
 const STEPS = 120;
-/** Virtual seconds in which peace must bring about what is asked for. */
+/** The virtual seconds allowed for convergence after the faults end. */
 const PATIENCE_S = 900;
 const MIN_ALIVE = 3;
 const HISTORY_LIMIT = 5;
-/** A limit on restarts keeps so many tasks of a slot; the newest may have begun just now. */
+/** The most tasks that a slot may have: the retained history, plus one that has just started. */
 const MAX_PER_SLOT = HISTORY_LIMIT + 1;
 
 export interface Outcome {
@@ -29,7 +29,7 @@ export interface Outcome {
   readonly told: readonly string[];
   readonly leaders: number;
   readonly transactions: number;
-  /** Which states updates came to, of how many tasks. */
+  /** The update states reached during the run, plus "progress" and "deadline" if such status messages occurred. */
   readonly seen: ReadonlySet<string>;
 }
 
@@ -86,7 +86,7 @@ async function makePeace(world: World, check: (temper: EventRates) => void): Pro
   world.tell("peace");
   let alive = world.nodes.size;
   for (const node of world.nodes.values()) {
-    // Some never come back: what ran there has to run elsewhere.
+    // Some nodes never come back, so their tasks must be rescheduled.
     const isDead = alive > MIN_ALIVE && world.random.chance(0.2);
     if (isDead) alive--;
     node.setReach(isDead ? "off" : "up", world.clock.now());
@@ -95,7 +95,7 @@ async function makePeace(world: World, check: (temper: EventRates) => void): Pro
   for (const { id } of world.services()) {
     await world.updateService(id, (spec) => ({
       ...spec,
-      // Nodes may have to be found dead on the way.
+      // The deadline leaves time to detect dead nodes during the update.
       annotations: { ...spec.annotations!, labels: { [PROGRESS_DEADLINE_LABEL]: "2m" } },
       task: peaceful(taskSpecOf(world.random, GOOD)),
     }));
@@ -103,7 +103,7 @@ async function makePeace(world: World, check: (temper: EventRates) => void): Pro
   await until(world, check, () => world.services().flatMap((service) => whatIsMissing(world, service)));
 }
 
-/** It fits everywhere, and is begun again as often as it takes. */
+/** Returns the spec without placement constraints and with unlimited restarts. */
 function peaceful(spec: TaskSpec): TaskSpec {
   return { ...spec, placement: undefined, restart: { ...DEFAULT_RESTART, delay: { seconds: 1, nanos: 0 } } };
 }
@@ -117,7 +117,7 @@ async function endAll(world: World, check: (temper: EventRates) => void): Promis
   await until(world, check, () => world.tasks().map(({ id }) => `task ${id} is left`));
 }
 
-/** @param missing what is not as it should be yet */
+/** Steps the world until it has converged. @param missing lists what has not converged yet */
 async function until(
   world: World,
   check: (temper: EventRates) => void,
@@ -144,7 +144,7 @@ function whatIsMissing(world: World, service: Service): readonly string[] {
   const alive = [...world.nodes.values()].filter(({ reach }) => reach === "up");
   const isThere = ({ nodeId }: Task) => nodeId === "" || alive.some((node) => node.id === nodeId);
   const slots = new Map<string, Task[]>();
-  // Of what a dead node was to stop nobody says that it has.
+  // A dead node never reports that its tasks have stopped.
   for (const task of tasks.filter(isThere)) {
     const slot = String(task.slot || task.nodeId);
     slots.set(slot, [...(slots.get(slot) ?? []), task]);

@@ -1,4 +1,4 @@
-/** Orchestrators in fake worlds, each from a seed: see simulate.ts for what happens to them, rules.ts for what must be true. */
+/** Runs the orchestration simulation for many seeds: see simulate.ts for the phases and rules.ts for the invariants. */
 import test from "ava";
 import { rounds } from "../soak.js";
 import { type Outcome, simulate } from "./simulate.js";

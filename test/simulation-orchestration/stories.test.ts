@@ -1,4 +1,4 @@
-/** Single stories in a fake world, told to their end. */
+/** Tests scripted scenarios in the orchestration simulation. */
 import test from "ava";
 import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -145,7 +145,7 @@ test("a newer update supersedes the one in progress and determines the final sta
 
 test("all nodes but one are lost and come back: what runs goes on where it is, nothing is killed for those that return", async (t) => {
   const world = await begin(4);
-  // It can run on its own node only: nobody else can take its place.
+  // A global service's task is bound to its node and cannot be replaced elsewhere.
   const id = await world.createService(spec("good", 0, { mode: { $case: "global", value: {} } }));
   t.true(await pass(world, 30, () => runs(world, id) === 4));
   const before = world.tasks(id).map((task) => task.id);

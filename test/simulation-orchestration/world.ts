@@ -1,4 +1,4 @@
-/** The orchestrators in a world of fake nodes: a store, a clock, one leader after the other. All of it goes by one seed. */
+/** Runs the orchestrators with fake nodes, a store, a clock and successive leaders, deterministically from one seed. */
 import { Node, Service, type Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -31,7 +31,7 @@ export class World {
   readonly clock = new ManualClock();
   readonly store = new Store(new MemoryProposer(), this.clock);
   readonly nodes = new Map<string, FakeNode>();
-  /** Tasks that were alive on a node that was given up: nobody can know whether they run. */
+  /** The tasks that were alive on a node when it was declared down. Managers cannot know whether they still run. */
   readonly excused = new Set<string>();
   readonly defects: string[] = [];
   readonly told: string[] = [];
@@ -42,12 +42,12 @@ export class World {
     this.random = new SeededRandom(seed);
   }
 
-  /** Everything that happens, for people. */
+  /** Adds a timestamped line to the trace. */
   tell(line: string): void {
     this.told.push(`${((this.clock.now() - Date.UTC(2026, 0, 1)) / 1000).toFixed(1)} s: ${line}`);
   }
 
-  /** A manager takes over: it knows what the store knows. */
+  /** Starts a new leader, which knows only what is in the store. */
   async lead(): Promise<void> {
     await this.unlead();
     this.leaders++;
@@ -66,7 +66,7 @@ export class World {
     this.#loop = undefined;
   }
 
-  /** Until nothing is to be done before time passes. */
+  /** Waits until the leader is idle, without advancing the clock. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 2; quiet++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -74,7 +74,7 @@ export class World {
     }
   }
 
-  /** Some time passes. Without a leader nobody places, assigns or takes reports. */
+  /** Advances the simulation by `ms`. Without a leader, no tasks are placed or assigned and no reports are processed. */
   async step(ms: number, temper: EventRates): Promise<void> {
     this.clock.advance(ms);
     await this.settle();
@@ -142,7 +142,7 @@ export class World {
     return id;
   }
 
-  /** As the control API does it. */
+  /** Updates a service as the control API does. */
   async updateService(id: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
     await this.store.update((tx) => {
       const service = tx.get("service", id)!;

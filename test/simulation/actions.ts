@@ -1,8 +1,8 @@
-/** What is done to a simulated cluster, as data: a story can be made shorter by leaving some of it out. */
+/** Faults and client requests for the Raft simulation. They are plain data, so that a failing plan can be shrunk. */
 import { MessageType } from "../../src/api/generated/raftpb/raft.js";
 import type { NetworkConditions } from "./network.js";
 
-/** A host by its place among those that there are then, whoever they are. */
+/** An index into the hosts that exist when the action runs. */
 export type HostNumber = number;
 
 export type Fault =
@@ -10,28 +10,28 @@ export type Fault =
   | { readonly kind: "crash"; readonly host: HostNumber; readonly power: boolean; readonly downMs: number }
   /** The power fails in one of the next operations of the disk. */
   | { readonly kind: "crash-in-write"; readonly host: HostNumber; readonly operations: number; readonly downMs: number }
-  /** The power fails as soon as the host has sent a message of this kind: what it has promised with that must be on the disk. */
+  /** The power fails right after the host sends a message of this type. Whatever the message acknowledges must already be durable. */
   | {
       readonly kind: "crash-on-message";
       readonly host: HostNumber;
       readonly message: MessageType;
       readonly downMs: number;
     }
-  /** Power fails at the leader, and at everybody else for a blink when it has voted; and letters are slow. */
+  /** Provokes a contested election: the leader loses power, every other host loses it briefly after voting, and messages are delayed. */
   | { readonly kind: "contest"; readonly downMs: number; readonly blinkMs: number; readonly maxDelayMs: number }
-  /** The power fails everywhere, but at hosts with the letter b; each comes back at a time of its own. */
+  /** The power fails on every host whose letter in `sides` is not b. Each restarts after its own delay. */
   | { readonly kind: "blackout"; readonly sides: string; readonly downMs: number }
-  /** While the process is down, bits of its disk turn. */
+  /** The disk is corrupted while the process is down. */
   | { readonly kind: "corrupt"; readonly host: HostNumber; readonly where: number; readonly downMs: number }
-  /** Hosts with different letters do not reach each other: letter n is for host n, and again from the first. */
+  /** Hosts with different letters in `sides` cannot reach each other. Host n has letter n, wrapping around. */
   | { readonly kind: "partition"; readonly sides: string; readonly forMs: number }
-  /** What the disk of a host holds is put aside. */
+  /** A copy of the host's disk is saved for a later set-back. */
   | { readonly kind: "copy-disk"; readonly host: HostNumber }
-  /** The process ends, and its disk holds again what was put aside last: it forgets what it has acknowledged since. */
+  /** The process is killed and its disk is rolled back to the last copy, losing the entries acknowledged since. */
   | { readonly kind: "set-back"; readonly host: HostNumber; readonly downMs: number }
-  /** Nothing goes from one to the other; the way back stays. */
+  /** Traffic from one host to another is dropped, in that direction only. */
   | { readonly kind: "cut"; readonly from: HostNumber; readonly to: HostNumber; readonly forMs: number }
-  /** Nothing goes out of a host, or nothing comes in. */
+  /** A host's outgoing or incoming traffic is dropped. */
   | { readonly kind: "deafen"; readonly host: HostNumber; readonly direction: "out" | "in"; readonly forMs: number }
   | { readonly kind: "weather"; readonly weather: NetworkConditions; readonly forMs: number }
   | { readonly kind: "slow-disk"; readonly host: HostNumber; readonly syncMs: number; readonly forMs: number }
@@ -45,7 +45,7 @@ export type Fault =
   | { readonly kind: "snapshot"; readonly host: HostNumber }
   /** The manager is asked to stop, and starts again after a while. */
   | { readonly kind: "stop"; readonly host: HostNumber; readonly downMs: number }
-  /** What is written from now on is sealed with another key. */
+  /** Later writes are encrypted with a new key. */
   | { readonly kind: "rotate-key"; readonly host: HostNumber };
 
 export type ClientRequest =
@@ -57,10 +57,10 @@ export type ClientAction = ClientRequest & {
   readonly kind: "client";
   readonly client: number;
   readonly host: HostNumber;
-  /** Goes to whom that host takes for the leader. */
+  /** Sends the request to the member that the chosen host believes to be the leader. */
   readonly viaLeader: boolean;
   readonly key: number;
-  /** Reads up to date before it writes, so that a refusal tells something, too. */
+  /** Runs a read barrier before the write, so that a refusal is linearizable too. */
   readonly barrier: boolean;
 };
 

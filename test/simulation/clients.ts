@@ -1,4 +1,4 @@
-/** Clients inside the managers: what they ask, what they are told, and what must be true of that at once. */
+/** Simulated store clients inside the managers. They record their requests and results, and check the invariants that apply at once. */
 import { Config } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { RaftError } from "../../src/raft/node/raft.js";
 import { versionOf } from "../../src/store/change.js";
@@ -30,11 +30,11 @@ export class Clients {
   readonly #time: VirtualTime;
   readonly #trace: Trace;
   readonly #rules: Rules;
-  /** By client and key: the version that it saw last. */
+  /** The version last seen, by client and key. */
   readonly #seen = new Map<string, number>();
-  /** By process and key: no local read may go back behind it. */
+  /** The highest version read, by process and key. Local reads must never return an older one. */
   readonly #local = new WeakMap<SimulatedProcess, Map<string, number>>();
-  /** By key and version: what was seen there. */
+  /** The value observed, by key and version. */
   readonly #values = new Map<string, string>();
   #count = 0;
   readonly outcomes = { answered: 0, refused: 0, nothing: 0, unknown: 0 };
@@ -52,7 +52,7 @@ export class Clients {
     else void this.#run(action, service, `k${action.key}`, this.#inputOf(action, value), value);
   }
 
-  /** Writes a value of its own, from outside of the plan. @returns when it is acknowledged; rejects otherwise */
+  /** Writes a unique value outside the plan. Resolves when the write is acknowledged, and rejects otherwise. */
   async put(service: Service, id: string): Promise<void> {
     const value = `v${++this.#count}`;
     await service.store.update((tx) => putValue(tx, id, value));

@@ -1,18 +1,18 @@
-/** The managers of a simulated cluster, and an operator who takes them in and out. */
+/** The managers of a simulated cluster, and an operator who adds and removes them. */
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
 import type { ManagerStart } from "./manager.js";
 import { type Manager, SimulatedHost } from "./simulated-host.js";
 import type { World } from "./world.js";
 
 const OPERATOR_INTERVAL_MS = 150;
-/** After so long the operator asks again. */
+/** How long the operator waits for a response before retrying. */
 const PATIENCE_MS = 3000;
 
 export class Cluster {
   readonly hosts: SimulatedHost[] = [];
   readonly world: World;
   #count = 0;
-  /** What the operator has asked for and waits for. */
+  /** Whether a request of the operator is in progress. */
   #isBusy = false;
   #isQuiet = false;
 
@@ -42,7 +42,7 @@ export class Cluster {
     return this.hosts.flatMap(({ manager }) => manager ?? []);
   }
 
-  /** Of those that say so the one with the latest term. */
+  /** Returns the manager with the highest term among those that consider themselves leader. */
   leader(): Manager | undefined {
     let leader: Manager | undefined;
     for (const manager of this.managers()) {
@@ -84,7 +84,7 @@ export class Cluster {
     this.time.after(forMs, () => this.network.mend());
   }
 
-  /** The operator wants it out of the cluster. */
+  /** Marks a host for removal by the operator. */
   retire(host: SimulatedHost): void {
     if (host.isLeaving) return;
     host.isLeaving = true;
@@ -102,9 +102,9 @@ export class Cluster {
   }
 
   /**
-   * Whether the cluster can do without what this host has promised: its log may be lost. Its voice may be on the way to those that do not
-   * vote yet, and one of those that are to go may be on its way out. Who is a member counts as each of those that run knows it, and as it
-   * was before anybody left: a change that all but one have yet to hear of binds them as it was before.
+   * Whether the cluster keeps its quorum if this host's log is lost. It allows for lost learners being promoted and for one leaving voter being removed. The
+   * check must pass for each running manager's view of the membership, and for the membership before any removal, because members that have not learnt of a
+   * change still use the old configuration.
    */
   canLose(host: SimulatedHost): boolean {
     if (!host.hasRun || host.wasCorrupted) return false;
@@ -122,7 +122,7 @@ export class Cluster {
     return lost.length <= Math.floor((voters.length - going - 1) / 2);
   }
 
-  /** All that was asked for has happened: everybody wanted is a voter and runs, nobody else is a member. */
+  /** Whether all membership changes are complete: every wanted host is a running voter, and there are no other members. */
   isSettled(): boolean {
     const members = this.#members();
     return (
@@ -132,7 +132,7 @@ export class Cluster {
     );
   }
 
-  /** Settled, led, and every disk that once forgot something has it again. */
+  /** Whether the cluster is settled, has a leader, and every rolled-back disk has caught up. */
   isWhole(): boolean {
     return (
       this.leader() !== undefined &&
@@ -141,13 +141,13 @@ export class Cluster {
     );
   }
 
-  /** As the leader knows them, or who has applied most. */
+  /** Returns the members as the leader knows them or, without one, as the manager with the highest applied index does. */
   #members() {
     const managers = [...this.managers()].sort((a, b) => b.machine.applied - a.machine.applied);
     return (this.leader() ?? managers[0])?.raft.members() ?? [];
   }
 
-  /** Every now and then the operator does what is to be done. */
+  /** Runs the operator's pending work periodically. */
   #operate(): void {
     this.time.after(OPERATOR_INTERVAL_MS, () => {
       this.#operate();
@@ -169,9 +169,9 @@ export class Cluster {
   }
 
   /**
-   * One of those who are to go; damaged ones first, then those that do not run: they may never have heard that they were taken in. More than half of the voters that stay must have
-   * sound disks. Of two voters none goes: when it is that one that commits it, and the other one's power fails before it hears of it, the
-   * other one waits for the first forever.
+   * Picks the next member to remove: damaged ones first, then stopped ones, which may never have learnt that they joined. A majority of the remaining voters
+   * must have intact disks. Neither of two voters is removed: if the leaving one commits the change and the other loses power before learning of that, the
+   * other waits forever.
    */
   #nextToRemove(members: readonly Member[]): Member | undefined {
     const hostOf = ({ nodeId }: Member) => this.hosts.find((host) => host.nodeId === nodeId);
@@ -186,7 +186,7 @@ export class Cluster {
     return rest.length >= 2 && unsound.length <= Math.floor((rest.length - 1) / 2) ? chosen : undefined;
   }
 
-  /** Trouble ends. Of those that are no members any more nobody needs to learn it: whom they knew may be gone as well. */
+  /** Ends all faults. From now on removed members need not learn of their removal, because the peers that they knew may be gone too. */
   heal(): void {
     this.#isQuiet = true;
     for (const host of this.hosts) host.heal();
@@ -201,7 +201,7 @@ export class Cluster {
     }
   }
 
-  /** Those that know it are gone; of those that cannot learn it the others' word is enough. */
+  /** Drops the hosts that have learnt of their removal, and those that cannot learn of it once the leader no longer lists them. */
   #forgetRemoved(): void {
     const leader = this.leader();
     for (const host of [...this.hosts]) {
@@ -216,12 +216,12 @@ export class Cluster {
     }
   }
 
-  /** Asks whoever leads, again and again. */
+  /** Sends a join request to the current leader, retrying until it succeeds. */
   async #requestToJoin(host: SimulatedHost): Promise<JoinResult> {
     const { process } = host.machine;
     for (;;) {
       await this.#pause();
-      // Who died asks no more.
+      // A dead process stops retrying.
       if (!process?.isAlive) return new Promise(() => undefined);
       const leader = this.leader();
       if (!leader || host.isLeaving) continue;
@@ -235,7 +235,7 @@ export class Cluster {
     }
   }
 
-  /** Has the leader take a host in. */
+  /** Has the leader add a host as a member. */
   protected takeIn(leader: Manager, host: SimulatedHost): Promise<JoinResult> {
     return leader.raft.join(host.nodeId, host.name, { hasEmptyLog: true });
   }
@@ -249,7 +249,7 @@ export class Cluster {
     return new Promise((resolve) => this.time.after(OPERATOR_INTERVAL_MS, resolve));
   }
 
-  /** Whom one asks may die. */
+  /** Adds a timeout to a request, because the manager that serves it may die. */
   #inTime<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const cancel = this.time.after(PATIENCE_MS, () => reject(new Error("no answer")));

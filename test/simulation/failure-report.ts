@@ -1,4 +1,4 @@
-/** What a person is told of a seed that fails: the shortest story that fails in the same way, and how it ends. */
+/** Reports a failing seed: the shrunk plan that fails in the same way, and the end of its trace. */
 import { type Shrunk, shrink } from "./shrink.js";
 
 interface Action {
@@ -20,17 +20,17 @@ interface Run {
 
 export interface FailureReportOptions<A extends Action, P extends FailingPlan<A>, R extends Run> {
   readonly plan: P;
-  /** How it went; with a breach. */
+  /** The outcome of the original run, which violated an invariant. */
   readonly first: R;
   /** The command that runs the seed again. */
   readonly replay: string;
   readonly run: (plan: P) => Promise<R>;
   readonly describe: (action: A) => string;
-  /** Lines on the plan itself. */
+  /** Lines that describe the plan. */
   readonly about?: readonly string[];
-  /** 0 leaves nothing out. */
+  /** The maximum number of runs spent on shrinking; 0 disables it. */
   readonly maxShrinkRuns: number;
-  /** Lines of the story's end. */
+  /** How many lines from the end of the trace are printed. */
   readonly maxLines: number;
 }
 

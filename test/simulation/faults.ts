@@ -1,4 +1,4 @@
-/** Does to a cluster what a plan says. */
+/** Injects a plan's faults into the simulated cluster. */
 import { MessageType } from "../../src/api/generated/raftpb/raft.js";
 import { corruptSector } from "../raft/disk/faulty-disk.js";
 import { SECTOR_BYTES } from "../raft/disk/memory-file.js";
@@ -116,7 +116,7 @@ export function injectFault(cluster: Cluster, fault: Fault): void {
   }
 }
 
-/** One at a time: the cluster can do without what one member has acknowledged, once another one leads it. */
+/** Rolls a host's disk back to its saved copy. The cluster tolerates this for one member at a time, provided that another member leads. */
 function setBack(cluster: Cluster, host: SimulatedHost, downMs: number): void {
   const { copiedDisk } = host;
   if (!copiedDisk || !cluster.isWhole()) return;
@@ -132,7 +132,7 @@ function setBack(cluster: Cluster, host: SimulatedHost, downMs: number): void {
   cluster.time.after(downMs, back);
 }
 
-/** Bits of one sector turn, where more of the file is in use behind it: what is last in a log looks as if it had never been written whole. */
+/** Corrupts a sector that has more data after it. Damage at the very end of a log would look like a torn write. */
 function corrupt(cluster: Cluster, host: SimulatedHost, where: number): void {
   if (!cluster.canLose(host)) return;
   host.crash("kill");
@@ -149,7 +149,7 @@ function corrupt(cluster: Cluster, host: SimulatedHost, where: number): void {
   corruptSector(host.disk, chosen.name, chosen.sector);
 }
 
-/** Up to the last byte that is not zero. */
+/** Returns the length without trailing zeros. */
 function usedBytes(bytes: Uint8Array): number {
   let end = bytes.length;
   while (end > 0 && bytes[end - 1] === 0) end--;

@@ -23,7 +23,7 @@ export interface ManagerContext {
   readonly disk: ProcessDisk;
   readonly random: SeededRandom;
   readonly start: ManagerStart;
-  /** Whether somebody runs there. */
+  /** Checks that a process is running at the address. */
   readonly probe: (address: string) => Promise<void>;
 }
 

@@ -1,7 +1,4 @@
-/**
- * The network of the simulation: between any two hosts messages are lost, doubled, late and out of order, and lines are cut, in both
- * directions or one.
- */
+/** The simulated network. It drops, duplicates, delays and reorders messages, and links can be cut in one or both directions. */
 import { SeededRandom } from "./random.js";
 import type { VirtualTime } from "./virtual-time.js";
 
@@ -10,7 +7,7 @@ export interface NetworkConditions {
   readonly duplication: number;
   readonly minDelayMs: number;
   readonly maxDelayMs: number;
-  /** Some packets take so long. */
+  /** The fraction of packets that get a long delay of up to `stragglerMs`. */
   readonly stragglers: number;
   readonly stragglerMs: number;
 }
@@ -28,7 +25,7 @@ export class Network {
   readonly #time: VirtualTime;
   readonly #seed: number;
   readonly #cut = new Set<string>();
-  /** Of each line its own, so that what is left out of a story changes little else in it. */
+  /** One random source per link, so that removing an action from a plan changes little else in the run. */
   readonly #randoms = new Map<string, SeededRandom>();
   weather: NetworkConditions = HEALTHY_NETWORK;
   packets = 0;
@@ -55,7 +52,7 @@ export class Network {
     return !this.isCut(one, other) && !this.isCut(other, one);
   }
 
-  /** Calls `deliver` when the packet comes: never, once, or twice. The line may be cut while it is on its way. */
+  /** Sends a packet. `deliver` is called never, once or twice, and the link may be cut while the packet is in flight. */
   send(from: string, to: string, deliver: () => void): void {
     this.packets++;
     const random = this.#randomOf(from, to);
@@ -68,7 +65,7 @@ export class Network {
     }
   }
 
-  /** As over a connection: in order, and once; the connection breaks instead of losing something. @returns whether it went out */
+  /** Sends as over TCP: in order and once, calling `broken` instead of losing data silently. @returns whether the packet was sent */
   sendReliably(from: string, to: string, deliver: () => void, broken: () => void): boolean {
     this.packets++;
     const random = this.#randomOf(from, to);

@@ -1,4 +1,4 @@
-/** Makes a seed's plan: how many managers there are, and what is done to them when. */
+/** Generates the plan for a seed: the number of managers and a schedule of faults and requests. */
 
 import { MessageType } from "../../src/api/generated/raftpb/raft.js";
 import type { RaftSettings } from "../../src/raft/node/settings.js";
@@ -9,29 +9,29 @@ export interface Plan {
   readonly seed: number;
   readonly members: number;
   readonly settings: Partial<RaftSettings>;
-  /** Chance is that of a coin in elections: many begin at the same time. */
+  /** Limits randomized election timeouts to two values, so that members often campaign at the same time. */
   readonly hasTies: boolean;
-  /** By time. */
+  /** The actions, sorted by time. */
   readonly actions: readonly Action[];
-  /** When the trouble ends, ms. */
+  /** When fault injection ends, in ms. */
   readonly endsAt: number;
 }
 
 export interface PlanOptions {
-  /** 3 to 7; by the seed when undefined. */
+  /** The number of managers, 3 to 7. The seed chooses it when undefined. */
   readonly members?: number;
-  /** Faults. */
+  /** The number of faults. */
   readonly faults: number;
   readonly requests: number;
-  /** Faults of these kinds alone. */
+  /** Restricts the faults to these kinds. */
   readonly kinds?: readonly Fault["kind"][];
 }
 
 export const DEFAULT_OPTIONS: PlanOptions = { faults: 60, requests: 220 };
 
-/** Mean time between faults; the cluster gets up between some of them. */
+/** The mean time between faults, which lets the cluster recover between some of them. */
 const FAULT_INTERVAL_MS = 180;
-/** Before the first fault: somebody should lead by then. */
+/** The time before the first fault, long enough to elect a leader. */
 const QUIET_START_MS = 800;
 const CLIENTS = 6;
 export const KEYS = 5;
@@ -44,7 +44,7 @@ interface Maker {
 
 const host = (random: SeededRandom) => random.int(100);
 const short = (random: SeededRandom) => random.between(20, 300);
-/** From blinks to several elections. */
+/** Draws a fault's duration, from very brief to several election timeouts. */
 const span = (random: SeededRandom) => (random.chance(0.6) ? random.between(20, 300) : random.between(300, 2000));
 
 const blinkOrSpan = (random: SeededRandom) => (random.chance(0.5) ? random.between(0.5, 20) : span(random));
@@ -122,8 +122,8 @@ const MAKERS: readonly Maker[] = [
 ];
 
 /**
- * Of plans that ask for them. A disk that forgets what it has acknowledged is more than a quorum can bear, unless the leader that knows of it
- * lives until it is made up for: these do not come among others.
+ * Disk rollback faults, used only by plans that ask for them. Losing acknowledged entries is safe only if the leader that knows of the loss survives until it
+ * is repaired, so these faults are not mixed with the others.
  */
 const FORGETFUL: readonly Maker[] = [
   { kind: "copy-disk", weight: 2, make: (r) => ({ kind: "copy-disk", host: host(r) }) },
@@ -144,12 +144,12 @@ const REQUESTS: readonly (readonly [weight: number, ask: ClientAction["ask"]])[]
 export function planOf(seed: number, options: PlanOptions = DEFAULT_OPTIONS): Plan {
   const random = new SeededRandom(seed, "plan");
   const members = options.members ?? 3 + random.int(5);
-  // Each seed leaves out some kinds: what is rare among many happens often where there are few.
+  // Each seed omits some kinds of fault, so that otherwise rare combinations of the rest occur often.
   const { kinds } = options;
   const known = [...MAKERS, ...FORGETFUL.filter(({ kind }) => kinds?.includes(kind))];
   const kept = known.filter(({ kind }) => random.chance(kinds ? 1 : 0.6) && (kinds?.includes(kind) ?? true));
   const settings = settingsOf(random);
-  // A joiner that votes at once and dies before it knows who it is, and a damaged log: together they may be more than a minority.
+  // Corruption needs learnersFirst: a corrupt log plus a new voter that dies before learning its id could cost the quorum.
   const sound = kept.filter(({ kind }) => kind !== "corrupt" || settings.learnersFirst);
   const makers = sound.length > 0 ? sound : [...kept, MAKERS[0]!];
   const choices = makers.map((maker) => [maker.weight, maker] as const);
@@ -173,7 +173,7 @@ export function planOf(seed: number, options: PlanOptions = DEFAULT_OPTIONS): Pl
   return { seed, members, settings, hasTies: random.chance(0.4), actions, endsAt: QUIET_START_MS + spanMs };
 }
 
-/** Small numbers, so that every limit is met. */
+/** Draws Raft settings with small values, so that runs reach every limit. */
 function settingsOf(random: SeededRandom): Partial<RaftSettings> {
   return {
     tickMs: 30,

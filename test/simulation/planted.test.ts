@@ -11,12 +11,12 @@ import { simulate } from "./simulate.js";
 
 const MAX_SEEDS = 40;
 
-/** A storage whose member finds something else than it had when it starts again. */
+/** Plants a bug that alters the state which the storage loads on restart. */
 function recalls(change: (stored: StoredState) => StoredState): PlantedBugs {
   return { storage: (sound) => instead(sound, { load: async () => change(await sound.load()) }) };
 }
 
-/** As `sound`, but for these. */
+/** Returns a proxy for `sound` with the members in `changed` overridden. */
 function instead<T extends object>(sound: T, changed: Partial<T>): T {
   return new Proxy(sound, {
     get(target, name) {
@@ -62,7 +62,7 @@ interface Fault {
   readonly planted: PlantedBugs;
   readonly found: readonly string[];
   readonly options?: PlanOptions;
-  /** Where the search begins: for faults that few seeds show, just before one that does. It goes on when a change has made other plans of them. */
+  /** The first seed to try. For a bug that few seeds expose, it is just before one that does; if the plans change, the search goes on from there. */
   readonly firstSeed?: number;
 }
 
@@ -90,7 +90,7 @@ const PLANTED: Readonly<Record<string, Fault>> = {
   "a log that says too early that all is on the disk": {
     planted: isAcknowledged,
     found: ["committed entries never change", "clients see one object", "one leader per term"],
-    // One that forgets is made whole by its leader: it takes several at a time.
+    // The leader repairs a single member that loses entries, so several must lose them at once.
     options: { ...DEFAULT_OPTIONS, members: 3, kinds: ["blackout", "crash", "slow-disk"] },
   },
   "a member that acknowledges entries that it has not taken": {
@@ -144,7 +144,7 @@ const PLANTED: Readonly<Record<string, Fault>> = {
 
 for (const [name, { planted, found, options = DEFAULT_OPTIONS, firstSeed = 1 }] of Object.entries(PLANTED)) {
   test.serial(`found: ${name}`, async (t) => {
-    // That a cluster comes to a halt tells less than that it breaks its word.
+    // A safety violation is stronger evidence than a liveness failure.
     const rules: string[] = [];
     for (let seed = firstSeed; seed < firstSeed + MAX_SEEDS; seed++) {
       const { breach } = await simulate(planOf(seed, options), planted);

@@ -1,4 +1,4 @@
-/** The disk of a simulated host as one life of its process sees it: it takes its time, fails, and does not answer the dead. */
+/** A simulated host's disk as one process sees it, with latency and faults. Operations of a dead process never complete. */
 import type { Disk, DiskFile } from "../../src/raft/disk/disk.js";
 import { type DiskOperation, FaultyDisk } from "../raft/disk/faulty-disk.js";
 import type { MemoryDisk } from "../raft/disk/memory-disk.js";
@@ -7,15 +7,15 @@ import type { SeededRandom } from "./random.js";
 
 /** How slow the disk of a host is now. */
 export interface DiskLatency {
-  /** Of a sync; at random up to three times this. */
+  /** The base latency of a sync. The actual latency is random, up to three times this. */
   syncMs: number;
 }
 
-/** Of what does not wait for the device. */
+/** The latency of operations that do not wait for the device. */
 const QUICK_MS = 0.01;
 
 export interface ProcessDisk extends Disk {
-  /** The power fails in the operation after so many more that change the disk. */
+  /** Lets this many more mutating operations complete, then fails the power during the next one. */
   failPowerAfter(operations: number): void;
   /** The power fails now. */
   losePower(): void;
@@ -23,7 +23,7 @@ export interface ProcessDisk extends Disk {
   kill(): void;
 }
 
-/** @param onPowerLoss called when the power fails in an operation, within it */
+/** @param onPowerLoss called from within the operation during which the power fails */
 export function processDisk(
   disk: MemoryDisk,
   process: SimulatedProcess,
@@ -44,7 +44,7 @@ export function processDisk(
     isOver = true;
     onPowerLoss();
   };
-  /** An operation of a life that is over neither succeeds nor fails: nobody is there any more. */
+  /** Runs an operation that never settles if the process has died. */
   const living = async <Result>(operation: () => Promise<Result>): Promise<Result> => {
     if (!process.isAlive) return never();
     try {
@@ -91,7 +91,7 @@ function isSync(operation: DiskOperation): boolean {
   return operation === "sync" || operation === "sync-folder" || operation === "write-durably";
 }
 
-/** What awaits it is forgotten with it: a promise that all of them shared would keep every world that ever was. */
+/** Returns a new promise that never settles. A shared one would keep its waiters, and so every past simulation, from being garbage-collected. */
 function never(): Promise<never> {
   return new Promise(() => undefined);
 }

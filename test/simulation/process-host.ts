@@ -14,7 +14,7 @@ export class ProcessHost {
   #offsetMs = 0;
   #rate = 1;
 
-  /** @param onSent called when a message of the process that runs here is out, with its type */
+  /** @param onSent called with the type of each message that this host's process has sent */
   constructor(
     readonly name: string,
     time: VirtualTime,
@@ -31,7 +31,7 @@ export class ProcessHost {
     return this.#resume !== undefined;
   }
 
-  /** The clock runs so much faster than time. */
+  /** The speed of the host's clock relative to simulated time. */
   get clockRate(): number {
     return this.#rate;
   }
@@ -46,14 +46,14 @@ export class ProcessHost {
     return this.#process;
   }
 
-  /** Nothing of it happens any more. */
+  /** Kills the process. None of its pending actions run. */
   kill(): void {
     this.unpause();
     this.#process?.die();
     this.#process = undefined;
   }
 
-  /** Nothing happens here for a while, then all that would have. */
+  /** Suspends the host for `forMs`. Actions that become due meanwhile run when it resumes. */
   pause(forMs: number): void {
     this.unpause();
     this.#resume = this.#time.after(forMs, () => {
@@ -78,19 +78,19 @@ export class ProcessHost {
     this.#rate = rate;
   }
 
-  /** Does it now, or when the host goes on. */
+  /** Runs an action now or, if the host is paused, when it resumes. */
   perform(action: () => void): void {
     if (this.isPaused) this.#waiting.push(action);
     else action();
   }
 
   #flush(): void {
-    // Each an event of its own, so that what follows from one happens before the next.
+    // Each action gets its own event, so that its microtasks finish before the next one runs.
     for (const action of this.#waiting.splice(0)) this.#time.after(0, () => this.perform(action));
   }
 }
 
-/** A process from its start to its death. What it asked for does not happen after that, nor do its promises end. */
+/** One simulated process. After its death its timers never fire and its promises never settle. */
 export class SimulatedProcess implements Clock {
   #alive = true;
   readonly #host: ProcessHost;
@@ -117,7 +117,7 @@ export class SimulatedProcess implements Clock {
     return this.#host.clockMs();
   }
 
-  /** By this host's clock. */
+  /** Schedules an action after a delay measured on this host's clock. */
   after(delayMs: number, action: () => void): () => void {
     return this.afterReal(delayMs / this.#host.clockRate, action);
   }
@@ -126,7 +126,7 @@ export class SimulatedProcess implements Clock {
     this.afterReal(0, action);
   }
 
-  /** By simulated time: how long the outside takes. */
+  /** Schedules an action after a delay in simulated time, regardless of the host's clock rate. Used for external latencies. */
   afterReal(delayMs: number, action: () => void): () => void {
     let isWanted = this.#alive;
     if (!isWanted) return () => undefined;
@@ -142,7 +142,7 @@ export class SimulatedProcess implements Clock {
     };
   }
 
-  /** Ends after this time with what `effect` gives; never when the process dies before. */
+  /** Resolves with the result of `effect` after the delay. Never settles if the process dies first. */
   whenDone<T>(delayMs: number, effect: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.afterReal(delayMs, () => {

@@ -1,4 +1,4 @@
-/** Numbers from a seed: the same for the same seed everywhere (sfc32, by Chris Doty-Humphrey). */
+/** A seeded pseudo-random generator that gives the same sequence on every platform (sfc32, by Chris Doty-Humphrey). */
 export class SeededRandom {
   #a: number;
   #b: number;
@@ -14,15 +14,15 @@ export class SeededRandom {
     for (let i = 0; i < 12; i++) this.#step();
   }
 
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   readonly next = (): number => (this.#step() >>> 0) / 2 ** 32;
 
-  /** In [0, below). */
+  /** Returns an integer in [0, below). */
   int(below: number): number {
     return Math.floor(this.next() * below);
   }
 
-  /** In [low, high). */
+  /** Returns a number in [low, high). */
   between(low: number, high: number): number {
     return low + this.next() * (high - low);
   }

@@ -1,13 +1,13 @@
 /**
- * While a simulation runs, nobody may wait for real time, read a clock of the machine or ask chance: it would go differently every time.
- * What only wants to let others have their turn waits for the next moment of simulated time instead.
+ * Detects the use of real timers, real clocks and unseeded randomness during a simulation, which would make it non-deterministic. Code that only yields to the
+ * event loop is scheduled in simulated time instead.
  */
 import type { VirtualTime } from "./virtual-time.js";
 
-/** Callers that count: the test runner has clocks of its own. */
+/** Matches the callers that are checked. The test runner uses real clocks and is exempt. */
 const OURS = /[\\/]build[\\/]src[\\/]/;
 
-/** @param broken told of who asks @returns a function that gives real time back */
+/** Installs the guard. @param broken called for each violation @returns a function that restores the real globals */
 export function guardRealTime(time: VirtualTime, broken: (text: string) => void): () => void {
   const { setImmediate, setTimeout, setInterval } = globalThis;
   const { now } = Date;

@@ -7,14 +7,14 @@ import { type Outcome, simulate } from "./simulate.js";
 
 export interface SimulationReportOptions {
   readonly members?: number;
-  /** Faults. */
+  /** The number of faults. */
   readonly steps?: number;
-  /** Also a story that ends well. */
+  /** Includes the trace even if the run succeeds. */
   readonly isTold?: boolean;
 }
 
 const MAX_SHRINK_RUNS = 400;
-/** Lines of a story's end. */
+/** How many lines from the end of the trace are printed. */
 const MAX_LINES = 120;
 
 export async function simulateAndReport(

@@ -1,4 +1,4 @@
-/** What must be true of any run, checked as it happens. The first breach is kept. */
+/** The invariants of every run, checked as events happen. The first violation is kept. */
 import type { Message } from "../../src/api/generated/raftpb/raft.js";
 import { MessageType } from "../../src/api/generated/raftpb/raft.js";
 import type { Trace } from "./trace.js";
@@ -44,7 +44,7 @@ export class Rules {
     this.#breach = { rule, text };
   }
 
-  /** Terms that had a leader. */
+  /** The number of terms that had a leader. */
   get terms(): number {
     return this.#leaders.size;
   }
@@ -96,7 +96,7 @@ export class Rules {
     );
   }
 
-  /** A member's objects after it has taken in the entry. */
+  /** Checks that a member's state hash after applying `index` equals that of the other members. */
   state(by: string, index: number, hash: number): void {
     this.#trace.mix(hash);
     const known = this.#states.get(index);

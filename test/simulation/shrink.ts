@@ -1,6 +1,6 @@
-/** Makes a failing story short: leaves out what is not needed for it to fail (Zeller's delta debugging). */
+/** Shrinks a failing plan by removing the actions that the failure does not need (Zeller's delta debugging). */
 
-/** What is left out of. */
+/** A plan whose list of actions can be shrunk. */
 interface Story<A> {
   readonly actions: readonly A[];
 }
@@ -11,8 +11,8 @@ export interface Shrunk<P> {
 }
 
 /**
- * @param fails runs a plan: whether it fails in the same way
- * @param maxRuns after so many the shortest so far is good enough
+ * @param fails runs a plan and returns whether it fails in the same way
+ * @param maxRuns the number of runs after which the shortest plan so far is returned
  */
 export async function shrink<A extends { readonly kind: string }, P extends Story<A>>(
   plan: P,
@@ -27,12 +27,12 @@ export async function shrink<A extends { readonly kind: string }, P extends Stor
     actions = rest;
     return true;
   };
-  // What clients ask often has nothing to do with it.
+  // Client requests are often irrelevant to the failure, so try without them first.
   await attempt(actions.filter((action) => action.kind !== "client"));
   let size = Math.ceil(actions.length / 2);
   while (size >= 1 && runs < maxRuns) {
     let removed = false;
-    // From the end: what comes late is needless most often.
+    // Start from the end, because late actions are the likeliest to be irrelevant.
     for (let start = actions.length - size; runs < maxRuns && actions.length > 0; start -= size) {
       const from = Math.max(0, start);
       if (await attempt([...actions.slice(0, from), ...actions.slice(from + size)])) removed = true;

@@ -1,4 +1,4 @@
-/** One run: a cluster, a plan of what is done to it, what must be true all along, and progress in the end. */
+/** Runs one simulation: executes a plan on a cluster, checks the invariants throughout, and checks liveness at the end. */
 import { checkLinearizable } from "../linearizability/check.js";
 import { versionedObjectModel } from "../linearizability/versioned-object-model.js";
 import type { Action } from "./actions.js";
@@ -15,7 +15,7 @@ import { World } from "./world.js";
 export interface Outcome {
   readonly seed: number;
   readonly breach: InvariantViolation | undefined;
-  /** Equal for runs that went alike in everything. */
+  /** A hash of the trace, equal for identical runs. */
   readonly hash: string;
   readonly trace: readonly string[];
   readonly events: number;
@@ -30,15 +30,15 @@ export interface Outcome {
   };
 }
 
-/** The cluster must be whole before the trouble begins. */
+/** The time allowed for the cluster to form, before the faults begin. */
 const FOUNDING_MS = 20_000;
-/** After the trouble all must be well within this. */
+/** The time allowed for recovery after the faults end. */
 const RECOVERY_MS = 40_000;
-/** Then a write must get everywhere within this. */
+/** The time allowed for a final write to reach every member after recovery. */
 const LAST_WRITE_MS = 10_000;
 const LAST_KEY = "last";
 
-/** Not two at once in one process. */
+/** Runs a plan. Only one simulation may run at a time in a process. */
 export async function simulate(plan: Plan, planted: PlantedBugs = NO_BUGS): Promise<Outcome> {
   const world = new World(plan, planted);
   const giveBack = guardRealTime(world.time, (text) => world.rules.broken("time is injected", text));
@@ -64,7 +64,7 @@ export async function simulate(plan: Plan, planted: PlantedBugs = NO_BUGS): Prom
 async function run(world: World, plan: Plan): Promise<void> {
   const { time, rules, trace, network } = world;
   const isOver = () => rules.breach !== undefined;
-  // From here on all that happens happens in events, each with its microtasks.
+  // Continue in a microtask. From here on everything runs in simulated events, each followed by its microtasks.
   await undefined;
   const cluster = new Cluster(world, plan.members);
   const isFounded = await time.run(FOUNDING_MS, () => isOver() || cluster.isSettled());
@@ -109,7 +109,7 @@ function act(cluster: Cluster, action: Action): void {
   });
 }
 
-/** A new write, which every member then has. */
+/** Checks liveness: a new write must reach every member. */
 async function demandProgress({ time, rules, clients }: World, cluster: Cluster): Promise<void> {
   let isWritten = false;
   let isAsked = false;

@@ -40,14 +40,14 @@ export class SimulatedHost {
   readonly nodeId: string;
   readonly keys: MemoryKeyRing;
   state: HostState = "down";
-  /** To be taken out of the cluster. */
+  /** Whether the host is marked for removal from the cluster. */
   isLeaving = false;
-  /** It was a running member once: from then on its disk must tell it so. */
+  /** Whether the host has ever been a running member. From then on, its disk must record its membership. */
   hasRun = false;
-  /** A sector of its disk went bad once. */
+  /** Whether a sector of the host's disk has ever been corrupted. */
   wasCorrupted = false;
   copiedDisk: MemoryDisk | undefined;
-  /** Its disk was set back, and may have held entries up to here. */
+  /** The highest index that the disk may have held before it was rolled back. */
   owes = 0;
   manager: Manager | undefined;
   readonly #world: World;
@@ -68,7 +68,7 @@ export class SimulatedHost {
     this.keys = new MemoryKeyRing(makeDataKey(this.#random.bytes));
   }
 
-  /** Something runs, or is about to. */
+  /** Whether the manager is running or starting. */
   get isUp(): boolean {
     return this.state === "running" || this.state === "starting";
   }
@@ -105,14 +105,14 @@ export class SimulatedHost {
     this.#died(how === "power" ? "power fails" : "is killed");
   }
 
-  /** @param then called once it has */
+  /** Fails the power after this many more mutating disk operations. @param then called once the power has failed */
   failPowerAfter(operations: number, then: () => void): void {
     if (!this.isUp) return;
     this.#whenPowerFails = then;
     this.#processDisk?.failPowerAfter(operations);
   }
 
-  /** As an operator does it. @param then called once it has */
+  /** Stops the manager gracefully. @param then called once it has stopped */
   stop(then: () => void): void {
     const { manager } = this;
     if (!manager) return;
@@ -145,14 +145,14 @@ export class SimulatedHost {
     );
   }
 
-  /** @param then called once it has */
+  /** Fails the power right after a message of this type is sent. @param then called once the power has failed */
   failPowerAfterSending(type: MessageType, then: () => void): void {
     if (!this.isUp) return;
     this.#fatalMessage = type;
     this.#whenPowerFails = then;
   }
 
-  /** Called when a message of this host is out. */
+  /** Called after this host has sent a message. */
   sent(type: MessageType): void {
     if (type !== this.#fatalMessage || !this.isUp) return;
     this.#fatalMessage = undefined;
@@ -179,7 +179,7 @@ export class SimulatedHost {
     );
   }
 
-  /** The manager learnt that it was taken out of the cluster. */
+  /** Called when the manager learns that it was removed from the cluster. */
   wasRemoved(): void {
     this.#processDisk?.kill();
     this.#died("learns that it was removed");
@@ -187,7 +187,7 @@ export class SimulatedHost {
     if (!this.isLeaving) this.#world.rules.broken("who is removed was meant to be", `${this.name} was removed`);
   }
 
-  /** The manager ended by itself. */
+  /** Called when the manager exits with an error. */
   failed(error: Error): void {
     this.#processDisk?.kill();
     this.#died(`ends: ${error.message}`);

@@ -5,12 +5,12 @@ import type { PeerStatus, Transport, TransportHandler } from "../../src/raft/tra
 import type { Network } from "./network.js";
 import type { SimulatedProcess } from "./process-host.js";
 
-/** A receiver that says nothing of a snapshot for so long is given up. */
+/** How long a snapshot transfer may stall before it is aborted. */
 const SNAPSHOT_TIMEOUT_MS = 3000;
-/** A peer is reported as unreachable at most so often. */
+/** The minimum interval between reports that a peer is unreachable. */
 const REPORT_INTERVAL_MS = 100;
 
-/** Who can be reached: by address, which is the name of a host. */
+/** The registry of transports by address. An address is a host's name. */
 export class Switchboard {
   readonly #byAddress = new Map<string, SimulatedTransport>();
 
@@ -68,7 +68,7 @@ export class SimulatedTransport implements Transport {
   }
 
   removePeer(id: MemberId): void {
-    // What was sent is on its way already.
+    // There is nothing to flush: sent messages are already in flight.
     this.#peers.delete(id);
   }
 
@@ -137,7 +137,7 @@ export class SimulatedTransport implements Transport {
     });
   }
 
-  /** Chunk by chunk, each after the receiver has taken the one before; and then how it ended, to the sender. */
+  /** Sends a snapshot one chunk at a time, waiting for the receiver after each, and reports the result to the sender. */
   #sendSnapshot(message: Message): void {
     const { to } = message;
     const peer = this.#peers.get(to);
@@ -191,7 +191,7 @@ export class SimulatedTransport implements Transport {
   }
 }
 
-/** The chunks as they come out at the other end; breaks off as the way does, or when another process runs there. */
+/** Yields the chunks as they reach the receiver. Fails if the link breaks or the receiving process has been replaced. */
 async function* carried(
   chunks: AsyncIterable<Uint8Array>,
   reach: () => Promise<SimulatedTransport>,
@@ -206,7 +206,7 @@ async function* carried(
   }
 }
 
-/** The sender may be dead: nothing comes then. */
+/** Adds a timeout to a wait, because the sender may have died. */
 function inTime<T>(promise: Promise<T>, process: SimulatedProcess): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = process.afterReal(SNAPSHOT_TIMEOUT_MS, () => reject(new Error("nothing came for a while")));

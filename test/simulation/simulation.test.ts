@@ -1,5 +1,5 @@
 /**
- * Whole clusters of managers, each from a seed: see simulate.ts for what is done to them and what must be true. More seeds:
+ * Simulates clusters of managers, one per seed: see simulate.ts for the phases and invariants. For more seeds:
  * npm run sim -- --seeds 20000.
  */
 import test from "ava";

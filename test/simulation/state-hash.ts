@@ -1,4 +1,4 @@
-/** One number for what a store holds, kept up to date change by change. */
+/** A hash of a store's contents that can be updated incrementally. */
 import type { Config } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { versionOf } from "../../src/store/change.js";
 import type { Store } from "../../src/store/store.js";
@@ -12,7 +12,7 @@ export function hashOfObject(object: Config): number {
   return hash ^ (hash >>> 13);
 }
 
-/** Objects in any order give the same. */
+/** Hashes the store's configs, independently of their order. */
 export function hashOfStore(store: Store): number {
   return store.view((read) => read.all("config").reduce((sum, object) => sum ^ hashOfObject(object), 0));
 }

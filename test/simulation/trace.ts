@@ -1,7 +1,7 @@
-/** What happened, in order: as lines for a person, and as one number that tells whether two runs went alike. */
+/** Records a run's events as readable lines, and as a hash that shows whether two runs were identical. */
 import type { VirtualTime } from "./virtual-time.js";
 
-/** Older lines are forgotten: a run that goes in circles must not fill the memory. */
+/** Older lines are dropped, so that a run in a livelock cannot exhaust the memory. */
 const MAX_LINES = 20_000;
 
 export class Trace {
@@ -20,7 +20,7 @@ export class Trace {
     if (this.#lines.length > MAX_LINES) this.#lines.splice(0, MAX_LINES / 2);
   }
 
-  /** Something that is worth no line. */
+  /** Adds a value to the hash without recording a line. */
   mix(value: number): void {
     this.#hash = Math.imul(this.#hash ^ (value | 0), 0x01000193);
   }

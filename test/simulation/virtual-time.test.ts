@@ -1,4 +1,4 @@
-/** Simulated time: events in order, each with all that follows from it. */
+/** Tests that simulated events run in order, each followed by all its microtasks. */
 import test from "ava";
 import { ProcessHost } from "./process-host.js";
 import { VirtualTime } from "./virtual-time.js";

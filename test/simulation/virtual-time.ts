@@ -1,4 +1,4 @@
-/** Simulated time: it passes from event to event, as fast as the machine can do what happens. */
+/** Discrete-event time, which jumps from one event to the next without waiting. */
 import { PriorityQueue } from "../../src/api/priority-queue.js";
 
 interface Event {
@@ -7,10 +7,10 @@ interface Event {
   action: (() => void) | undefined;
 }
 
-/** Real time is given to the process every so many events. */
+/** The number of events after which the simulation yields to the real event loop. */
 const EVENTS_PER_TURN = 2000;
 
-/** Who waits for nothing again and again would never come to an end. */
+/** Limits the events at one instant, to detect endless loops of zero-delay timers. */
 const MAX_EVENTS_OF_A_MOMENT = 100_000;
 
 export class VirtualTime {
@@ -18,7 +18,7 @@ export class VirtualTime {
   #order = 0;
   #events = 0;
   readonly #due = new PriorityQueue<Event>(isBefore);
-  /** The moment, and how many events there were when it began. */
+  /** The current instant, and the event count when it began. */
   #moment = { at: 0, events: 0 };
 
   /** Milliseconds since the simulation began. */
@@ -26,12 +26,12 @@ export class VirtualTime {
     return this.#now;
   }
 
-  /** That have happened. */
+  /** The number of events that have run. */
   get events(): number {
     return this.#events;
   }
 
-  /** What is to happen at the same moment happens in the order in which it was asked for. @returns a function that takes it back */
+  /** Schedules an action. Actions due at the same instant run in the order of scheduling. @returns a function that cancels it */
   after(delayMs: number, action: () => void): () => void {
     const event: Event = { at: this.#now + Math.max(0, delayMs), order: ++this.#order, action };
     this.#due.push(event);
@@ -40,14 +40,14 @@ export class VirtualTime {
     };
   }
 
-  /** A number that no other moment has. */
+  /** Returns a unique, increasing logical timestamp. */
   stamp(): number {
     return ++this.#order;
   }
 
   /**
-   * Lets events happen, each with all that follows from it at once, until one is due after `endMs` or `isDone` says so after an event.
-   * @returns whether isDone said so
+   * Runs events, each followed by its microtasks, until the next one is due after `endMs` or `isDone` returns true.
+   * @returns whether `isDone` returned true
    */
   async run(endMs: number, isDone: () => boolean): Promise<boolean> {
     for (;;) {
@@ -77,8 +77,8 @@ function isBefore(a: Event, b: Event): boolean {
 }
 
 /**
- * Asked for from within a microtask, a tick comes when no microtask is left: all that follows from promises has happened. Another round
- * is for what follows from ticks.
+ * Waits until the microtask queue is empty: a nextTick callback scheduled from a microtask runs only after all microtasks. The second round covers the work
+ * that nextTick callbacks start.
  */
 function settled(): Promise<void> {
   return new Promise((resolve) => process.nextTick(() => queueMicrotask(() => process.nextTick(resolve))));

@@ -6,7 +6,7 @@ import type { Rules } from "./rules.js";
 import { hashOfObject, hashOfStore } from "./state-hash.js";
 
 export class WatchedMachine<Local> implements StateMachine<Local> {
-  /** Of the last entry that was applied, or the snapshot that was restored. */
+  /** The index of the last applied entry or restored snapshot. */
   applied = 0;
   readonly #name: string;
   readonly #inner: StateMachine<Local>;
@@ -76,7 +76,7 @@ export class WatchedMachine<Local> implements StateMachine<Local> {
     this.#rules.state(this.#name, index, this.#hash);
   }
 
-  /** Of the store as it is, whatever the events told. */
+  /** Hashes the store's actual contents, independently of its events. */
   wholeHash(): number {
     return hashOfStore(this.#store);
   }

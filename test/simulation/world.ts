@@ -1,4 +1,4 @@
-/** All that a simulated cluster lives in. */
+/** The shared environment of a simulated cluster. */
 import type { RaftSettings } from "../../src/raft/node/settings.js";
 import type { Store } from "../../src/store/store.js";
 import { Clients } from "./clients.js";
@@ -21,7 +21,7 @@ export class World {
   readonly switchboard: Switchboard;
   readonly clients: Clients;
 
-  /** Small, so that files follow each other often. */
+  /** The WAL segment size, small so that segments roll over often. */
   readonly segmentBytes: number = 8 << 10;
   readonly seed: number;
   readonly settings: Partial<RaftSettings>;
@@ -46,18 +46,18 @@ export class World {
     });
   }
 
-  /** @param onSent called when a message of the process that runs there is out, with its type */
+  /** Creates a host. @param onSent called with the type of each message that its process has sent */
   makeMachine(name: string, onSent: (type: number) => void): ProcessHost {
     return new ProcessHost(name, this.time, onSent);
   }
 
-  /** A manager's store, before anything is in it. */
+  /** A hook that is called with each manager's store while it is still empty. */
   made(_store: Store): void {}
 
-  /** A manager's log runs: what belongs to it moves in. */
+  /** A hook that is called once a manager's Raft node runs, to start the components on top of it. */
   begun(_manager: Manager, _around: ManagerContext): void {}
 
-  /** Ends a manager as an operator does it. */
+  /** Stops a manager gracefully. */
   end(manager: Manager): Promise<void> {
     return manager.raft.stop();
   }

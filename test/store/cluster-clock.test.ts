@@ -4,7 +4,7 @@ import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "../manager/manual-clock.js";
 
-/** A clock that somebody sets. */
+/** Builds a cluster clock whose local time and latest stamped time the test sets. */
 function bed() {
   let ownMs = 1000;
   let stampedMs = 0;

@@ -240,7 +240,7 @@ test("a batch splits by bytes; one transaction that is too large says how large"
   t.is(log.waiting, 0);
 });
 
-/** What a client does with two counters, one of which follows the other, and a name. */
+/** Generates client operations on two counters, which can be copied to each other, and on a name. */
 const operation = fc.oneof(
   fc.record({ kind: fc.constant("increment" as const), id: fc.constantFrom("a", "b") }),
   fc.record({ kind: fc.constant("copy" as const), from: fc.constantFrom("a", "b"), to: fc.constantFrom("a", "b") }),
@@ -296,7 +296,7 @@ test("state and results are serializable, whichever proposals commit late or are
   const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
     const { store, log } = newReplica();
     const told: Promise<void>[] = [];
-    /** By entry: what was done, and the answer. */
+    /** The operation and its result, by log index. */
     const byVersion = new Map<number, { readonly one: Operation; readonly answer: string }>();
     const reads: {
       readonly one: Operation;
@@ -338,7 +338,7 @@ test("state and results are serializable, whichever proposals commit late or are
     log.depose(0);
     await new Promise((resolve) => setImmediate(resolve));
 
-    // The same operations one after the other, each alone.
+    // Replay the same operations serially.
     const serial = newReplica();
     const answersAt: ((one: Operation) => string)[] = [];
     for (const { index, data } of log.entries) {
@@ -350,7 +350,7 @@ test("state and results are serializable, whichever proposals commit late or are
         serial.log.commit();
         if ((await answered) !== done.answer) throw new Error(`entry ${index} answered ${done.answer}`);
       }
-      // What a refused or reading operation may have been told after this entry.
+      // Record the results that a read or a refused operation may get after this entry.
       answersAt[index] = await snapshotOfAnswers(serial.store);
     }
     answersAt[0] = await snapshotOfAnswers(newReplica().store);

@@ -29,9 +29,9 @@ for (const kind of KINDS) {
       fc.property(seeds, fc.boolean(), (seed, withUnknown) => {
         const random = randomMessage(typeName(kind), seed, withUnknown);
         const expected = fns.decode(random);
-        // What a sender wrote in another way than the generated code does may be passed on as it came.
+        // A non-canonical encoding may be passed on unchanged, so re-encoding is compared only for the generated code's bytes.
         const bytes = withUnknown ? random : fns.encode(expected as never).finish();
-        // Twice: what was decoded or encoded before is taken from memory.
+        // The second round hits the decoding and encoding caches.
         for (let round = 0; round < 2; round++) {
           const read = readObject(kind, new MessageReader(withLength(bytes), shared));
           t.deepEqual(read, expected as never);

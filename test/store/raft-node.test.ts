@@ -56,7 +56,7 @@ class Member {
     await this.time.run(this.time.now + PATIENCE_MS, () => this.node.nextIndex !== undefined);
   }
 
-  /** Time passes until it has ended. */
+  /** Advances time until the promise settles. */
   async outcome<T>(promise: Promise<T>): Promise<T> {
     let isDone = false;
     const done = promise.finally(() => {

@@ -1,4 +1,4 @@
-/** Encoded messages of any declared type, made from their descriptors: whatever field is added later is in them. */
+/** Generates random encoded messages from protobuf descriptors, so that fields added later are covered too. */
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
   type DescriptorProto,
@@ -22,7 +22,7 @@ function collect(prefix: string, found: readonly DescriptorProto[]): void {
 }
 for (const file of readDescriptors().file) collect(`.${file.package}`, file.messageType);
 
-/** @param typeName ".docker.swarmkit.v1.Task" @param withUnknown also fields of a version to come */
+/** @param typeName for example ".docker.swarmkit.v1.Task" @param withUnknown adds unknown fields, as a future version would send */
 export function randomMessage(typeName: string, seed: number, withUnknown: boolean): Buffer {
   let state = seed >>> 0;
   const next = (below: number) => {
@@ -33,7 +33,7 @@ export function randomMessage(typeName: string, seed: number, withUnknown: boole
 
   function write(name: string, writer: BinaryWriter, depth: number): void {
     const { field: fields } = messages.get(name)!;
-    /** Of a oneof one at most is there. */
+    /** The oneofs that already have a field set. Each may have at most one. */
     const chosen = new Set<number>();
     for (const field of fields) {
       if (next(3) === 0) continue;

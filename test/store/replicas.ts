@@ -13,7 +13,7 @@ export interface Replica {
   readonly logged: string[];
 }
 
-/** @param lastIndex of the log, when it begins with a snapshot */
+/** Creates a store over a scripted log. @param lastIndex the log's last index, if it starts from a snapshot */
 export function newReplica(lastIndex = 0, seed = 1): Replica {
   const clock = new ManualClock();
   const logged: string[] = [];

@@ -54,7 +54,7 @@ function secretOf(id: string, slot: number): never {
   return { id, meta: undefined, spec, internal: false } as never;
 }
 
-/** Applies a watch's events to a copy, as a loop that only hears of changes would hold it. */
+/** Maintains a copy of the store from watch events alone. */
 class Mirror {
   readonly objects = new Map<string, unknown>();
 
@@ -109,7 +109,7 @@ test("a snapshot from any point and the entries after it give the same, over any
     const source = newReplica(0, 2);
     for (const { data } of entries.slice(0, snapshotAt)) source.log.follow(data);
     const parts = source.replicated.machine.snapshot();
-    // Later changes are not among what it holds.
+    // Later changes must not appear in the snapshot.
     for (const { data } of entries.slice(snapshotAt)) source.log.follow(data);
 
     const follower = newReplica(snapshotAt, 3);
@@ -122,7 +122,7 @@ test("a snapshot from any point and the entries after it give the same, over any
     for (const { data } of entries.slice(snapshotAt)) follower.log.follow(data);
     t.deepEqual(contents(follower.store), contents(leader.store));
     t.true(mirror.matches(follower.store));
-    // What led to the snapshot is not known here.
+    // The follower has no history from before the snapshot.
     if (snapshotAt > 0) t.throws(() => follower.store.commitsAfter(snapshotAt - 1), { instanceOf: HistoryError });
     t.deepEqual(
       follower.store.commitsAfter(snapshotAt).map(({ version }) => version),

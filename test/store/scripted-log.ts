@@ -1,6 +1,6 @@
 /**
- * A replicated log of one process, that commits, loses its leadership and restarts when the test says so. It keeps the promises of
- * {@link Raft}: entries are applied in order, and what is lost takes all behind it with it.
+ * An in-process replicated log that commits, loses leadership and restarts under the test's control. It keeps the guarantees of {@link Raft}: entries are
+ * applied in order, and if one is lost, so are all later ones.
  */
 import { type CommittedEntry, type Leadership, RaftError, type StateMachine } from "../../src/raft/node/raft.js";
 import type { Proposal } from "../../src/store/proposer.js";
@@ -19,16 +19,16 @@ const MAX_IDLE_TURNS = 4;
 
 export class ScriptedLog implements ProposalLog {
   readonly id = SELF;
-  /** All that is committed. */
+  /** The committed entries. */
   readonly entries: CommittedEntry<Proposal>[] = [];
   readonly #machine: StateMachine<Proposal>;
   #uncommitted: Waiting[] = [];
   #lastIndex: number;
   #term = 1;
   #leads = true;
-  /** So many entries may be uncommitted; then it is busy. */
+  /** The number of uncommitted entries at which further proposals are refused as busy. */
   capacity = Number.POSITIVE_INFINITY;
-  /** How it says that it does not take a proposal. */
+  /** Whether a refused proposal throws synchronously or rejects. */
   refuses: "throws" | "rejects" = "throws";
 
   constructor(machine: StateMachine<Proposal>, lastIndex = 0) {
@@ -56,14 +56,14 @@ export class ScriptedLog implements ProposalLog {
     return new Promise((resolve, reject) => this.#uncommitted.push({ entry, resolve, reject }));
   }
 
-  /** The oldest entries become safe. */
+  /** Commits and applies the oldest `count` uncommitted entries. */
   commit(count = this.#uncommitted.length): void {
     const safe = this.#uncommitted.splice(0, count);
     this.#apply(safe.map(({ entry }) => entry));
     for (const { resolve } of safe) resolve();
   }
 
-  /** Commits again and again until nothing comes any more. */
+  /** Keeps committing until no more proposals arrive. */
   async settle(): Promise<void> {
     for (let idleTurns = 0; idleTurns < MAX_IDLE_TURNS; idleTurns++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -74,9 +74,9 @@ export class ScriptedLog implements ProposalLog {
   }
 
   /**
-   * Another member leads.
-   * @param survivors so many of the uncommitted entries are in its log; the rest is lost
-   * @param told whether those who wait hear of it now; else they hear nothing, ever
+   * Loses leadership to another member.
+   * @param survivors how many uncommitted entries the new leader has; the rest are lost
+   * @param told whether waiting proposers are notified now; otherwise they never are
    */
   depose(survivors: number, told = true): void {
     const kept = this.#uncommitted.slice(0, survivors);
@@ -90,7 +90,7 @@ export class ScriptedLog implements ProposalLog {
     this.#apply(kept.map(({ entry }) => entry));
   }
 
-  /** An entry of another leader. */
+  /** Applies an entry from another leader. */
   follow(data: Uint8Array): void {
     this.#lastIndex++;
     this.#apply([{ index: this.#lastIndex, term: this.#term, data, local: undefined }]);

@@ -130,7 +130,7 @@ test("view and watch leave no gap, also when begun inside a delivery", async (t)
   store.watch([{ kind: "task" }], (_events, version) => {
     log.push(`first hears ${version}`);
     if (version !== 1) return;
-    // A commit inside a delivery is delivered after it; who begins to watch now has already seen it.
+    // A commit made during a delivery is delivered afterwards. A watcher that starts now already has it in its initial view.
     void store.update((tx) => tx.create("task", task("t2")));
     second = store.viewAndWatch(
       (read) => read.all("task").length,

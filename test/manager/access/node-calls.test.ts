@@ -1,4 +1,4 @@
-/** Calls to nodes, from any manager to an agent that is linked by any other, over real gRPC. */
+/** Tests calls from any manager to an agent that is connected to another manager, over real gRPC. */
 
 import { PassThrough, Readable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
@@ -64,7 +64,7 @@ interface TestNode {
   readonly stop: () => void;
 }
 
-/** The part of an agent that takes calls, linked with that manager. */
+/** Starts the part of an agent that serves calls, connected to the given manager. */
 async function node(
   t: ExecutionContext,
   group: ManagerGroup,
@@ -103,7 +103,7 @@ interface Exec {
   readonly stdout: () => Buffer;
   readonly stderr: () => string;
   readonly outputs: readonly ExecOutput[];
-  /** Resolves with the command's status, rejects with the call's. */
+  /** Resolves with the command's exit status, or rejects with the call's gRPC error. */
   readonly ended: Promise<number>;
 }
 

@@ -30,7 +30,7 @@ const step = fc.record({
   kind: fc.constantFrom(...KINDS),
   pick: fc.nat({ max: 8 }),
   count: fc.integer({ min: 1, max: 4 }),
-  /** How often the log is busy when the allocator writes what follows from it. */
+  /** How many of the allocator's writes after this step the log refuses as busy. */
   refusals: fc.constantFrom(0, 0, 0, 1, 2),
 });
 
@@ -65,7 +65,7 @@ test("nothing is allocated twice, released addresses are quarantined, nodes get 
       });
       if (ledger.heldCount > 0) throw new Error(`${ledger.heldCount} are still held`);
       world.clock.advance(60_000);
-      // All that can be had of the small network is there.
+      // No address of the small network has leaked: all can still be allocated.
       await world.change((tx) => {
         for (let i = 0; i < 13; i++) tx.create("task", attachmentTask(`last${i}`, "", "small"));
       });
@@ -142,7 +142,7 @@ function act(tx: Transaction, { kind, pick, count }: Step, serial: () => number)
   }
 }
 
-/** A node has an address on each network that it waits for, and on no other; only the small networks may have none left. */
+/** Checks that each node has an address on exactly the networks that it needs. Only the small networks may be exhausted. */
 function checkNodes(read: StoreReader): void {
   for (const node of read.all("node")) {
     const wanted = new Set(["ingress"]);
@@ -159,7 +159,7 @@ function checkNodes(read: StoreReader): void {
   }
 }
 
-/** All networks have what they need, and a task that waits says why. */
+/** Checks that every network has a subnet and that every waiting task reports a reason. */
 function checkReasons(read: StoreReader): void {
   const network = read.all("network").find(({ ipam }) => !ipam);
   if (network) throw new Error(`${network.id} has no subnet`);

@@ -174,7 +174,7 @@ test("after a leader change, recently released addresses stay quarantined and ot
   world.start();
   await world.idle();
   t.deepEqual(world.addresses("t4"), ["10.9.0.5/28"]);
-  // The last of them: a leader who does not know of it would go on with the same address.
+  // Remove the task allocated last: a new leader that did not know of it would hand out its address next.
   await world.change((tx) => tx.remove("task", "t4"));
   await world.restart();
   await world.change((tx) => {
@@ -223,7 +223,7 @@ test("an address that two objects hold is released only by the first, and the co
   });
   world.start();
   await world.idle();
-  // As a manager with a defect might have left it.
+  // Give two tasks the same address, as a faulty manager might.
   await world.change((tx) => tx.update("task", { ...tx.get("task", "t2")!, networks: tx.get("task", "t1")!.networks }));
   await world.restart();
   t.regex(world.logged.join("\n"), /allocator: task t2: 10\.0\.0\.2\/24: the address is in use/);

@@ -7,7 +7,7 @@ import type { Store } from "../../../src/store/store.js";
 
 export class Ledger {
   readonly wrong: string[] = [];
-  /** "network address" or "port" → who has it. */
+  /** Maps "network address" or "port" to its owner. */
   readonly #owners = new Map<string, string>();
   readonly #held = new Map<string, readonly string[]>();
   readonly #freedAt = new Map<string, number>();
@@ -16,7 +16,7 @@ export class Ledger {
   constructor(store: Store, clock: Clock) {
     this.#clock = clock;
     store.watch([{ kind: "node" }, { kind: "service" }, { kind: "task" }], (events) => {
-      // What one commit moves from one to the other is free in between.
+      // Removals come first, because one commit may move an allocation from one object to another.
       for (const event of events) if (event.action === "remove") this.#see(`${event.kind} ${event.object.id}`, []);
       for (const event of events) {
         if (event.action === "remove") continue;

@@ -2,12 +2,12 @@ import test from "ava";
 import fc from "fast-check";
 import { ADDRESS_QUARANTINE_MS, OffsetPool } from "../../../src/manager/allocator/offset-pool.js";
 
-/** Tasks that hold one number each, with the log: what was written counts, and what the next leader finds. */
+/** Models tasks that hold one offset each, and the persisted pool state that the next leader restores. */
 class Model {
   readonly held = new Map<number, number>();
-  /** Number → when it was given back. */
+  /** Maps each released offset to the time of its release. */
   readonly freed = new Map<number, number>();
-  /** As it stands in the log. */
+  /** The pool's state as persisted in the log. */
   written: string;
   pool: OffsetPool;
   now = 0;
@@ -21,7 +21,7 @@ class Model {
     this.written = this.pool.spare;
   }
 
-  /** @param isLost the transaction is not committed: nobody has had the number @returns what is wrong */
+  /** Allocates an offset. @param isLost the transaction is not committed, so the offset is never used @returns the violation, if any */
   take(isLost: boolean): string | undefined {
     const available = this.pool.available(this.now);
     const offset = this.pool.take(this.now);
@@ -57,7 +57,7 @@ class Model {
     this.pool.release(offset!, this.now);
   }
 
-  /** Another leader, who knows what is held and what was written; he does not know what came back. */
+  /** Simulates a new leader, which knows the held offsets and the persisted state, but not which offsets were released. */
   restart(): void {
     this.pool = new OffsetPool(this.#size, [0, 1]);
     this.pool.restore(this.written, this.now);
@@ -92,7 +92,7 @@ test("no offset is allocated twice or reused during its quarantine, across leade
           else wrong = model.take(kind === "lost");
           if (wrong) throw new Error(wrong);
         }
-        // Nothing is lost: when all has come back and rested, all can be had.
+        // Nothing leaks: once all offsets are released and out of quarantine, all can be allocated.
         while (model.held.size > 0) model.release(0);
         model.now += ADDRESS_QUARANTINE_MS;
         for (let i = 0; i < size - 2; i++) if (model.pool.take(model.now) === undefined) throw new Error("one is lost");
@@ -133,7 +133,7 @@ test("the list of spare numbers changes seldom, also in a pool that is nearly fu
       const offset = pool.take(now)!;
       if (pool.spare !== before) changes++;
       held.push(offset);
-      // Somewhere, not in the order in which they were given out.
+      // Release in a different order than that of allocation.
       const [gone] = held.splice((i * 7919) % held.length, 1);
       pool.release(gone!, now);
       now += ADDRESS_QUARANTINE_MS;

@@ -11,7 +11,7 @@ import { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { ManualClock } from "../manual-clock.js";
 
-/** A log that is busy as often as it is told to be. */
+/** A log that refuses the next `refusals` proposals as busy. */
 class RefusingLog extends MemoryProposer {
   refusals = 0;
 
@@ -60,7 +60,7 @@ export class World {
     await this.idle();
   }
 
-  /** As {@link change}; what the allocator writes then is refused a few times, until it tries again. */
+  /** Like {@link change}, but the log refuses the allocator's next `refusals` writes, so that it has to retry. */
   async changeBusily(body: (tx: Transaction) => void, refusals: number): Promise<void> {
     await this.store.update(body);
     this.log.refusals = refusals;
@@ -98,7 +98,7 @@ export class World {
     return this.store.view((read) => read.get("node", id))!;
   }
 
-  /** "network address" of each attachment. */
+  /** Lists the node's attachments, each as "network address". */
   attachments(nodeId: string): readonly string[] {
     return this.node(nodeId).attachments.map(({ network, addresses }) => `${network?.id} ${addresses.join(" ")}`);
   }
@@ -130,13 +130,13 @@ export const end = (tx: Transaction, id: string, state = TaskState.SHUTDOWN) => 
   tx.update("task", { ...current, status: { ...current.status!, state } });
 };
 
-/** What Docker's engine says of itself. */
+/** The node description that a Docker engine reports. */
 export const DOCKER = { engine: { engineVersion: "28.5.2", plugins: [{ type: "Network", name: "overlay" }] } };
 export const TSWARM = {
   engine: { labels: { "tswarm.load-balancer": "nftables" }, plugins: [{ type: "Network", name: "overlay" }] },
 };
 
-/** A container that somebody started by hand on a node, with a network. */
+/** Builds the attachment task of a standalone container that joins a network. */
 export const attachmentTask = (id: string, nodeId: string, target: string, ...addresses: readonly string[]) =>
   Task.fromPartial({
     id,

@@ -1,4 +1,4 @@
-/** A leader's certificate authority behind a real port for nodes, over a log in memory; time is the test's. */
+/** A test fixture: a leader's certificate authority on a real port, with an in-memory log and a manual clock. */
 import { type ChannelCredentials, type Client, type ServiceError, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { callUnary, openChannel, type UnaryMethod } from "../../../src/api/client-call.js";
@@ -31,7 +31,7 @@ export const MANAGER_ID = "node1".padEnd(25, "0");
 export interface BedOptions {
   readonly request?: Partial<InitClusterRequest>;
   readonly external?: LeaderAuthorityOptions["external"];
-  /** Its loops do not run. */
+  /** Leaves the authority's loops stopped. */
   readonly isIdle?: boolean;
 }
 
@@ -115,7 +115,7 @@ export class AuthorityBed {
     return this.store.update((tx) => tx.update("cluster", change(tx.all("cluster")[0]!)));
   }
 
-  /** As a node that has no certificate. */
+  /** The credentials of a node that has no certificate yet. */
   get nobody(): ChannelCredentials {
     return verifyingCredentials(this.manager.current!.rootPem);
   }
@@ -146,7 +146,7 @@ export class AuthorityBed {
     return { ...answer, identity: identityOf(answer, csr.keyPem) };
   }
 
-  /** Lets time pass, and everything that is to be done be done. */
+  /** Advances the clock and waits for the resulting work. */
   async pass(ms: number): Promise<void> {
     this.clock.advance(ms);
     await this.idle();

@@ -40,7 +40,7 @@ async function begun(): Promise<Replica & { readonly signer: CertificateSigner }
 
 const clusterOf = ({ store }: Replica): Cluster => store.view((read) => read.all("cluster"))[0]!;
 
-/** A node comes. */
+/** Builds the certificate request of a joining node. */
 function coming(number: number): IssueRequest {
   const nodeId = idOf(number);
   return {
@@ -75,7 +75,7 @@ test("a thousand nodes come at once: all get in, with few entries of the log, se
   while (!isOver) {
     await new Promise((resolve) => setImmediate(resolve));
     most = Math.max(most, bed.log.waiting);
-    // The log is slower than the signatures.
+    // Commit more slowly than certificates are signed.
     if (bed.log.waiting === 4 || queue.size <= 4 * 64) bed.log.commit(1);
   }
   await over;

@@ -1,4 +1,4 @@
-/** How a node gets its first certificate, and others after it. */
+/** Tests how a node gets its first certificate and renews it. */
 import test from "ava";
 import { CAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import {

@@ -1,4 +1,4 @@
-/** How SwarmKit's nodes get their certificates: a request that is written down, and a call that waits for it. */
+/** Tests how SwarmKit nodes get certificates: one call stores the request, and another waits for the result. */
 
 import test from "ava";
 import { until as untilSo } from "../../../scripts/fabric/poll.js";

@@ -1,4 +1,4 @@
-/** Certificates where several managers are: any of them is asked, one of them signs; and all of them turn to another root. */
+/** Tests certificates with several managers: any of them accepts requests, one signs, and all follow a root rotation. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
@@ -34,7 +34,7 @@ async function ask<Request, Response>(
   }
 }
 
-/** As the daemon beside a manager: a worker's certificate for the same node. */
+/** Creates the agent of a manager's own node with a worker certificate, as the daemon does. */
 async function ownAgent(host: ManagerHost): Promise<RotatingAgent> {
   const { csrPem, keyPem } = makeCsr();
   const request = { role: WORKER, csr: Buffer.from(csrPem) };
@@ -124,7 +124,7 @@ test("three managers and their nodes complete a root rotation across a leader ch
       if (!agent.failure) await agent.request();
     }
   };
-  // A session is with whoever leads: what ended with the leader begins anew, now or a moment later.
+  // Sessions that ended with the leader are re-established, which may take more than one attempt.
   const again = async (agent: RotatingAgent) => {
     agent.failure = undefined;
     await agent.begin().catch((error: Error) => {

@@ -1,4 +1,4 @@
-/** What a container may ask for: Docker's engines can run the one half, and refuse the other every time. */
+/** Tests validation of container specs: those that Docker engines can run are accepted, those that they always refuse are rejected. */
 import test from "ava";
 import {
   Mount_Type as MountType,

@@ -1,4 +1,4 @@
-/** What networks of both families may ask for: the rules alone, for what the managers let nobody have yet. */
+/** Tests the validation rules for IPv4 and IPv6 network specs directly, without a manager. */
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { NetworkSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";

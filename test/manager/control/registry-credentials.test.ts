@@ -1,4 +1,4 @@
-/** Passwords of registries: the nodes that run a service get them, and nobody else. */
+/** Tests that registry credentials reach only the nodes that run the service. */
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { ContainerSpec, ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";

@@ -1,4 +1,4 @@
-/** What a process or a container may ask for, and what is refused. */
+/** Tests validation of process and container specs. */
 import test from "ava";
 import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
 import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";

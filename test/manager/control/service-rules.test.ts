@@ -205,7 +205,7 @@ test("tasks on a node that is down do not count as running", async (t) => {
   t.deepEqual(await countsOf(cluster, everywhere.id), [2, 2, 0]);
   t.deepEqual(await countsOf(cluster, "nowhere"), [0, 0, 0]);
   await cluster.manager.idle();
-  // Looked at before anybody can put the tasks elsewhere.
+  // Check inside the transaction, before the tasks can be rescheduled.
   await cluster.manager.store.update((tx) => {
     const node = tx.get("node", nodeId(2))!;
     tx.update("node", { ...node, status: { ...node.status!, state: NodeState.DOWN } });

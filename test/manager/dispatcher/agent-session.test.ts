@@ -1,4 +1,4 @@
-/** The agent's own session against real managers, over changes of who is there. */
+/** Tests the real agent session against real managers as they come and go. */
 import test from "ava";
 import { DispatcherSession } from "../../../src/agent/session/dispatcher-session.js";
 import { ManagerList } from "../../../src/agent/session/manager-picker.js";

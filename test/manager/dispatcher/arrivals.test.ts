@@ -1,4 +1,4 @@
-/** A node that begins sessions with several managers at once has one in the end. */
+/** Tests that a node that opens sessions with several managers at once ends up with one session. */
 import { Metadata } from "@grpc/grpc-js";
 import test from "ava";
 import { NodeDescription, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -12,7 +12,7 @@ import { ManualClock, seededBytes } from "../manual-clock.js";
 const NODE = "n1";
 const CONTEXT: CallContext = { path: "/", metadata: new Metadata(), peer: "10.0.0.1:1024" };
 
-/** A leader that takes nodes in, and answers, when the test says so. */
+/** A fake leader that registers nodes and responds only when the test triggers it. */
 class Leader implements LeaderLink {
   held: () => void = () => {};
   answer: () => void = () => {};

@@ -31,7 +31,7 @@ async function create(host: ManagerHost, name: string, replicas: number): Promis
   return service!.id;
 }
 
-/** Agents that show that they live. */
+/** Sends heartbeats for the agents until the test ends. */
 function beating(agents: readonly StreamAgent[], t: { teardown(action: () => void): void }): void {
   const timer = setInterval(() => {
     for (const agent of agents) agent.beat();
@@ -67,7 +67,7 @@ test("a follower serves sessions from its own store, and relays their reports to
   t.is(leader.manager.store.view((read) => read.get("task", task!.id))?.status?.state, TaskState.RUNNING);
   agent.stop();
   await group.until("the leader knows that it has gone", () => stateOf(leader, 9) !== NodeState.READY);
-  // To one that has taken over meanwhile it is a node that was not heard of.
+  // If leadership has changed meanwhile, the new leader has not heard from the node and marks it UNKNOWN.
   t.is(stateOf(leader, 9), leader.manager.isLeading ? NodeState.DISCONNECTED : NodeState.UNKNOWN);
   await group.until("and then that it is down", () => stateOf(leader, 9) === NodeState.DOWN);
 });
@@ -104,7 +104,7 @@ test("leadership moves: no session ends, and what is asked for then runs", async
     "nothing was restarted",
   );
   for (let i = 0; i < agents.length; i++) t.is(stateOf(any!, 10 + i), NodeState.READY);
-  // Whoever was sent twice what it had said itself would have been told it anew.
+  // An agent's own status reports must not come back to it as assignment changes.
   for (const agent of agents) {
     t.is(agent.messages.flatMap(({ changes }) => changes).length, agent.tasks.size, "each task is told once");
   }
@@ -134,7 +134,7 @@ test("a manager dies: its nodes go elsewhere and keep their tasks; a session tha
     before,
   );
   t.true(states.every((state) => state === NodeState.READY));
-  // The same node comes to another manager while its first stream still stands.
+  // The same node connects to another manager while its first stream is still open.
   const twin = new StreamAgent(agent.nodeId, agentIdentity(leader.manager.store, agent.nodeId).channelCredentials());
   beating([twin], t);
   await twin.start(leader.address);

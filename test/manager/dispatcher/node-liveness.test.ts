@@ -100,7 +100,7 @@ test("a node with a session is never declared down, one without is detected in t
       const held = new Map<string, SessionHolder>();
       const known = new Set(ids);
       const down = new Map<string, number>();
-      /** Since when nobody vouches for a node. */
+      /** For each node, the time since which no manager has reported it alive. */
       const silent = new Map(ids.map((id) => [id, START]));
       let now = START;
       for (const { kind, node, holder: number, ms } of events) {

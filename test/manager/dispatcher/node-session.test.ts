@@ -52,7 +52,7 @@ test("heartbeats keep a node alive and are answered when the period changes; sil
   const heard = async (beats: number) => {
     for (let i = 0; i < beats; i++) {
       agent.beat();
-      // Behind the heartbeat on the same stream.
+      // The report follows the heartbeat on the same stream, so its acknowledgement shows that the heartbeat arrived.
       const taken = agent.taken;
       agent.report("0".repeat(25), TaskState.RUNNING);
       await cluster.until("it is heard", () => agent.taken > taken);

@@ -205,7 +205,7 @@ test("a cloned machine is refused while the original is connected; a restarted o
   clock.advance(8000);
   await t.notThrowsAsync(two.arrive(arrival("n1", "10.0.0.4", "c")), "the first one has gone");
 
-  // The next leader hears who speaks for the node from the manager that holds it.
+  // The next leader learns which agent instance owns the node from the manager that holds its session.
   registrar.close(two);
   const next = open("m4");
   next.claim([{ nodeId: "n1", origin: { instance: "c", address: "10.0.0.4" } }]);

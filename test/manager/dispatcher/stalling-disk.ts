@@ -1,11 +1,11 @@
 import type { DiskFile } from "../../../src/raft/disk/disk.js";
 import { MemoryDisk } from "../../raft/disk/memory-disk.js";
 
-/** A disk in memory that a test brings to a standstill: nothing is made durable until it goes on. */
+/** An in-memory disk that a test can stall. Nothing becomes durable until it resumes. */
 export class StallingDisk extends MemoryDisk {
   #going: Promise<void> = Promise.resolve();
 
-  /** @returns lets it go on */
+  /** Stalls the disk. @returns a function that resumes it */
   stall(): () => void {
     let goOn = () => {};
     this.#going = new Promise((resolve) => {

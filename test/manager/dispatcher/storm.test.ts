@@ -51,7 +51,7 @@ test("the leader goes with a third of all nodes: all come again at once, none is
   t.teardown(endWatch);
   const orphans = agents.filter((_, i) => group.hosts[i % 3] === leader);
   await leader.stop();
-  /** As agents do: at once, then again after a pause, each time at another manager. */
+  /** Reconnects as agents do: at once, then after a pause, each time to another manager. */
   const comeAgain = async (agent: StreamAgent, first: number) => {
     for (let attempt = first; ; attempt++) {
       try {

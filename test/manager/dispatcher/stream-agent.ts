@@ -1,4 +1,4 @@
-/** An agent on tswarm's stream that runs nothing: it says of every task at once that it is as it is wanted. */
+/** A fake agent on tswarm's session stream. It runs nothing, and at once reports every task as being in its desired state. */
 import type { ChannelCredentials, Client, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { openChannel } from "../../../src/api/client-call.js";
 import {
@@ -26,15 +26,15 @@ export class StreamAgent {
   readonly tasks = new Map<string, Task>();
   readonly secrets = new Map<string, Uint8Array>();
   readonly messages: AssignmentsMessage[] = [];
-  /** Tasks of which all that the agent knows was written down. */
+  /** The status reports that the manager refused. */
   readonly refused: RefusedReport[] = [];
   readonly reported = new Map<string, TaskState>();
   sessionId = "";
-  /** Periods that the manager gave. */
+  /** The heartbeat periods received from the manager. */
   readonly periods: number[] = [];
   taken = 0;
   #number = 0;
-  /** Reports are under way. */
+  /** Whether a batch of reports awaits its acknowledgement. */
   #waiting = false;
   /** Why the session ended. */
   ended: ServiceError | undefined;
@@ -132,7 +132,7 @@ export class StreamAgent {
     this.#obey();
   }
 
-  /** All that is new, in one batch; the next one when that is written down. */
+  /** Reports all pending state changes in one batch. The next batch is sent once this one is acknowledged. */
   #obey(): void {
     if (this.#waiting) return;
     const updates: { taskId: string; status: TaskStatus }[] = [];

@@ -30,7 +30,7 @@ test("keys are rotated every 12 hours, even when leaders change more often", asy
     last = newest();
     clock.advance(5 * 3_600_000);
   }
-  // At the start and after 15, 30 and 45 hours: the first looks that found 12 hours gone.
+  // The keys change at the start and after 15, 30 and 45 hours: each time at the first check after 12 hours have passed.
   t.is(turns, 4);
   t.is(Math.round((clock.now() - startMs) / 3_600_000), 50);
 });

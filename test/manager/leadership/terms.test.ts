@@ -5,7 +5,7 @@ import { ManualClock } from "../manual-clock.js";
 
 const REASON = new Error("another manager leads now");
 
-/** Terms whose beginnings and ends the test decides. */
+/** Builds a fixture in which the test controls when leadership terms start and end. */
 function world() {
   const clock = new ManualClock();
   const log: string[] = [];

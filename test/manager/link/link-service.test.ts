@@ -25,7 +25,7 @@ class TestLink {
   readonly services = new Map<string, { ports: number; address: string }>();
   readonly applied = new Set<string>();
   ended: Error | undefined;
-  /** Answers questions about the kernel; undefined: it does not. */
+  /** Answers requests to observe the kernel's state. If undefined, they go unanswered. */
   answer: (() => Partial<ObserveResult>) | undefined;
 
   constructor(t: ExecutionContext, cluster: TestCluster, number: number) {
@@ -85,7 +85,7 @@ class TestLink {
   }
 }
 
-/** The row of a task on a network that it is attached to. */
+/** Builds the endpoint row of a task on one of its networks. */
 function rowOf(task: Task, networkId: string, more: Partial<Endpoint> = {}): Endpoint {
   const attachment = task.networks.find(({ network }) => network?.id === networkId);
   const address = attachment!.addresses[0]!.split("/")[0]!;
@@ -102,7 +102,7 @@ function rowOf(task: Task, networkId: string, more: Partial<Endpoint> = {}): End
   });
 }
 
-/** A service with a task on each node. @returns them by node */
+/** Creates a global service. @returns its tasks by node */
 async function everywhere(cluster: TestCluster, name: string, networkId: string): Promise<ReadonlyMap<string, Task>> {
   const spec = processService(name, 0, {
     mode: { $case: "global", value: {} },
@@ -171,7 +171,7 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
   links[2]!.publish(probe);
   await cluster.until("the third link stands", () => links[2]!.applied.has(`${probe.id}@1`));
   const asked = cluster.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "" });
-  // The third never answers: its time passes as soon as it was asked.
+  // The third node never answers, so advance the clock until its request times out.
   const passing = setInterval(() => cluster.clock.advance(1000), 20);
   const { nodes } = await asked.finally(() => clearInterval(passing));
   t.deepEqual(

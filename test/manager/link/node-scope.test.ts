@@ -1,4 +1,4 @@
-/** What a worker that was taken over can hear and say over its link: of its own tasks' networks, of its own tasks. */
+/** Tests that a compromised worker's link receives only the rows of its tasks' networks, and publishes only its own tasks. */
 import test from "ava";
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -54,7 +54,7 @@ class Bed {
     this.gate.update(nodeId, { complete: false, endpoints, removedIds: [] });
   }
 
-  /** What a node has been told of until now: ids of rows, "service/network" of services. */
+  /** Lists what a node has received so far: endpoint ids, and "service/network" for each service. */
   rowsOf(nodeId: string): readonly string[] {
     for (const { nodeId: to, message } of this.machine.flush()) {
       if (message.message?.$case !== "rows") continue;

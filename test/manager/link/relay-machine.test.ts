@@ -280,7 +280,7 @@ test("in whatever order things happen: in the end everybody sees what was publis
           else if (one.kind === "agent") world.agent(one.node).receive();
           else if (one.kind === "subscribe") world.subscribe(one.node, ...one.networks);
           else if (one.kind === "publish") {
-            // A row stays on its network: its id names it.
+            // A row never changes its network, so the network is part of its id.
             world.publish(one.node, `${one.name}/${one.network}`, one.network, ++revision);
           } else if (one.kind === "withdraw") world.withdraw(one.node, `${one.name}/${one.network}`);
           checkAcknowledged(world);
@@ -294,7 +294,7 @@ test("in whatever order things happen: in the end everybody sees what was publis
   );
 });
 
-/** What the owner was told is true: every linked node that takes part has the row, or a newer state of the network. */
+/** Checks that acknowledgements are true: every linked node on the network has the row, or a newer state of the network. */
 function checkAcknowledged(world: RelayWorld): void {
   for (const owner of world.agents) {
     for (const text of owner.acknowledged) {

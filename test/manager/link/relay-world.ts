@@ -8,12 +8,12 @@ import {
 } from "../../../src/api/generated/tswarm/v1/link.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
 
-/** One agent, as the protocol wants it. */
+/** A model of an agent that follows the link protocol. */
 export class ModelAgent {
   readonly own = new Map<string, Endpoint>();
   readonly endpoints = new Map<string, Endpoint>();
   readonly services = new Map<string, ServiceRow>();
-  /** "endpoint id@revision" that everybody has applied. */
+  /** The rows acknowledged as applied by all nodes, each as "endpoint id@revision". */
   readonly acknowledged = new Set<string>();
   subscription: readonly string[] = [];
   revision = 0;
@@ -130,7 +130,7 @@ export class RelayWorld {
     return outputs.length;
   }
 
-  /** Carries messages until there are none. */
+  /** Delivers messages until all queues are empty. */
   settle(): void {
     for (let busy = true; busy; ) {
       busy = false;

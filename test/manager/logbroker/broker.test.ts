@@ -14,7 +14,7 @@ const BOTH_AND_NOTICES = [NOTICES, LogStream.LOG_STREAM_STDOUT, LogStream.LOG_ST
 interface Bed {
   readonly cluster: TestCluster;
   readonly serviceId: string;
-  /** By node, 2 and 3. */
+  /** The tasks on nodes 2 and 3, keyed by node. */
   readonly tasks: ReadonlyMap<string, Task>;
   readonly agents: readonly [LogAgent, LogAgent];
   readonly [task: number]: Task;
@@ -28,7 +28,7 @@ const listener = (t: ExecutionContext, cluster: TestCluster, number: number) => 
   return agent;
 };
 
-/** A service with one task on each of two nodes, both of which listen. */
+/** Starts a service with one task on each of two nodes, both listening for log subscriptions. */
 async function bed(t: ExecutionContext): Promise<Bed> {
   const cluster = await TestCluster.start(t, 3);
   const spec = processService("web", 2, {
@@ -51,7 +51,7 @@ function read(t: ExecutionContext, { cluster, serviceId }: Bed, options = {}, se
 const stateOf = (cluster: TestCluster, number: number) =>
   cluster.manager.store.view((read) => read.get("node", nodeId(number))?.status?.state);
 
-/** Its session ends, and it does not come back in time. */
+/** Stops a node's agent and lets time pass until the node is down. */
 async function goesDown(cluster: TestCluster, number: number): Promise<void> {
   await cluster.until("it is ready", () => stateOf(cluster, number) === NodeState.READY);
   cluster.agents[number - 1]!.stop();
@@ -240,7 +240,7 @@ test("nodes that never signal idleness, such as Docker's, delay the others only 
   await cluster.until("the first", () => reading.lines.length === 1);
   for (let i = 0; i < 6; i++) await cluster.pass(250);
   await cluster.until("the first node is not waited for any more", () => reading.lines.length === 2);
-  // Nor is the second, after as long.
+  // After the same delay, the broker stops waiting for the second node too.
   for (let i = 0; i < 6; i++) await cluster.pass(250);
   for (let number = 0; number < 5; number++) {
     one.send(line(world[2]!, 7 + number, `${number}`));

@@ -1,4 +1,4 @@
-/** The part of an agent that listens for log subscriptions, speaking the real protocol; what it publishes is the test's to say. */
+/** A fake agent that listens for log subscriptions over the real protocol and publishes what the test gives it. */
 import { once } from "node:events";
 import type {
   ChannelCredentials,
@@ -20,7 +20,7 @@ import {
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 
-/** @param second of its time, since 1970 */
+/** Builds a log message. @param second its timestamp, in seconds since the epoch */
 export function line(task: Task, second: number, text: string, stream = LogStream.LOG_STREAM_STDOUT): LogMessage {
   return LogMessage.fromPartial({
     context: { serviceId: task.serviceId, nodeId: task.nodeId, taskId: task.id },
@@ -51,7 +51,7 @@ export class LogAgent {
     return this;
   }
 
-  /** The subscriptions that it was told of, and not told to close. */
+  /** The subscriptions that were received and not yet closed. */
   get open(): readonly SubscriptionMessage[] {
     const closed = new Set(this.heard.filter(({ close }) => close).map(({ id }) => id));
     return this.heard.filter(({ id }) => !closed.has(id));
@@ -74,7 +74,7 @@ export class LogAgent {
 export class Publishing {
   readonly #call: ClientWritableStream<PublishLogsMessage>;
   readonly #id: string;
-  /** undefined when it was answered well. */
+  /** Resolves with the call's error, or undefined on success. */
   readonly ended: Promise<ServiceError | undefined>;
 
   constructor(client: Client, id: string) {
@@ -95,7 +95,7 @@ export class Publishing {
     this.#call.on("error", () => undefined);
   }
 
-  /** @returns false when the manager takes no more at present */
+  /** Publishes messages. @returns false under backpressure */
   send(...messages: LogMessage[]): boolean {
     return this.#call.write({ subscriptionId: this.#id, messages, close: false });
   }
@@ -105,7 +105,7 @@ export class Publishing {
     if (!this.send(...messages)) await once(this.#call, "drain");
   }
 
-  /** As tswarm's agents say that they have nothing more at present. */
+  /** Sends an empty batch, which is how tswarm's agents signal that they are idle. */
   rest(): void {
     this.send();
   }

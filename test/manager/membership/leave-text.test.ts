@@ -2,7 +2,7 @@
 import test from "ava";
 import { losesQuorumText } from "../../../src/manager/membership/removable.js";
 
-/** Those that can be reached of all, and what the text counts. */
+/** Each row holds the reachable voters, all voters, and the number of remaining managers that the error names. */
 const table: readonly (readonly [reachable: number, all: number, left: number])[] = [
   [1, 2, 0],
   [2, 3, 1],

@@ -5,7 +5,7 @@ import { type Raft, RaftError } from "../../../src/raft/node/raft.js";
 
 const late = () => new RaftError("timeout", "too long");
 
-/** @param answers what each transfer ends with; then another member leads */
+/** Builds a fake leader. @param answers the error of each leadership transfer in turn; undefined for success */
 function leaderWith(answers: readonly (RaftError | undefined)[]) {
   const calls: number[] = [];
   const raft = {

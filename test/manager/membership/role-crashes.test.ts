@@ -1,6 +1,6 @@
 /**
- * Leaders that end in the middle of making managers and workers: between every two steps, with the step lost, and with the step done and
- * nobody told. Whoever leads next comes to the same end, and nothing on the way is worse than at the beginning.
+ * Tests leader crashes at every step of promotion and demotion, with the step either lost or committed but unacknowledged. The next leader must reach the same
+ * result, and the invariants must hold throughout.
  */
 import test, { type ExecutionContext } from "ava";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -17,7 +17,7 @@ type Crash = { readonly at: number; readonly how: "lost" | "done" } | undefined;
 
 const idOf = (name: string) => name.padEnd(25, "0");
 
-/** A cluster's store and the members of its log, of which one leads; steps are counted, and one of them ends the leader. */
+/** A cluster's store and Raft members. Steps are counted, and the leader crashes at a chosen one. */
 class World {
   readonly replica = newReplica();
   readonly members: Member[];
@@ -52,7 +52,7 @@ class World {
     await done;
   }
 
-  /** Terms follow each other until nothing is left to do. */
+  /** Runs one leadership term after another until no work is left. */
   async run(): Promise<void> {
     for (let term = 0; term < MAX_TERMS; term++) if (await this.#term()) return;
     throw new Error(`it never ends:\n${this.transcript.join("\n")}`);
@@ -66,7 +66,7 @@ class World {
     ].join(", ");
   }
 
-  /** @returns whether all is done */
+  /** Runs one leadership term. @returns whether all work is done */
   async #term(): Promise<boolean> {
     const { log, clock } = this.replica;
     const leader = this.leader;
@@ -107,7 +107,7 @@ class World {
     return false;
   }
 
-  /** An entry is on its way into the log. */
+  /** Handles a proposed entry as one step, at which the leader may crash. */
   #write(): void {
     const { log } = this.replica;
     const crash = this.#step();
@@ -148,7 +148,7 @@ class World {
     throw new RaftError(crash === "lost" ? "not-leader" : "outcome-unknown", "it leads no more");
   }
 
-  /** @returns how this very step ends the leader */
+  /** Counts a step. @returns whether the step is lost or done if the leader crashes at it, otherwise undefined */
   #step(): "lost" | "done" | undefined {
     this.steps++;
     if (this.steps !== this.#crash?.at) return undefined;
@@ -156,7 +156,7 @@ class World {
     return this.#crash.how;
   }
 
-  /** Another member leads, if there is one. */
+  /** Elects another member, if there is one. */
   #elect(): void {
     const { log } = this.replica;
     if (log.nextIndex !== undefined) log.depose(0);
@@ -166,7 +166,7 @@ class World {
     log.elect();
   }
 
-  /** What holds at every moment. */
+  /** Checks the invariants. */
   #check(): void {
     const { store } = this.replica;
     this.#t.true(this.members.length > 0, "somebody decides");
@@ -180,7 +180,7 @@ class World {
   }
 }
 
-/** Members that began as managers: their role may not go before their membership. */
+/** The nodes that start as managers. They must keep that role until they are no longer Raft members. */
 const wasManager = new Set(["a", "b", "c"].map(idOf));
 
 interface Case {

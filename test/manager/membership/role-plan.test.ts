@@ -3,7 +3,7 @@ import { NodeSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { planRoles, type RoleStep } from "../../../src/manager/membership/role-plan.js";
 
-/** "a:MM+": node a, wanted as manager, is a manager, and is a member; "-" is none; a lower-case w is a worker. */
+/** A node in short form. "a:MM+" is node a with desired role manager, actual role manager, and a Raft member. "w" is a worker, "-" a non-member. */
 type NodeText = string;
 
 const ROLES = { M: NodeRole.MANAGER, w: NodeRole.WORKER } as const;
@@ -68,7 +68,7 @@ for (const [what, nodes, steps, { strangers, immovable, blocked = 0 } = {}] of R
 }
 
 test("a role change converges from every state in which a leader may stop", (t) => {
-  // A leader stops before each of its steps; what it has done stands.
+  // A leader may stop before any step and its earlier steps persist, so every combination is a possible start.
   for (const wanted of ["M", "w"]) {
     for (const role of ["M", "w"]) {
       for (const member of ["+", "-"]) {

@@ -1,4 +1,4 @@
-/** What an update makes of tasks that wait for their health, and of those that never get healthy. */
+/** Tests how an update handles tasks that are not healthy yet, or never become healthy. */
 import test from "ava";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -11,7 +11,7 @@ import { processService, TestCluster } from "../test-cluster.js";
 
 const UNHEALTHY = "task: unhealthy: 3 checks in a row failed, the last ended with 1: refused";
 
-/** Two tasks of a service whose second version stays in STARTING on its node, and is updated to that. */
+/** Runs a service with two tasks, then updates it to a version whose tasks stay in STARTING. */
 async function begin(cluster: TestCluster, failureAction: FailureAction) {
   const update = { parallelism: 1, failureAction, order: Order.START_FIRST, monitor: { seconds: 5 } };
   const web = await cluster.createService(processService("web", 2, { update }));

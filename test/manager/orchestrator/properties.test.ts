@@ -1,4 +1,4 @@
-/** The orchestrators against models that are so simple that they can be seen to be right. */
+/** Compares the orchestrators with simple reference models. */
 import test from "ava";
 import fc from "fast-check";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -97,7 +97,7 @@ test("scaling down removes the right number of slots, idle ones first, and keeps
       const kept = slots.filter((slot) => !gone.has(slot));
       if ([...gone].some(runs) && kept.some((slot) => !runs(slot))) return false;
       if (kept.length === 0 || kept.some((slot) => !runs(slot))) return true;
-      // Nothing but what runs is left: no node that lost one has fewer than another keeps, but by one.
+      // Only running tasks are left, and a node that lost one has at most one fewer than any other node.
       const count = (node: string) => kept.filter((slot) => slot.tasks[0]!.nodeId === node).length;
       const most = Math.max(...["a", "b", "c"].map(count));
       const lowered = [...gone].filter(runs).map((slot) => count(slot.tasks[0]!.nodeId));

@@ -1,4 +1,4 @@
-/** Services, tasks and nodes as tables for the orchestrators' tests: tables in, lines out. Times are seconds. */
+/** Helpers for table-driven orchestrator tests: services, tasks and nodes go in as rows, actions come out as lines. Times are in seconds. */
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -14,7 +14,7 @@ import { SlotTable } from "../../../src/manager/orchestrator/slot-table.js";
 
 type ServiceFields = NonNullable<Parameters<typeof Service.fromPartial>[0]["spec"]>;
 
-/** Task specifications by name: the same name is the same object. */
+/** Caches task specs, so that equal arguments yield the same object. */
 const specs = new Map<string, TaskSpec>();
 
 export function taskSpec(image: string, more: Parameters<typeof TaskSpec.fromPartial>[0] = {}): TaskSpec {
@@ -50,21 +50,21 @@ export interface TaskRow {
   readonly slot?: number;
   readonly node?: string;
   readonly state: keyof typeof TaskState;
-  /** RUNNING when absent. */
+  /** The desired state. Defaults to RUNNING. */
   readonly wanted?: keyof typeof TaskState;
-  /** When it was made. */
+  /** When the task was created. */
   readonly at?: number;
-  /** When its status was taken in. */
+  /** When the manager applied the task's status. */
   readonly since?: number;
   readonly spec?: TaskSpec;
   readonly version?: number;
-  /** The update that made it, by the second of its beginning. */
+  /** The start time of the update that created the task. */
   readonly update?: number;
-  /** The update in which it counts as failed. */
+  /** The update in which the task counts as failed. */
   readonly failed?: number;
-  /** Why it was taken from its node. */
+  /** Why the task was evicted from its node. */
   readonly evicted?: string;
-  /** Of a job. */
+  /** The job iteration that the task belongs to. */
   readonly iteration?: number;
   readonly err?: string;
 }
@@ -123,7 +123,7 @@ export interface Table {
   readonly history?: number;
 }
 
-/** What the orchestrators want for a service whose tasks and nodes are these. */
+/** Runs one reconciliation pass for a service with the given tasks and nodes. */
 export function reconcile(
   service: Service | undefined,
   rows: readonly TaskRow[],
@@ -140,7 +140,7 @@ export function reconcile(
   return outcome(new ServiceReconciler("web", service).pass(view));
 }
 
-/** Runs work to its end. */
+/** Runs a generator to completion and returns its result. */
 export function outcome<T>(work: Generator<undefined, T>): T {
   for (;;) {
     const step = work.next();
@@ -148,7 +148,7 @@ export function outcome<T>(work: Generator<undefined, T>): T {
   }
 }
 
-/** Those of a service that is not global. */
+/** Groups the tasks of a non-global service into slots. */
 export function slotsOf(tasks: readonly Task[]): readonly Slot[] {
   const table = new SlotTable(false);
   for (const task of tasks) table.put(task);
@@ -159,12 +159,12 @@ export function rulesOf(service: Service): ServiceRules {
   return new ServiceRules(service, () => undefined);
 }
 
-/** When the desk wants to look again, in seconds, the soonest first. */
+/** Lists the times at which the reconciler wants to run again, in seconds, earliest first. */
 export function timers(pass: Pass): readonly number[] {
   return pass.timers.map(({ atMs }) => atMs / 1000).sort((a, b) => a - b);
 }
 
-/** Steps as lines: "create 3 RUNNING", "t1 → SHUTDOWN", "delete t1", or what is told. */
+/** Formats steps as lines: "create 3 RUNNING", "t1 → SHUTDOWN", "delete t1", or a status message. */
 export function lines({ steps }: { readonly steps: readonly Step[] }): readonly string[] {
   return steps.map((step) => step.map(line).join(", ")).sort();
 }

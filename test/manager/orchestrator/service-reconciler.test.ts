@@ -11,7 +11,7 @@ import { around, lines, outcome, replicated, type TaskRow, taskSpec, tasksOf } f
 
 const NODES = { a: "ready" } as const;
 
-/** A reconciler that has taken in so many running tasks; looked counts how often a task was looked up in the store. */
+/** Builds a reconciler that has made its first pass over the given tasks. `looks.nodes` counts its node lookups. */
 function reconciler(service: Service, rows: readonly TaskRow[]) {
   const tasks = new Map(tasksOf(rows).map((task) => [task.id, task]));
   const looks = { nodes: 0 };

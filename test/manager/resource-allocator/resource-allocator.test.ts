@@ -1,4 +1,4 @@
-/** `docker run --network NAME` on a node, at a whole manager. */
+/** Tests the network attachments behind `docker run --network NAME` against a whole manager. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { callUnary, openChannel, type UnaryMethod } from "../../../src/api/client-call.js";

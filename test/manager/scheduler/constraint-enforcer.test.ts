@@ -97,7 +97,7 @@ test("a container that waits for an engine leaves its node when none comes back;
   t.deepEqual(world.counts(), { a: 2 });
   const [first, second] = world.tasks();
   await world.store.update((tx) => {
-    // It ran, and its replacement was on its way when the engine went.
+    // The task is still starting when its node loses the container engine.
     tx.update("task", { ...first!, status: { ...first!.status!, state: TaskState.STARTING } });
     tx.update("node", { ...tx.get("node", "a")!, description: ready("a", engine("process")).description });
     tx.create("node", ready("b", engine("process", "container")));

@@ -19,7 +19,7 @@ interface Vector {
 const file = new URL("../../../../test/data/vectors/constraint_parse.json", import.meta.url);
 const { cases } = JSON.parse(readFileSync(file, "utf8")) as { cases: readonly Vector[] };
 
-/** The reference refuses keys of one character for no reason. */
+/** Expressions that only tswarm accepts: the reference implementation refuses keys of one character. */
 const READ_HERE = new Set(["n==v"]);
 
 test(`${cases.length} expressions are read as the reference reads them, but for keys of one character`, (t) => {
@@ -103,7 +103,7 @@ const SIX: typeof TABLE = [
   ["node.ip!=0.0.0.0/0", true],
 ];
 
-/** A node that has said nothing of itself yet. */
+/** The expected matches for a node that has no description yet. */
 const BARE: typeof TABLE = [
   ["node.hostname==a", false],
   ["node.hostname!=a", true],

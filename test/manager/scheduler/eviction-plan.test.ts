@@ -6,7 +6,7 @@ import { timestampOf } from "../../../src/api/time.js";
 import { planEvictions } from "../../../src/manager/scheduler/eviction-plan.js";
 import { discrete, labelled, NOW, named, ready, reserves, runs, type TaskFields } from "./sample-cluster.js";
 
-/** Created one after the other. */
+/** Builds running tasks on node "a", with ascending creation times. */
 const on = (...fields: readonly TaskFields[]) =>
   fields.map((more, i) => runs(`t${i}`, "a", { meta: { createdAt: timestampOf(NOW + i) }, ...more }));
 const serviceWith = (constraints: readonly string[]) =>

@@ -48,7 +48,7 @@ const anyNode = (id: string) =>
     );
 const anyNodes = fc.subarray(IDS, { minLength: 1 }).chain((ids) => fc.tuple(...ids.map(anyNode)));
 
-/** What a service may ask for. */
+/** Generates a service's scheduling requirements. */
 const anyFields: fc.Arbitrary<TaskFields> = fc
   .record({
     cpus: fc.integer({ min: 0, max: 2 }),
@@ -81,7 +81,7 @@ const anyRunning = (nodes: readonly Node[]) =>
       ),
     );
 
-/** Looks at every node, task by task. */
+/** The reference scheduler, which checks every node for every task. */
 function placeSimply(state: ClusterState, nodes: readonly Node[], group: readonly Task[]): readonly string[] {
   return group.map((one) => {
     const wanted = requirementsOf(one, "spread");
@@ -145,7 +145,7 @@ test("placements and reasons match a brute-force check of every node for every t
   );
 });
 
-/** A task of the service runs there, and fails. */
+/** Records a failed task of the service on the given node. */
 function fail(state: ClusterState, nodeId: string, number: number): void {
   const failing = runs(`f${nodeId}${number}`, nodeId);
   state.see(failing, NOW);
@@ -218,7 +218,7 @@ test("no distribution over zones and racks that is possible is more even", (t) =
   );
 });
 
-/** All ways to put `count` tasks into places with so much room. */
+/** Lists all ways to distribute `count` tasks over bins with the given capacities. */
 function distributions(room: readonly number[], count: number): readonly (readonly number[])[] {
   const [first, ...rest] = room;
   if (first === undefined) return count === 0 ? [[]] : [];
@@ -287,7 +287,7 @@ test("incrementally updated state gives the same result as state built from scra
             const wanted = requirementsOf(group[0]!, "spread");
             const rules = rulesOf(group[0]!);
             const { ranking, isOwn } = rankings.choose(wanted, rules, group.length);
-            // In parts, as the scheduler does it.
+            // Advance in small slices, as the scheduler does.
             while (!ranking.advance(new WorkBudget(5)));
             const failures = [...nodes.keys()].flatMap((id) =>
               [...(state.entry(id)?.failures ?? [])].map(([version, n]) => ({ id, version, n })),
@@ -327,7 +327,7 @@ function zoned(fields: TaskFields): TaskFields {
   return { ...fields, spec: { ...fields?.spec, placement } };
 }
 
-/** Which of equal branches comes first depends on which was seen first: how many tasks each zone has in the end, sorted, does not. */
+/** Returns the sorted task counts per zone. Unlike the placements, they do not depend on which of several equal branches was seen first. */
 function byZone(list: readonly string[], nodes: ReadonlyMap<string, Node>): readonly (string | number)[] {
   const zones = new Map<string, number>();
   for (const id of list) {

@@ -23,7 +23,7 @@ import {
   tasks,
 } from "./sample-cluster.js";
 
-/** With a shared ranking and with the service's own, which must not differ. */
+/** Places tasks with a shared ranking and with a per-service ranking, and asserts that the results are equal. */
 function place(
   t: ExecutionContext,
   group: readonly Task[],

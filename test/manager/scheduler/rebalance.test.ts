@@ -11,7 +11,7 @@ import { labelled, ready, reserves, runs, spreadOver, stateOf, type TaskFields, 
 
 const MANY = { moves: 1000 };
 
-/** So many tasks on each node. */
+/** Builds the given number of running tasks on each node. */
 const tasksOn = (counts: Readonly<Record<string, number>>, fields: TaskFields = {}) => {
   let slot = 0;
   return Object.entries(counts).flatMap(([nodeId, count]) =>

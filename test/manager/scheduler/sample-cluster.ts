@@ -1,4 +1,4 @@
-/** Nodes and tasks for the scheduler's tests, and one go of placing. */
+/** Nodes and tasks for the scheduler's tests, and a helper that runs one placement pass. */
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { GenericResource } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -30,7 +30,7 @@ export const ready = (id: string, more: NodeFields = {}) =>
 export const labelled = (id: string, labels: Record<string, string>, more: NodeFields = {}) =>
   ready(id, { ...more, spec: { annotations: { labels } } });
 
-/** It waits for a node. */
+/** Builds a task that is waiting to be scheduled. */
 export const task = (id: string, fields: TaskFields = {}) =>
   Task.fromPartial({
     id,
@@ -76,7 +76,7 @@ export function stateOf(nodes: readonly Node[], running: readonly Task[] = [], s
 
 export interface PlaceOptions {
   readonly strategy?: Strategy;
-  /** With a ranking of the service's own. */
+  /** Uses a per-service ranking instead of a shared one. */
   readonly own?: boolean;
   readonly ranking?: Ranking;
 }
@@ -98,7 +98,7 @@ export function placeAll(state: ClusterState, group: readonly Task[], options: P
 export interface Outcome {
   /** How many tasks each node got. */
   readonly counts: Record<string, number>;
-  /** Of those that got none, each reason once. */
+  /** The distinct reasons why tasks were not placed. */
   readonly reasons: readonly string[];
 }
 

@@ -11,7 +11,7 @@ import { ManualClock } from "../manual-clock.js";
 
 const RESERVED = { resources: { reservations: { nanoCpus: 2e9 } } };
 
-/** A log that a test can hold back, or have refuse. */
+/** A log whose proposals a test can delay or refuse. */
 class HeldProposer extends MemoryProposer {
   isHeld = false;
   refusal_: Error | undefined;
@@ -157,7 +157,7 @@ test("a decision is checked again at commit, so a node that was lost meanwhile g
     tx.create("node", node("b", 1));
   });
   await store.update((tx) => tx.create("task", pending("t1", { spec: RESERVED })));
-  // The loss is in the log, but nobody here has heard of it, when the scheduler gets its turn.
+  // When the scheduler runs, the loss of the node is proposed but not yet applied.
   proposer.isHeld = true;
   const lost = store.update((tx) => {
     const a = tx.get("node", "a")!;

@@ -23,9 +23,9 @@ export class World {
   readonly logged: string[] = [];
   readonly rebalancer: Rebalancer;
   readonly loop: ControlLoop;
-  /** What a task that is to run comes to. */
+  /** Decides which state a task that should run reaches. */
   outcome: (task: Task) => TaskState = () => TaskState.RUNNING;
-  /** Tasks of a service that did not run, or were not to run, at the worst moment. */
+  /** The highest number of a service's tasks that were down at once, meaning not running or not desired to run. */
   mostDown = 0;
 
   constructor(t: ExecutionContext, before?: World) {
@@ -53,7 +53,7 @@ export class World {
     t.teardown(() => this.loop.stop());
   }
 
-  /** Another leader, of the same store; this one's loop has been stopped. */
+  /** Creates the next leader on the same store. This leader's loop must have been stopped. */
   successor(t: ExecutionContext): World {
     return new World(t, this);
   }
@@ -71,7 +71,7 @@ export class World {
     });
   }
 
-  /** Until nobody has anything to do at this time. */
+  /** Runs the loop and the agents until both are idle, without advancing the clock. */
   async settle(): Promise<void> {
     for (;;) {
       await this.loop.idle();
@@ -93,14 +93,14 @@ export class World {
     await this.settle();
   }
 
-  /** That have not ended. */
+  /** Lists the tasks that have not terminated. */
   tasks(): readonly Task[] {
     return this.store
       .view((read) => read.all("task"))
       .filter(({ status }) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING);
   }
 
-  /** How many run on each node. */
+  /** Counts the running tasks on each node. */
   counts(): Record<string, number> {
     const counts: Record<string, number> = {};
     for (const task of this.tasks()) if (isRunning(task)) counts[task.nodeId] = (counts[task.nodeId] ?? 0) + 1;

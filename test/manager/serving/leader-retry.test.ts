@@ -9,7 +9,7 @@ const UNSENT = { code: status.UNAVAILABLE, details: "it cannot be reached", isUn
 
 type Answer = (error: object | null, response?: unknown, trailer?: Metadata) => void;
 
-/** A unary method that answers what is put before it, and waits for leaders as a manager does. */
+/** Builds a unary method that returns the given answers in turn, wrapped in the manager's leader retry. */
 function waiting(answers: readonly (object | null)[], patienceMs: number) {
   const wait = new LeaderWait(() => true, patienceMs);
   let calls = 0;

@@ -38,7 +38,7 @@ interface Bed {
   watch(request: Parameters<typeof WatchRequest.fromPartial>[0]): Watching;
 }
 
-/** One call, its messages in order. */
+/** One Watch call, which collects its messages in order. */
 class Watching {
   readonly call: ClientReadableStream<WatchMessage>;
   readonly messages: WatchMessage[] = [];
@@ -57,7 +57,7 @@ class Watching {
     });
   }
 
-  /** Waits until so many messages are there, the empty one included. */
+  /** Waits until the condition holds, checking it whenever the call receives something. */
   async until(isThere: () => boolean): Promise<void> {
     while (!isThere()) await new Promise<void>((resolve) => (this.#changed = resolve));
   }
@@ -147,7 +147,7 @@ test("include_old_object tells of an update what was before", async (t) => {
 const container = { secrets: [{ secretId: "sec" }], configs: [{ configId: "conf" }] };
 const CUSTOM = { key: "team", val: "blue" };
 
-/** Each filter with an object that it takes and one that it does not. */
+/** Each filter with one object that matches it and one that does not. */
 const FILTERS: readonly {
   readonly kind: "task" | "service" | "node" | "secret" | "resource";
   readonly by: NonNullable<SelectBy["By"]>;
@@ -332,7 +332,7 @@ test("resumed at any version: exactly what came after it, then what comes; no ga
   const resumed = Array.from({ length: 31 }, (_, index) =>
     watch({ entries: [{ kind: "task", action: ALL }], resumeFrom: { index } }),
   );
-  // Some hear of these live, some in their replay.
+  // Some watchers receive these changes live, others in their replay.
   for (let i = 30; i < 40; i++) {
     await change(i);
     await resumed[i - 20]!.got(1);

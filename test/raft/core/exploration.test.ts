@@ -1,6 +1,6 @@
 /**
- * Groups of three and five that lose, repeat and reorder messages, crash without what was not durable, are cut apart, change their
- * members, and are whole again at the end. `EXPLORE_SEEDS=1-1000` explores more.
+ * Tests groups of three and five under lost, duplicated and reordered messages, crashes that lose unsynced writes, partitions and membership changes. Each
+ * group must recover at the end. `EXPLORE_SEEDS=1-1000` explores more.
  */
 import test from "ava";
 import { rounds } from "../../soak.js";
@@ -22,6 +22,6 @@ test("the safety properties of figure 3 hold under random faults, and the group 
     }
   }
   t.log(seen);
-  // Else nothing was tried.
+  // Each kind of event must have occurred often enough for the run to test something.
   for (const [what, count] of Object.entries(seen)) t.true(count > LAST - FIRST, what);
 });

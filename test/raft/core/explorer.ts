@@ -11,7 +11,7 @@ import type { Ready } from "../../../src/raft/core/ready.js";
 import { formatRaftEntry } from "./format.js";
 import { CONFIG, MemoryMember, NO_STATE, votersState } from "./memory-member.js";
 
-/** More messages than these are never on their way: the oldest are lost. */
+/** The maximum number of messages in flight. Beyond it, the oldest are dropped. */
 const MAX_ON_THE_WAY = 200;
 const HEAL_ROUNDS = 400;
 
@@ -25,7 +25,7 @@ interface Explored {
 
 interface Running {
   readonly member: MemoryMember;
-  /** Handed out, and not applied yet. */
+  /** Committed entries that a Ready has handed out and that are not applied yet. */
   toApply: Entry[];
 }
 
@@ -39,9 +39,9 @@ export class Explorer {
   #proposed = 0;
 
   readonly #leaders = new Map<number, MemberId>();
-  /** What was applied anywhere, by index. */
+  /** The entries that any member has applied, by index. */
   readonly #chosen: Entry[] = [];
-  /** Of each read: what had been applied anywhere when it was asked for. */
+  /** For each read, the highest index that any member had applied when it was requested. */
   readonly #reads = new Map<string, number>();
   #crashes = 0;
   #snapshots = 0;
@@ -68,7 +68,7 @@ export class Explorer {
           maxCommittedBytesPerReady: 60,
           random: this.#random,
         },
-        // The group began somewhere else: those who come later know nothing of it.
+        // The founding members start from a snapshot; those that join later start empty.
         spare.includes(id)
           ? { index: 0, term: 0, confState: NO_STATE }
           : { index: 1, term: 1, confState: votersState(ids) },
@@ -85,14 +85,14 @@ export class Explorer {
     this.#checkLogsMatch();
   }
 
-  /** Everything works from now on: then what is proposed must arrive everywhere. */
+  /** Ends all faults, and checks that a proposal then reaches every member. */
   heal(): Explored {
     this.#cutOff.clear();
     for (let round = 0; round < HEAL_ROUNDS; round++) {
       for (const one of this.#running) {
         one.member.core.tick();
         one.member.core.tellCommit();
-        // Whoever carries snapshots says what has become of them.
+        // Report pending snapshots as failed, as the transport would.
         if (round % 20 === 0) {
           for (const { id, state } of one.member.core.status().followers) {
             if (state === "snapshot") one.member.core.reportSnapshot(id, false);
@@ -158,7 +158,7 @@ export class Explorer {
   }
 
   #write(one: Running): void {
-    // What was handed out before a snapshot is applied before it.
+    // Entries handed out before a snapshot are applied before it.
     if (one.member.unwritten[0]?.snapshot !== undefined) {
       this.#apply(one, one.toApply.length);
       this.#snapshots++;
@@ -202,7 +202,7 @@ export class Explorer {
 
   #send(messages: readonly Message[]): void {
     for (const message of messages) {
-      // Nobody may change what is on its way.
+      // Messages in flight must not be mutated.
       Object.freeze(message.entries);
       this.#way.push(Object.freeze(message));
     }
@@ -211,7 +211,7 @@ export class Explorer {
 
   #deliver(): void {
     if (this.#way.length === 0) return;
-    // Mostly in order, and not always.
+    // Deliver mostly, but not always, in order.
     const at = this.#chance(0.7) ? 0 : this.#below(this.#way.length);
     const message = this.#way[at]!;
     if (this.#chance(0.95)) this.#way.splice(at, 1);
@@ -233,7 +233,7 @@ export class Explorer {
   }
 
   #compact(one: Running): void {
-    // A shell waits for its disk before it takes a snapshot.
+    // The core's driver waits for pending writes before it takes a snapshot.
     if (one.member.unwritten.some(({ snapshot }) => snapshot !== undefined)) return;
     if (one.member.applied > one.member.disk.snapshot.index) one.member.compact(one.member.applied - this.#below(4));
   }
@@ -289,7 +289,7 @@ export class Explorer {
     }
   }
 
-  /** What is committed lies on the disks of a majority. Where the members change, nobody here knows whose. */
+  /** Checks that a committed entry is on the disks of a majority. Skipped with membership changes, where the explorer does not know the voters. */
   #checkDurable(entry: Entry): void {
     if (this.#changesMembership) return;
     const holders = this.#running.filter(({ member: { disk } }) => {
@@ -337,7 +337,7 @@ export class Explorer {
   }
 }
 
-/** The same numbers for the same seed (mulberry32). */
+/** Returns a seeded pseudo-random generator (mulberry32). */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -54,7 +54,7 @@ export function formatEntryData(entry: Entry): string {
   return `[${change.kind} ${TRANSITIONS[transition]}${parts}]`;
 }
 
-/** Index, term and what it says. */
+/** Formats an entry as its index, term and payload. */
 export const formatRaftEntry = (entry: Entry): string => `${entry.Index}.${entry.Term} ${formatEntryData(entry)}`;
 
 const tellEntries = (entries: readonly Entry[]): string => entries.map(formatRaftEntry).join(", ");
@@ -105,7 +105,7 @@ function tellContent(message: Message): string {
 
 const tellRound = (context: Buffer): string => (context.length === 0 ? "" : `, read round ${context[0]}`);
 
-/** What a member has to do, beside its messages. */
+/** Formats everything in a Ready except its messages. */
 export function formatReady(name: string, ready: Ready): string[] {
   const lines: string[] = [];
   if (ready.softState !== undefined) {

@@ -1,4 +1,4 @@
-/** Whatever peers send, a member neither throws, nor takes back what is committed, nor votes twice. */
+/** Tests that no message from a peer makes a member throw, lose committed entries or vote twice. */
 import test from "ava";
 import fc from "fast-check";
 import { type Entry, EntryType, type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
@@ -13,7 +13,7 @@ const bytes = fc.uint8Array({ maxLength: 9 }).map((data) => Buffer.from(data));
 const anyEntry: fc.Arbitrary<Entry> = fc.record({
   Term: small,
   Index: small,
-  // Data of membership changes are decoded by whoever applies them.
+  // Only normal entries: the data of membership changes is decoded by the code that applies them.
   Type: fc.constant(EntryType.EntryNormal),
   Data: bytes,
 });
@@ -128,9 +128,9 @@ test("messages for others, from nobody, of no term, or of kinds that peers do no
       draft(type, "2", "1", 1),
     ),
     { ...draft(MsgProp, "2", "1", 0), entries: entries(0, 0) },
-    // No follower has more than its leader.
+    // A follower cannot acknowledge more entries than its leader has.
     { ...draft(MessageType.MsgAppResp, "2", "1", 1), index: 99 },
-    // Answers of strangers do not even move the term.
+    // Responses from non-members do not even advance the term.
     draft(MessageType.MsgAppResp, "9", "1", 99),
   ]) {
     one.core.step(message);

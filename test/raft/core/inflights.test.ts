@@ -1,4 +1,4 @@
-/** The window of what is on its way, against a plain list. */
+/** Compares the window of in-flight appends with a plain list. */
 import test from "ava";
 import fc from "fast-check";
 import { Inflights } from "../../../src/raft/core/inflights.js";

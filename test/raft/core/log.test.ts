@@ -1,4 +1,4 @@
-/** The log, against a list in which each entry knows whether it is durable. */
+/** Compares the Raft log with a model list that tracks which entries are durable. */
 import test from "ava";
 import fc from "fast-check";
 import type { Entry, SnapshotMetadata } from "../../../src/api/generated/raftpb/raft.js";
@@ -43,7 +43,7 @@ test("cursors, terms and bytes follow from what was appended, dropped, written a
       const log = new RaftLog(snapshotAt(0, 0), [], 0, 0);
       let first = 1;
       let model: { readonly entry: Entry; readonly id: number }[] = [];
-      // What the disk has, after the writes that have ended; each entry under the number that it was given here.
+      // The disk's contents after the completed writes, as a map from index to the entry's id in the model.
       let disk = new Map<number, number>();
       const writes: { sequence: number; entries: { index: number; id: number }[]; snapshot: number }[] = [];
       let sequence = 0;
@@ -98,7 +98,7 @@ test("cursors, terms and bytes follow from what was appended, dropped, written a
         } else if (one.kind === "apply") {
           const page = log.takeCommitted(one.amount * 10);
           for (const each of page) {
-            // In order, each once, committed, and on the disk as it is in the log.
+            // Entries are handed out in order, once each, and only when committed and durable.
             if (each.Index !== ++handedOut || handedOut > committed) return false;
             if (disk.get(each.Index) !== model[each.Index - first]?.id) return false;
           }
@@ -114,7 +114,7 @@ test("cursors, terms and bytes follow from what was appended, dropped, written a
             first = keepFrom;
           }
         } else {
-          // It may end before the log does: what is behind belongs to nobody.
+          // The snapshot may end before the log does; the entries after it are discarded.
           const index = committed + one.amount + 1;
           log.restore(snapshotAt(index, ++term));
           model = [];
@@ -128,7 +128,7 @@ test("cursors, terms and bytes follow from what was appended, dropped, written a
         if (model.some(({ entry: each }) => log.term(each.Index) !== each.Term || !log.has(each.Index, each.Term)))
           return false;
         if (log.term(last() + 1) !== undefined || log.term(first - 2) !== undefined) return false;
-        // Nothing counts as durable that the writes under way would still wipe out.
+        // No entry counts as durable if a pending write will overwrite it.
         const settled = [...writes].reduce(
           (at, { entries: [head], snapshot }) => Math.min(at, snapshot > 0 ? 0 : (head?.index ?? at) - 1),
           Number.POSITIVE_INFINITY,
@@ -153,7 +153,7 @@ test("a page has at least one entry, and no more bytes than allowed", (t) => {
   t.is(log.pageBytes, 2 * bytes);
   t.deepEqual(indexes(2, 3 * bytes - 1), [2, 3]);
   t.deepEqual(indexes(2, 1000), [2, 3, 4, 5]);
-  // The same page for the next follower: not cut again.
+  // The page is cached for the next follower.
   t.is(log.page(2, 1000), log.page(2, 1000));
   log.append([entry(6, 3)]);
   t.deepEqual(indexes(2, 1000), [2, 3, 4, 5, 6]);
@@ -170,7 +170,7 @@ test("the search for a matching index skips a term at a time", (t) => {
   t.deepEqual(log.agreementBefore(8, 5), { index: 8, term: 5 });
   t.deepEqual(log.agreementBefore(8, 4), { index: 6, term: 2 });
   t.deepEqual(log.agreementBefore(8, 1), { index: 3, term: 1 });
-  // Before the log's begin nobody knows.
+  // Terms before the start of the log are unknown.
   t.deepEqual(log.agreementBefore(3, 0), { index: 1, term: 0 });
   t.deepEqual(log.agreementBefore(20, 9), { index: 20, term: 0 });
 });
@@ -179,7 +179,7 @@ test("stored entries are reconciled with the snapshot and commit index, and gaps
   const kept = new RaftLog(snapshotAt(4, 2), entries(3, 1, 2, 2), 5, 4);
   t.like(kept, { first: 3, last: 5, committed: 5, applied: 4, persisted: 5 });
   t.is(kept.term(2), undefined);
-  // A commit index behind what a torn write has left.
+  // The stored commit index is beyond the entries that a torn write has left.
   t.is(new RaftLog(snapshotAt(4, 2), entries(5, 2), 9, 4).committed, 5);
   // Entries that the snapshot contradicts, or reaches beyond.
   t.like(new RaftLog(snapshotAt(4, 3), entries(3, 1, 2, 2), 4, 4), { first: 5, last: 4, lastTerm: 3 });

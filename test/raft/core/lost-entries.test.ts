@@ -6,7 +6,7 @@ import { accept, answer, entries, from, member, ofType, settle, settledLeader, t
 const { MsgApp, MsgAppResp, MsgHeartbeat, MsgHeartbeatResp, MsgPreVote, MsgPreVoteResp, MsgVote, MsgVoteResp } =
   MessageType;
 
-/** It has two entries of term 1, and its leader in term 2 says that it has acknowledged five. */
+/** Builds a member with two entries of term 1, whose leader in term 2 believes that it has acknowledged five. */
 function forgetful() {
   const one = member({ logTerms: [1, 1], term: 2 });
   answer(one, from("2", MsgHeartbeat, 2, { commit: 5 }));
@@ -72,7 +72,7 @@ test("a leader probes a follower again that rejects entries it had acknowledged"
   t.like(probe, { index: 1 });
   t.is(probe?.entries.length, 2);
   t.like(follower(), { isRecovering: true });
-  // Until it has them again it hears what it has lost.
+  // Until the follower has recovered, heartbeats carry the commit index of the entries that it lost.
   const [heartbeat] = ofType(ticks(one, 10).messages, MsgHeartbeat).filter(({ to }) => to === "2");
   t.is(heartbeat?.commit, 3);
   accept(one, "2", 3);

@@ -1,4 +1,4 @@
-/** Membership changes: tables of what each does, and random ones, which must come to the same by either way. */
+/** Tests membership changes with tables, and checks that random ones give the same result as simple and as joint changes. */
 import test from "ava";
 import fc from "fast-check";
 import { type ConfChangeSingle, ConfChangeTransition, ConfChangeType } from "../../../src/api/generated/raftpb/raft.js";
@@ -27,7 +27,7 @@ const context = Buffer.alloc(0);
 
 const voters = (...ids: string[]): Membership => ({ ...NO_MEMBERSHIP, voters: ids });
 
-/** "v1" a voter comes, "l2" a learner, "r3" one goes, "u4" one is updated: one word each. */
+/** Parses changes, one per word: "v1" adds a voter, "l2" adds a learner, "r3" removes a member, "u4" updates one. */
 function parts(text: string): ConfChangeSingle[] {
   const kinds: Record<string, ConfChangeType> = {
     v: ConfChangeAddNode,
@@ -41,7 +41,7 @@ function parts(text: string): ConfChangeSingle[] {
     .map((word) => ({ type: kinds[word[0]!]!, nodeId: word.slice(1) }));
 }
 
-/** "1 2 | 1 | l3 | n4 auto": voters, outgoing, learners, learners to be. */
+/** Formats a membership as "voters|outgoing|learners|learnersNext", followed by "|auto" if autoLeave is set. */
 function brief({ voters, outgoing, learners, learnersNext, autoLeave }: Membership): string {
   return [voters, outgoing, learners, learnersNext].map((ids) => ids.join(" ")).join("|") + (autoLeave ? "|auto" : "");
 }
@@ -153,7 +153,7 @@ const anyChange = fc.record({
 });
 const anyChanges = fc.array(anyChange, { maxLength: 8 });
 
-/** Some membership that is not joint: what random changes make of one member. */
+/** Generates a non-joint membership by applying random changes to a group of one. */
 const anyMembership = anyChanges.map((changes) =>
   changes.reduce((membership, one) => {
     try {
@@ -165,7 +165,7 @@ const anyMembership = anyChanges.map((changes) =>
   }, voters("1")),
 );
 
-/** Undefined when it is refused. */
+/** Returns the new membership, or undefined if the change is refused. */
 function attempt(make: () => Membership): Membership | undefined {
   try {
     return make();
@@ -193,7 +193,7 @@ test("a joint change has the result of applying its parts in order", (t) => {
           : brief({ ...NO_MEMBERSHIP, voters: having("voter"), learners: having("learner") });
       const joint = attempt(() => enterJoint(from, true, changes));
       if (joint === undefined || expected === undefined) return joint === undefined && expected === undefined;
-      // While joint nobody who votes in either configuration is a learner, and nobody is forgotten.
+      // In a joint configuration, no voter of either half is a learner, and no member is dropped.
       const everybody = membersOf(joint);
       if (joint.learners.some((id) => votersOf(joint).includes(id))) return false;
       if (

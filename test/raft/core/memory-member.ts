@@ -28,7 +28,7 @@ export const CONFIG: Omit<RaftConfig, "id"> = {
   random: () => 0,
 };
 
-/** What a disk holds, or will hold. */
+/** A member's persistent state: hard state, entries and snapshot. */
 export class MemoryLog {
   hardState: HardState = { term: 0, vote: NOBODY, commit: 0 };
   entries: Entry[] = [];
@@ -52,7 +52,7 @@ export class MemoryLog {
     if (hardState !== undefined) this.hardState = hardState;
   }
 
-  /** The snapshot takes the place of what is before keepFrom. */
+  /** Stores the snapshot and discards the entries before `keepFrom`. */
   compact(snapshot: SnapshotMetadata, keepFrom: number): void {
     this.snapshot = snapshot;
     const from = Math.min(keepFrom, snapshot.index + 1);
@@ -92,7 +92,7 @@ export class MemoryMember {
     return this.config.id;
   }
 
-  /** What its disk will hold once everything is written: its log, as far as it has said. */
+  /** The log as it will be on disk once all pending Readys are written. */
   get log(): MemoryLog {
     const log = this.disk.copy();
     for (const ready of this.unwritten) log.write(ready);
@@ -105,7 +105,7 @@ export class MemoryMember {
     return ready;
   }
 
-  /** The writes of the oldest Ready become durable. @returns the Ready, whose promises may go out now */
+  /** Makes the writes of the oldest Ready durable. @returns that Ready, whose `messagesAfterPersist` may now be sent */
   write(): Ready | undefined {
     const ready = this.unwritten.shift();
     if (ready === undefined) return undefined;
@@ -128,7 +128,7 @@ export class MemoryMember {
     if (entries.length > 0) this.core.advance({ applied: this.applied });
   }
 
-  /** A snapshot of what is applied. Only when nothing that precedes it is still to be written. */
+  /** Takes a snapshot at the applied index and compacts the log. Everything up to that index must already be written. */
   compact(keepFrom: number): SnapshotMetadata {
     const { entries, snapshot: old } = this.disk;
     const term = this.applied === old.index ? old.term : entries.find((entry) => entry.Index === this.applied)?.Term;
@@ -139,7 +139,7 @@ export class MemoryMember {
     return snapshot;
   }
 
-  /** What was not durable is lost. */
+  /** Restarts the member from its disk, losing all that was not durable. */
   restart(): void {
     this.unwritten = [];
     this.applied = this.disk.snapshot.index;

@@ -7,10 +7,10 @@ import type { Ready } from "../../../src/raft/core/ready.js";
 import { CONFIG, MemoryMember, votersState } from "./memory-member.js";
 
 export interface Given {
-  /** Without itself: "2" and "3". */
+  /** The other members. Defaults to "2" and "3". */
   readonly peers?: readonly MemberId[];
   readonly learners?: readonly MemberId[];
-  /** Of each entry of the log, from index 1 on. */
+  /** The term of each log entry, starting at index 1. */
   readonly logTerms?: readonly number[];
   readonly term?: number;
   readonly vote?: MemberId;
@@ -18,7 +18,7 @@ export interface Given {
   readonly config?: Partial<RaftConfig>;
 }
 
-/** Member "1". */
+/** Creates the member under test, with id "1". */
 export function member(given: Given = {}): MemoryMember {
   const {
     peers = ["2", "3"],
@@ -45,7 +45,7 @@ export function member(given: Given = {}): MemoryMember {
   return one;
 }
 
-/** Entries of these terms from an index on. */
+/** Builds entries with the given terms, starting at index `first`. */
 export function entries(first: number, ...terms: number[]): Entry[] {
   return terms.map((term, at) => ({
     Index: first + at,
@@ -55,7 +55,7 @@ export function entries(first: number, ...terms: number[]): Entry[] {
   }));
 }
 
-/** To member "1". */
+/** Builds a message from a peer to member "1". */
 export function from(peer: MemberId, type: MessageType, term: number, fields: Partial<Message> = {}): Message {
   return { ...draft(type, peer, "1", term), ...fields };
 }
@@ -66,7 +66,7 @@ export interface Settled {
   readonly readys: readonly Ready[];
 }
 
-/** Does all that is to be done, with a disk that is quick. */
+/** Processes all Readys, persisting each at once. */
 export function settle(one: MemoryMember): Settled {
   const messages: Message[] = [];
   const applied: Entry[] = [];
@@ -84,7 +84,7 @@ export function settle(one: MemoryMember): Settled {
   }
 }
 
-/** What it says to a message. */
+/** Delivers a message to the member and returns its responses. */
 export function answer(one: MemoryMember, message: Message): readonly Message[] {
   settle(one);
   one.core.step(message);
@@ -96,7 +96,7 @@ export function ticks(one: MemoryMember, count: number): Settled {
   return settle(one);
 }
 
-/** Campaigns, and is elected by all; its empty entry has gone out, and is not answered. */
+/** Creates a unanimously elected leader whose initial empty entry is sent but not yet acknowledged. */
 export function leader(given: Given = {}): MemoryMember {
   const one = member({ ...given, config: { ...given.config } });
   one.core.campaign();
@@ -120,7 +120,7 @@ export function settledLeader(given: Given = {}): MemoryMember {
   return one;
 }
 
-/** A peer has everything up to an index. */
+/** Delivers a peer's acknowledgement of all entries up to `index`. */
 export function accept(one: MemoryMember, peer: MemberId, index: number): void {
   one.core.step(from(peer, MessageType.MsgAppResp, one.core.term, { index }));
 }

@@ -1,4 +1,4 @@
-/** Snapshots (section 7), membership (6; thesis, chapter 4), transfer of leadership (thesis, 3.10) and reads (8; thesis, 6.4). A test to a rule. */
+/** Tests snapshots (Raft paper, 7), membership (6; thesis, chapter 4), leadership transfer (thesis, 3.10) and reads (8; thesis, 6.4), one test per rule. */
 import test from "ava";
 import {
   type ConfChangeSingle,
@@ -82,7 +82,7 @@ test("7: what follows a snapshot is applied after it", (t) => {
   one.core.step(from("2", MsgApp, 1, { index: 5, logTerm: 1, entries: entries(6, 1), commit: 6 }));
   const ready = one.take()!;
   t.deepEqual([ready.snapshot?.index, ready.entries.map(({ Index }) => Index)], [5, [6]]);
-  // Durable, and not in the state machine.
+  // The snapshot is durable, but not yet applied to the state machine.
   one.core.advance({ persisted: ready.sequence });
   t.false(one.core.hasReady());
   one.core.advance({ applied: 5 });
@@ -157,7 +157,7 @@ test("7: a snapshot is not sent to an inactive follower", (t) => {
   for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
   settle(one);
   accept(one, "2", 3);
-  // The look at the quorum: from now on everybody must be heard of again.
+  // The quorum check marks all followers as inactive until they respond again.
   ticks(one, 10);
   one.compact(4);
   one.core.reportUnreachable("3");
@@ -195,7 +195,7 @@ test("6: a change takes effect when it is applied, and the next one must wait fo
   settle(one);
   t.deepEqual(one.core.status().membership.voters, ["1", "2", "3"]);
   accept(one, "2", 2);
-  // Committed, and still not applied.
+  // The change is committed, but not yet applied.
   t.deepEqual(one.core.proposeMembershipChange(v1(ConfChangeRemoveNode, "3")), {
     accepted: false,
     reason: "membership-change-pending",
@@ -250,7 +250,7 @@ test("6: to remove a member may commit what the others have already", (t) => {
   settle(one);
   accept(one, "3", 2);
   accept(one, "2", 3);
-  // The change has three of four; x has two, which is a majority as soon as the change is applied.
+  // The change is on three of four members; x is on two, which is a majority once the change is applied.
   t.is(one.core.commit, 2);
   settle(one);
   t.is(one.core.commit, 3);
@@ -389,7 +389,7 @@ test("thesis 6.4: a read is held back until the leader has committed in its term
   t.is(round.length, 2);
   t.true(one.core.readIndex(Buffer.from("b")));
   const [later] = ofType(settle(one).messages, MsgHeartbeat);
-  // The first round confirms what was asked before it, not what was asked after.
+  // The first heartbeat round confirms only the reads requested before it.
   one.core.step(from("2", MsgHeartbeatResp, 2, { context: round[0]!.context }));
   t.deepEqual(readsOf(settle(one)), [{ context: Buffer.from("a"), index: 2 }]);
   one.core.step(from("3", MsgHeartbeatResp, 2, { context: later!.context }));

@@ -1,4 +1,4 @@
-/** The Raft paper on terms and elections: sections 5.1, 5.2 and 5.4.1, and figure 2; the thesis in 9.6 and 4.2.3. A test to a rule. */
+/** Tests terms and elections, one test per rule: sections 5.1, 5.2, 5.4.1 and figure 2 of the Raft paper, and 9.6 and 4.2.3 of the thesis. */
 import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { NOBODY } from "../../../src/raft/core/member-id.js";
@@ -16,7 +16,7 @@ for (const role of ["follower", "candidate", "leader"] as const) {
     t.is(one.core.role, role);
     one.core.step(from("2", MsgApp, 7));
     t.like(one.core, { role: "follower", term: 7, leader: "2" });
-    // Its vote of the term before counts no more.
+    // The vote of the previous term is cleared.
     settle(one);
     t.deepEqual(one.disk.hardState, { term: 7, vote: NOBODY, commit: 0 });
   });
@@ -27,7 +27,7 @@ test("5.1: a request of an old term is refused", (t) => {
   t.deepEqual(answer(one, from("2", MsgApp, 4, { entries: entries(1, 4) })), []);
   t.deepEqual(answer(one, from("2", MsgVote, 4)), []);
   t.like(one.core, { term: 5, lastIndex: 0, leader: NOBODY });
-  // Where terms may have run ahead unheard, its sender is told.
+  // With checkQuorum or preVote a term can advance unnoticed, so the stale sender is told the newer term.
   for (const config of [{ checkQuorum: true }, { preVote: true }]) {
     const [told] = answer(member({ term: 5, config }), from("2", MsgHeartbeat, 4));
     t.like(told, { type: MsgAppResp, term: 5, reject: false, index: 0 });
@@ -110,7 +110,7 @@ for (const [count, yes, no, role] of ELECTIONS) {
     one.core.campaign();
     settle(one);
     for (const [at, peer] of peers.slice(0, yes + no).entries()) {
-      // Refusals first: what has been decided is not heard of any more.
+      // Rejections come first, because votes are ignored once the election is decided.
       one.core.step(from(peer, MsgVoteResp, 1, { reject: at < no }));
     }
     t.is(one.core.role, role);
@@ -126,7 +126,7 @@ test("5.2: each vote counts once, whichever answer of a member comes first", (t)
   one.core.step(from("3", MsgVoteResp, 1, { reject: true }));
   one.core.step(from("3", MsgVoteResp, 1));
   t.is(one.core.role, "candidate");
-  // Nor do those of strangers.
+  // Votes from non-members do not count either.
   one.core.step(from("9", MsgVoteResp, 1));
   t.is(one.core.role, "candidate");
   one.core.step(from("4", MsgVoteResp, 1));
@@ -200,10 +200,10 @@ test("5.2: election timeouts are spread from the one that is set to twice as muc
 });
 
 test("5.2: a new timeout is drawn for each election, so that votes that were split are not split again", (t) => {
-  // A member is started and started again before it is driven: that draws twice.
+  // The fixture starts the member twice, which consumes two random numbers.
   const draws = [0.9, 0, 0.5, 0.9];
   const one = member({ config: { random: () => draws.shift() ?? 0 } });
-  // 10 ticks at first; then, drawn by the first candidature, 15.
+  // The election timeout is 10 ticks at first, and 15 after the first campaign draws a new one.
   ticks(one, 10);
   t.is(one.core.term, 1);
   ticks(one, 14);
@@ -288,7 +288,7 @@ test("figure 2: a candidate's own vote counts when it is durable, and not for an
   t.is(one.core.role, "candidate");
   one.core.campaign();
   one.take();
-  // The vote of term 1.
+  // Persist the vote of term 1.
   one.write();
   t.like(one.core, { role: "candidate", term: 2 });
   one.write();
@@ -340,7 +340,7 @@ for (const type of [MsgVote, MsgPreVote]) {
     ticks(one, 9);
     t.deepEqual(answer(one, from("3", type, 9)), []);
     t.is(one.core.term, 1);
-    // Unless the leader itself wants it.
+    // The exception is a campaign for a leadership transfer.
     t.is(answer(one, from("3", type, 9, { context: Buffer.from("CampaignTransfer") })).length, 1);
     const other = member({ config: { checkQuorum: true, random: () => 0.5 } });
     answer(other, from("2", MsgHeartbeat, 1));
@@ -385,7 +385,7 @@ test("an answer to a vote request tells what is committed, since the one with th
   const one = member({ logTerms: [1, 1, 2] });
   one.core.campaign();
   settle(one);
-  // Not what its log does not have.
+  // A commit index is ignored if the local entry at that index has another term.
   one.core.step(from("2", MsgVoteResp, 3, { reject: true, commit: 2, logTerm: 2 }));
   t.is(one.core.commit, 0);
   one.core.step(from("3", MsgVoteResp, 3, { reject: true, commit: 2, logTerm: 1 }));

@@ -1,4 +1,4 @@
-/** The Raft paper on the log: sections 5.3 and 5.4.2, and figure 2; and flow control as etcd has it. A test to a rule. */
+/** Tests log replication, one test per rule: sections 5.3, 5.4.2 and figure 2 of the Raft paper, and etcd's flow control. */
 import test from "ava";
 import { type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { NOBODY } from "../../../src/raft/core/member-id.js";
@@ -32,7 +32,7 @@ test("5.3: a leader appends what is proposed, and sends it to all in parallel", 
   const ready = one.take()!;
   t.deepEqual(ready.entries, [{ Index: 2, Term: 1, Type: 0, Data: Buffer.from("x") }]);
   t.true(ready.mustSync);
-  // Its own disk is not waited for.
+  // The leader sends entries without waiting for its own disk.
   t.deepEqual(ready.messages.map(brief), [
     { to: "2", after: "1.1", entries: "2.1", commit: 1 },
     { to: "3", after: "1.1", entries: "2.1", commit: 1 },
@@ -113,7 +113,7 @@ test("5.3: followers are told what is committed, and apply it in order", (t) => 
   one.core.propose(Buffer.from("x"));
   settle(one);
   accept(one, "2", 2);
-  // 2 is told; 3 as well, behind the entry that is on its way to it.
+  // Both followers get the new commit index; 3 gets it after the entry that is still in flight.
   t.deepEqual(settle(one).messages.map(brief), [
     { to: "2", after: "2.1", entries: "", commit: 2 },
     { to: "3", after: "2.1", entries: "", commit: 2 },
@@ -130,10 +130,10 @@ const CONSISTENCY: readonly (readonly [index: number, logTerm: number, hint: str
   [0, 0, undefined],
   [1, 1, undefined],
   [2, 2, undefined],
-  // Not there.
+  // The follower lacks the preceding entry.
   [3, 3, "2.2"],
   [5, 2, "2.2"],
-  // There, of another term: the greatest index whose term is not above the leader's.
+  // The preceding entry has another term: the hint is the highest index whose term is not above the leader's.
   [2, 1, "1.1"],
   [3, 1, "1.1"],
 ];
@@ -157,16 +157,16 @@ const FOLLOWERS: readonly (readonly [
   sent: readonly number[],
   result: readonly number[],
 ])[] = [
-  // One that lacks entries.
+  // The follower lacks entries.
   [[1, 1], 2, 1, [2, 2], [1, 1, 2, 2]],
-  // One that has more of the same: what follows is the leader's, or will be replaced.
+  // The follower has further entries and no conflict. They stay: they are the leader's, or will be replaced later.
   [[1, 1, 1], 1, 1, [1], [1, 1, 1]],
   [[1, 1, 1], 0, 0, [1, 1], [1, 1, 1]],
-  // One that has others.
+  // The follower has conflicting entries.
   [[1, 2, 2], 1, 1, [3], [1, 3]],
   [[1, 2, 2], 1, 1, [2, 3], [1, 2, 3]],
   [[1, 2, 2], 0, 0, [3], [3]],
-  // What was sent before, again.
+  // The leader repeats an earlier append.
   [[1, 2, 3], 1, 1, [2, 3], [1, 2, 3]],
   [[1, 2, 3], 3, 3, [], [1, 2, 3]],
 ];
@@ -190,7 +190,7 @@ test("5.3: a follower acknowledges an entry once it is durable", (t) => {
     ready.messagesAfterPersist.map(({ type, index }) => [type, index]),
     [[MsgAppResp, 1]],
   );
-  // All that came between two Readys is answered at once.
+  // Appends that arrive between two Readys are acknowledged together.
   one.core.step(from("2", MsgApp, 1, { index: 1, logTerm: 1, entries: entries(2, 1) }));
   one.core.step(from("2", MsgApp, 1, { index: 2, logTerm: 1, entries: entries(3, 1) }));
   t.deepEqual(
@@ -201,7 +201,7 @@ test("5.3: a follower acknowledges an entry once it is durable", (t) => {
 
 test("5.3: nothing is committed at a follower beyond what the append covers", (t) => {
   const one = member({ logTerms: [1, 1, 1], term: 2 });
-  // What follows entry 2 may not be the leader's.
+  // The entries after index 2 may differ from the leader's.
   answer(one, from("2", MsgApp, 2, { index: 1, logTerm: 1, entries: entries(2, 1), commit: 9 }));
   t.is(one.core.commit, 2);
   answer(one, from("2", MsgHeartbeat, 2, { commit: 2 }));
@@ -218,7 +218,7 @@ test("5.3: after a rejected append the leader probes where the follower's log ma
     entries: "2.3 3.3 4.3 5.5 6.5 7.5 8.5 9.5 10.6",
     commit: 0,
   });
-  // An older refusal, once more, changes nothing.
+  // A duplicate of an earlier rejection changes nothing.
   one.core.step(from("2", MsgAppResp, 6, { reject: true, index: 9, rejectHint: 6, logTerm: 2 }));
   t.deepEqual(settle(one).messages, []);
 });
@@ -257,7 +257,7 @@ test("8: a leader begins its term with an empty entry", (t) => {
 
 test("a probed follower gets one append at a time, and a heartbeat's answer lets the next one out", (t) => {
   const one = leader();
-  // The empty entry is on its way.
+  // The leader's initial empty entry is still in flight.
   one.core.propose(Buffer.from("x"));
   t.deepEqual(ofType(settle(one).messages, MsgApp), []);
   ticks(one, 1);
@@ -274,7 +274,7 @@ test("appends to a replicating follower are pipelined up to the in-flight limits
   t.like(one.core.status().followers[1], { state: "replicate", paused: true, inflight: 3 });
   accept(one, "2", 3);
   t.deepEqual(sent(settle(one).messages), ["5.1", "6.1"]);
-  // Answers that come twice, or late, let nothing out.
+  // Duplicate or late acknowledgements trigger no further appends.
   accept(one, "2", 3);
   t.deepEqual(sent(settle(one).messages), []);
 });
@@ -285,7 +285,7 @@ test("a follower that cannot be reached is probed", (t) => {
   settle(one);
   one.core.reportUnreachable("2");
   t.like(one.core.status().followers[1], { state: "probe", match: 1, next: 2 });
-  // What concerns nobody, or itself, is ignored.
+  // Reports about a non-member or the leader itself are ignored.
   one.core.reportUnreachable("9");
   one.core.reportUnreachable("1");
   t.is(one.core.status().followers[0]!.state, "replicate");
@@ -316,7 +316,7 @@ test("uncommitted proposals are limited, but a single one is always accepted", (
   accept(one, "2", 2);
   t.like(one.core.propose(Buffer.alloc(10)), { accepted: true });
   t.deepEqual(one.core.propose(Buffer.alloc(1)), { accepted: false, reason: "busy" });
-  // What another leader has left does not count.
+  // Once another member leads, proposals are refused as not-leader instead of busy.
   one.core.step(from("2", MsgApp, 2, { index: 2, logTerm: 1 }));
   t.deepEqual(one.core.propose(Buffer.alloc(1)), { accepted: false, reason: "not-leader" });
 });

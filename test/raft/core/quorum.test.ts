@@ -1,4 +1,4 @@
-/** Majorities, against what they are: enough members of every set that counts. */
+/** Compares the quorum functions with their definition: a majority of each set of voters. */
 import test from "ava";
 import fc from "fast-check";
 import { compareMembers, type MemberId } from "../../../src/raft/core/member-id.js";
@@ -9,7 +9,7 @@ const votes = fc
   .dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.boolean())
   .map((all) => new Map(Object.entries(all)));
 
-/** Every way in which those who have not voted may still vote. */
+/** Collects the possible results over all ways in which the remaining members may vote. */
 function outcomes(ids: readonly MemberId[], given: ReadonlyMap<MemberId, boolean>): Set<boolean> {
   const missing = ids.filter((id) => !given.has(id));
   const seen = new Set<boolean>();

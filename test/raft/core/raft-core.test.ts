@@ -1,4 +1,4 @@
-/** The contract of the machine: what a Ready says, what its shell owes, and what it is told of a member. */
+/** Tests the contract of RaftCore: the contents of a Ready, the duties of its driver, and the status that it reports. */
 import test from "ava";
 import { ConfChangeType, type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { NOBODY } from "../../../src/raft/core/member-id.js";
@@ -16,7 +16,7 @@ test("where nothing is to be done there is no Ready", (t) => {
   t.is(one.core.ready(), undefined);
   const lead = settledLeader();
   t.false(lead.core.hasReady());
-  // An answer that lets nothing out.
+  // This acknowledgement produces no output.
   accept(lead, "3", 1);
   t.false(lead.core.hasReady());
   t.is(lead.core.ready(), undefined);
@@ -114,7 +114,7 @@ test("advancing beyond what was handed out throws, while batched or repeated rep
   const { sequence } = one.take()!;
   t.throws(() => one.core.advance({ persisted: sequence + 1 }), { instanceOf: RangeError });
   t.throws(() => one.core.advance({ applied: 2 }), { instanceOf: RangeError });
-  // To be told of several at once, or of one again, is none.
+  // Reporting several Readys at once, or one twice, is not an error.
   one.core.propose(Buffer.from("y"));
   one.core.advance({ persisted: one.take()!.sequence });
   one.core.advance({ persisted: sequence });

@@ -1,4 +1,4 @@
-/** Each story in test/data/raft happens as it is told. `REWRITE_STORIES=1` tells them anew: then read what has changed. */
+/** Runs each scenario in test/data/raft and compares its output with the recorded one. `REWRITE_STORIES=1` records it anew; review the diff. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";

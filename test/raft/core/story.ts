@@ -1,6 +1,6 @@
 /**
- * Stories: text files that drive a small group and say what came of it. A line at the margin is a command, one that begins with
- * "#" is for the reader, and indented lines are what happened: they are compared, or written anew.
+ * Runs data-driven scenarios (stories): text files that drive a small Raft group. An unindented line is a command, a line that begins with "#" is a comment,
+ * and indented lines are the expected output, which is compared or rewritten.
  */
 import {
   ConfChangeTransition,
@@ -16,10 +16,10 @@ import type { Ready } from "../../../src/raft/core/ready.js";
 import { formatFollower, formatMembership, formatRaftMessage, formatReady, idOf, nameOf } from "./format.js";
 import { CONFIG, MemoryMember, NO_STATE, votersState } from "./memory-member.js";
 
-/** A group that does not come to rest after so many rounds never does. */
+/** A group that is still active after this many rounds is taken to be in a livelock. */
 const MAX_ROUNDS = 100;
 
-/** @returns the story with what happens in it now @throws when a command is unknown, or an expectation fails */
+/** Runs a scenario. @returns its text with the actual output @throws when a command is unknown or an expectation fails */
 export function runStory(text: string): string {
   const story = new Story();
   const lines: string[] = [];
@@ -45,7 +45,7 @@ class Story {
   readonly #down = new Set<MemberId>();
   #way: Message[] = [];
   #options: Omit<RaftConfig, "id"> = CONFIG;
-  /** "1>2": nothing that 1 sends arrives at 2. */
+  /** The cut links. "1>2" drops all messages from 1 to 2. */
   readonly #cut = new Set<string>();
   #told: string[] = [];
 
@@ -234,7 +234,7 @@ class Story {
   }
 
   #config(id: MemberId): RaftConfig {
-    // Of two that lose their leader at once, the one that comes first in the alphabet notices first.
+    // Election timeouts grow with the member id, so the member that comes first in the alphabet campaigns first.
     return { ...this.#options, id, random: () => (Number(id) - 1) / 10 };
   }
 
@@ -361,7 +361,7 @@ const TRANSITIONS: Record<string, ConfChangeTransition> = {
   explicit: ConfChangeTransition.ConfChangeTransitionJointExplicit,
 };
 
-/** "v1 add d", "v2 explicit add d, remove a", "leave joint". */
+/** Parses a membership change, such as "v1 add d", "v2 explicit add d, remove a" or "leave joint". */
 function changeOf(text: string): MembershipChange {
   const context = Buffer.alloc(0);
   if (text === "leave joint") return { kind: "v2", change: { transition: TRANSITIONS.auto!, changes: [], context } };

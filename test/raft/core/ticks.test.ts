@@ -1,4 +1,4 @@
-/** Times that change while a member runs. */
+/** Tests changing the tick settings of a running member. */
 import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { from, member, settledLeader, ticks } from "./one-member.js";

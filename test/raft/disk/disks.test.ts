@@ -1,4 +1,4 @@
-/** What every disk does; and what only those with faults do. */
+/** Tests the behaviour common to all Disk implementations, and fault injection. */
 import { chmod, mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -70,7 +70,7 @@ for (const [name, on] of DISKS) {
       await disk.remove("c");
       await disk.syncFolder();
       t.deepEqual(await disk.list(), ["b"]);
-      // What is open stays what it was, under whichever name.
+      // An open handle still refers to the same file after a rename.
       await open.writeDurably(0, Buffer.from("x"));
       await open.close();
       const renamed = await disk.open("b");

@@ -18,20 +18,20 @@ export type DiskOperation =
   | "close";
 
 export interface DiskFaults {
-  /** In [0, 1). Everything that is left to chance comes from it, so that a seed replays. Only asked when something is. */
+  /** Returns a number in [0, 1). It is the only source of randomness, so a seed replays exactly, and it is called only when needed. */
   readonly random: () => number;
   /**
-   * The power fails in the operation that comes after so many that change the disk (create, rename, remove, writes, syncs,
-   * truncate): it is done in part, or not at all, or wholly, and does not return.
+   * The number of mutating operations (create, rename, remove, write, sync, truncate) after which the power fails. The next one takes effect partly, fully or
+   * not at all, and does not return.
    */
   readonly powerFailsAfter?: number;
   /** As {@link powerFailsAfter}, but only the process ends: what it has written stays. */
   readonly processEndsAfter?: number;
-  /** Asked before every operation; it goes on when the promise resolves. Without one, or without a promise, at once. */
+  /** Called before every operation. If it returns a promise, the operation waits for it. */
   readonly delay?: (operation: DiskOperation, file: string) => Promise<void> | undefined;
-  /** Asked before every operation: an error that it fails with, without effect. A failing sync leaves what it was for unsynced. */
+  /** Called before every operation. If it returns an error, the operation fails without effect; a failed sync leaves its data unsynced. */
   readonly fails?: (operation: DiskOperation, file: string) => DiskError | undefined;
-  /** Creating and growing beyond it fails with no-space. */
+  /** The disk's capacity. Creating or growing a file beyond it fails with no-space. */
   readonly capacityBytes?: number;
 }
 
@@ -47,13 +47,13 @@ const CHANGING: ReadonlySet<DiskOperation> = new Set([
 ] satisfies DiskOperation[]);
 
 /**
- * A {@link MemoryDisk} as one life of a process sees it: with faults. When the life ends ({@link losePower}, {@link kill}, or by
- * itself), every operation under way and every later one fails; the next life gets a FaultyDisk of its own on the same MemoryDisk.
+ * Wraps a {@link MemoryDisk} with fault injection for one run of a process. When the run ends ({@link losePower}, {@link kill} or a configured fault), all
+ * pending and later operations fail. The next run gets a new FaultyDisk on the same MemoryDisk.
  */
 export class FaultyDisk implements Disk {
   readonly #disk: MemoryDisk;
   readonly #faults: DiskFaults;
-  /** What a write that has not returned yet may have left behind. */
+  /** The effects of pending writes, which a crash may or may not leave on the disk. */
   readonly #underWay = new Set<() => unknown>();
   #isOver = false;
   #changes = 0;
@@ -63,26 +63,26 @@ export class FaultyDisk implements Disk {
     this.#faults = faults;
   }
 
-  /** Operations so far that change the disk. */
+  /** The number of mutating operations so far. */
   get changes(): number {
     return this.#changes;
   }
 
-  /** No power, or no process, any more. */
+  /** Whether the power has failed or the process has ended. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** The power fails now: what is not durable is lost, torn or kept, by sectors and names, as chance has it. */
+  /** Simulates a power failure: each unsynced sector and directory change is randomly kept or lost. */
   losePower(): void {
     if (this.#isOver) return;
     this.#end();
     const mood = this.#faults.random();
-    // Everything lost and everything kept are worth more than their share among the mixtures.
+    // Favour the extremes, all lost and all kept, which independent choices would rarely produce.
     this.#disk.losePower(() => (mood < 0.25 ? false : mood < 0.5 ? true : this.#faults.random() < 0.5));
   }
 
-  /** The process ends now: what it has written stays, durable or not; writes under way may be there. */
+  /** Simulates killing the process: completed writes stay, synced or not, and pending writes may take effect. */
   kill(): void {
     if (!this.#isOver) this.#end();
   }
@@ -134,8 +134,8 @@ export class FaultyDisk implements Disk {
   }
 
   /**
-   * @param effect what the operation does, which alone makes nothing durable: it may have happened in part when the life ends meanwhile
-   * @param makeDurable at its end
+   * @param effect performs the operation without making it durable; a crash during the operation may leave part of it
+   * @param makeDurable called when the operation completes
    */
   async #run<Result>(
     operation: DiskOperation,
@@ -186,19 +186,19 @@ export class FaultyDisk implements Disk {
   }
 }
 
-/** A sector comes back wrong from now on: every bit of it turns. */
+/** Corrupts a sector by inverting all its bits. */
 export function corruptSector(disk: MemoryDisk, name: string, sector: number): void {
   const file = disk.file(name);
   const offset = sector * SECTOR_BYTES;
   for (let at = offset; at < Math.min(file.size, offset + SECTOR_BYTES); at++) file.flip(at, 0xff);
 }
 
-/** One bit turns at rest. */
+/** Flips one stored bit. */
 export function flipBit(disk: MemoryDisk, name: string, bit: number): void {
   disk.file(name).flip(bit >>> 3, 1 << (bit & 7));
 }
 
-/** What would have been refused leaves nothing behind. */
+/** Applies an effect, unless the disk refuses it. */
 function attempt(effect: () => unknown): void {
   try {
     effect();

@@ -4,8 +4,8 @@ import { MemoryFile } from "./memory-file.js";
 type NameChange = readonly [name: string, file: MemoryFile | undefined][];
 
 /**
- * A disk in memory that knows what is durable. It outlives the process that used it: {@link losePower}, then open it anew.
- * Without faults of its own; see FaultyDisk.
+ * An in-memory disk that tracks which writes are durable. It outlives the process that used it: call {@link losePower}, then reopen it.
+ * It injects no faults; see FaultyDisk for that.
  */
 export class MemoryDisk implements Disk {
   #names = new Map<string, MemoryFile>();
@@ -61,7 +61,7 @@ export class MemoryDisk implements Disk {
     this.#durableNames = new Map(this.#names);
   }
 
-  /** As {@link list}, at once. */
+  /** The synchronous form of {@link list}. */
   names(): readonly string[] {
     return [...this.#names.keys()].sort();
   }
@@ -73,17 +73,14 @@ export class MemoryDisk implements Disk {
     return file;
   }
 
-  /** Bytes of all files. */
+  /** The total size of all files. */
   get usedBytes(): number {
     let sum = 0;
     for (const file of this.#names.values()) sum += file.size;
     return sum;
   }
 
-  /**
-   * What was not synced is lost in part: of each write every sector, and every change of a name, stays if `keeps` says so.
-   * Without it everything is lost.
-   */
+  /** Simulates a power failure. Each unsynced sector and directory change survives only if `keeps` returns true; by default none does. */
   losePower(keeps: () => boolean = () => false): void {
     const files = new Set([...this.#names.values(), ...this.#durableNames.values()]);
     for (const change of this.#unsyncedNames) for (const [, file] of change) if (file) files.add(file);
@@ -93,14 +90,14 @@ export class MemoryDisk implements Disk {
     this.#names = new Map(this.#durableNames);
   }
 
-  /** What is durable now, as a machine's snapshot has it. */
+  /** Copies the durable contents, like a snapshot of a virtual machine. */
   copy(): MemoryDisk {
     const copy = new MemoryDisk();
     copy.setBackTo(this);
     return copy;
   }
 
-  /** From now on it holds what is durable in another one. No process may use it. */
+  /** Replaces the contents with the durable contents of another disk. No process may be using this disk. */
   setBackTo(other: MemoryDisk): void {
     const copies = new Map([...new Set(other.#durableNames.values())].map((file) => [file, file.copy()]));
     this.#durableNames = new Map([...other.#durableNames].map(([name, file]) => [name, copies.get(file)!]));

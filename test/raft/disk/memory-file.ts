@@ -1,9 +1,9 @@
 /** The contents of one file of a {@link MemoryDisk}: what is durable, and what was written since. */
 
-/** What a device writes as a whole. */
+/** The unit that a device writes atomically. */
 export const SECTOR_BYTES = 512;
 
-/** Zeros to the end without allocation them. */
+/** File contents whose trailing zeros are not allocated. */
 class Image {
   #bytes = new Uint8Array(0);
   size = 0;
@@ -74,7 +74,7 @@ export class MemoryFile {
     this.#unsynced = [];
   }
 
-  /** What is durable, as a file of its own. */
+  /** Copies the durable contents into a new file. */
   copy(): MemoryFile {
     const copy = new MemoryFile(0);
     copy.#durable.copyOf(this.#durable);
@@ -82,7 +82,7 @@ export class MemoryFile {
     return copy;
   }
 
-  /** Bits that turn at rest: at once, everywhere. */
+  /** Flips the masked bits of one byte, in both the durable and the current contents. */
   flip(offset: number, mask: number): void {
     for (const image of [this.#durable, this.#current]) {
       const [byte = 0] = image.read(offset, 1);
@@ -90,7 +90,7 @@ export class MemoryFile {
     }
   }
 
-  /** Of what was not synced each sector stays or is lost, as `keeps` says. */
+  /** Simulates a power failure. Each unsynced sector survives only if `keeps` returns true. */
   losePower(keeps: () => boolean): void {
     for (const change of this.#unsynced) {
       for (const part of sectorsOf(change)) if (keeps()) apply(this.#durable, part);
@@ -100,7 +100,7 @@ export class MemoryFile {
   }
 }
 
-/** The parts of a change that a device does as a whole each. */
+/** Splits a change into the parts that a device performs atomically. */
 function sectorsOf(change: Change): Change[] {
   if (change.kind === "truncate") return [change];
   const parts: Change[] = [];

@@ -1,10 +1,10 @@
 import { Snapshot } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import type { CommittedEntry, StateMachine } from "../../../src/raft/node/raft.js";
 
-/** A state that shows everything that was applied: the texts, in order. */
+/** A state machine that records the text of every applied entry, in order. */
 export class ListMachine implements StateMachine<string> {
   values: string[] = [];
-  /** What came with the entries that were proposed here. */
+  /** The local values attached to the entries that this member proposed. */
   readonly locals: string[] = [];
   lastIndex = 0;
   restored = 0;

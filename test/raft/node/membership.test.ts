@@ -251,7 +251,7 @@ test("no further voter is added while one that never started is unreachable", as
   await cluster.begin("a");
   await cluster.join("b");
   const { node } = cluster.leader!;
-  // Its answer is lost: it does not know who it is, and asks again.
+  // The join response is lost, so the node does not learn its Raft id and asks again.
   await cluster.outcome(node.join("node-c", "c", { hasEmptyLog: true }));
   const refused = await t.throwsAsync(cluster.outcome(node.join("node-d", "d", { hasEmptyLog: true })), {
     instanceOf: RaftError,

@@ -75,7 +75,7 @@ for (const snapshotEntries of [10, 10_000]) {
     t.deepEqual([...node.removedMembers()].sort(), lost.map((one) => one.node.id).sort());
     await cluster.write("goes on");
 
-    // One of the lost comes back after all: it is refused.
+    // One of the lost members comes back and is refused.
     const late = await cluster.start(lost[0]!.name, { kind: "restart" });
     await cluster.pass(5000);
     t.is(node.leadership.role, "leader");
@@ -101,7 +101,7 @@ test("force-new-cluster keeps entries not known to be committed, since they may 
   const acknowledged = leader.node.propose(Buffer.from("precious"), "precious");
   await cluster.until(() => leader.machine.values.includes("precious"), "it is committed");
   await acknowledged;
-  // The followers have the entry, and not the word that it is committed.
+  // The followers have the entry, but do not know that it is committed.
   t.false(survivor.machine.values.includes("precious"));
   for (const name of "abc") cluster.kill(name);
   const { node, machine } = await cluster.start(survivor.name, { kind: "force-new-cluster" });

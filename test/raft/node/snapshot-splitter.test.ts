@@ -19,7 +19,7 @@ const snapshots = fc
   .record({ membership: fc.option(membership, { nil: undefined }), store: fc.option(store, { nil: undefined }) })
   .map((value) => Snapshot.create(value));
 
-/** Cuts at any places: the numbers are lengths, over and over. */
+/** Splits bytes into chunks, cycling through the given lengths. */
 function cut(bytes: Uint8Array, lengths: readonly number[]): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   for (let at = 0, i = 0; at < bytes.length; i++) {
@@ -37,7 +37,7 @@ function split(chunks: readonly Uint8Array[], pieceBytes?: number): SnapshotPiec
   return pieces;
 }
 
-/** What all pieces say together. */
+/** Merges the pieces into one store snapshot and membership. */
 function merged(pieces: readonly SnapshotPiece[]): { store: StoreSnapshot; membership: ClusterSnapshot } {
   const parts = pieces.flatMap((piece) => (piece.kind === "store" ? [Snapshot.decode(piece.bytes)] : []));
   const told = pieces.flatMap((piece) => (piece.kind === "membership" ? [piece.membership] : []));
@@ -64,7 +64,7 @@ test("any snapshot, cut anywhere, into pieces of any size, gives the same object
       lengths,
       fc.integer({ min: 1, max: 500 }),
       (parts, cuts, size) => {
-        // Several one after the other are one message.
+        // Concatenated protobuf messages form one merged message.
         const bytes = Buffer.concat(parts.map((part) => Snapshot.encode(part).finish()));
         const whole = merged(split(bytes.length > 0 ? [bytes] : []));
         const expected = {

@@ -59,7 +59,7 @@ test("a follower that is too far behind gets a snapshot, and then the log", asyn
   t.is(slow.machine.restored, 1);
   await writeMany(cluster, 5);
   await cluster.agree(t);
-  // It has also become what it starts from.
+  // The received snapshot was persisted too: the member restarts from it.
   cluster.kill(slow.name);
   const back = await cluster.start(slow.name, { kind: "restart" });
   await cluster.agree(t);
@@ -141,7 +141,7 @@ test("a large state that changes fast is not written over and over", async (t) =
   await writeMany(cluster, 25);
   await cluster.until(() => node.status().log.snapshotIndex > 0, "there is one");
   const first = node.status().log.snapshotIndex;
-  // Some hundred bytes each: half the snapshot's size is far.
+  // These small writes stay far below half the snapshot's size.
   await writeMany(cluster, 60);
   t.is(node.status().log.snapshotIndex, first);
   await cluster.write("y".repeat(6000));

@@ -1,6 +1,6 @@
 import type { LogStorage } from "../../../src/raft/storage/log-storage.js";
 
-/** A storage of which some things are done otherwise. */
+/** Wraps a log storage and overrides some of its methods. */
 export function storageWithOverrides(inner: LogStorage, otherwise: Partial<LogStorage>): LogStorage {
   return {
     load: () => inner.load(),

@@ -7,7 +7,7 @@ import type { VirtualTime } from "../../simulation/virtual-time.js";
 export class Switchboard {
   readonly #listening = new Map<string, BoardTransport>();
   readonly #cut = new Set<string>();
-  /** So long each message is on its way. */
+  /** The latency of each message. */
   delayMs = 1;
   /** Messages of these kinds get lost. */
   readonly lost = new Set<MessageType>();
@@ -31,7 +31,7 @@ export class Switchboard {
     this.#listening.set(address, transport);
   }
 
-  /** Nobody listens there any more. */
+  /** Removes the listener at an address. */
   silence(address: string): void {
     this.#listening.delete(address);
   }

@@ -1,4 +1,4 @@
-/** Members on one clock and one network, each with its log in memory: a small language for what may happen to them. */
+/** A test cluster of Raft nodes with in-memory logs, one virtual clock and one network, with helpers to inject faults. */
 import type { ExecutionContext } from "ava";
 import type { StartMode } from "../../../src/raft/node/options.js";
 import type { Leadership } from "../../../src/raft/node/raft.js";
@@ -11,7 +11,7 @@ import { MemoryLogStorage } from "../storage/memory-log-storage.js";
 import { ListMachine } from "./list-machine.js";
 import { Switchboard } from "./switchboard.js";
 
-/** Nothing takes longer than this here, whatever the election timeouts were drawn to. */
+/** The limit for every wait, long enough for any randomized election timeouts. */
 const PATIENCE_MS = 20_000;
 
 export interface TestMember {
@@ -42,7 +42,7 @@ export class TestCluster {
     this.#wrap = wrap;
   }
 
-  /** Members a, b, c …: the first begins, the others join, all vote. */
+  /** Starts a cluster of voters named a, b, c …. The first bootstraps it and the others join. */
   static async of(count: number, settings: Partial<RaftSettings> = {}): Promise<TestCluster> {
     const cluster = new TestCluster(settings);
     await cluster.begin("a");
@@ -56,7 +56,7 @@ export class TestCluster {
     return member;
   }
 
-  /** Resolves once it votes. */
+  /** Adds a member and waits until it is a voter. */
   async join(name: string): Promise<TestMember> {
     const member = await this.start(name, this.joining(name));
     await this.until(
@@ -76,7 +76,7 @@ export class TestCluster {
     };
   }
 
-  /** On the disk that a member of this name had, if there was one. */
+  /** Starts a member, reusing the log of an earlier member with this name if there was one. */
   async start(name: string, mode: StartMode, address = name): Promise<TestMember> {
     const disk = this.#disks.get(name)?.reopened() ?? new MemoryLogStorage();
     this.#disks.set(name, disk);
@@ -129,7 +129,7 @@ export class TestCluster {
     return this.members.get(name)!;
   }
 
-  /** The one that leads in the highest term. */
+  /** The leader with the highest term. */
   get leader(): TestMember | undefined {
     return [...this.members.values()]
       .filter(({ node }) => node.leadership.role === "leader")
@@ -140,7 +140,7 @@ export class TestCluster {
     return [...this.members.values()].filter((member) => member !== than);
   }
 
-  /** Like kill -9: nothing of it happens any more. */
+  /** Stops a member abruptly, like kill -9. */
   kill(name: string): void {
     const member = this.get(name);
     member.die();
@@ -166,7 +166,7 @@ export class TestCluster {
     this.board.isolate(this.addressOf(member.name));
   }
 
-  /** Time passes until it is so. */
+  /** Advances time until the condition holds. */
   async until(condition: () => boolean, what: string): Promise<void> {
     if (await this.time.run(this.time.now + PATIENCE_MS, condition)) return;
     const seen = [...this.members.values()].map(
@@ -180,14 +180,14 @@ export class TestCluster {
     await this.time.run(this.time.now + ms, () => false);
   }
 
-  /** Time passes until the promise has ended. @returns what it gave @throws what it threw */
+  /** Advances time until the promise settles, and returns its result or throws its error. */
   async outcome<T>(promise: Promise<T>): Promise<T> {
     let isDone = false;
     const done = promise.finally(() => {
       isDone = true;
     });
     done.catch(() => undefined);
-    // A promise may need no event at all.
+    // The promise may settle without any timer event.
     await new Promise((resolve) => setImmediate(resolve));
     if (!isDone) await this.until(() => isDone, "a promise ends");
     return done;
@@ -197,7 +197,7 @@ export class TestCluster {
     return this.outcome(by.node.propose(Buffer.from(value), value));
   }
 
-  /** Everybody has the same, and nothing is on its way. */
+  /** Waits until all members have caught up with the leader, and asserts that their states are equal. */
   async agree(t: ExecutionContext): Promise<void> {
     const { values, lastIndex } = this.leader!.machine;
     await this.until(

@@ -2,7 +2,7 @@ import test from "ava";
 import type { Clock } from "../../../src/raft/node/clock.js";
 import { Ticker } from "../../../src/raft/node/ticker.js";
 
-/** One timer at most, fired late or in time by hand. */
+/** A clock with at most one timer, which the test fires on time or late. */
 class HandClock implements Clock {
   nowMs = 1000;
   #timer: { readonly at: number; readonly action: () => void } | undefined;
@@ -27,7 +27,7 @@ class HandClock implements Clock {
     return this.#timer && this.#timer.at - this.nowMs;
   }
 
-  /** The timer fires, so much later than it should. */
+  /** Fires the timer `lateMs` after it was due. */
   fire(lateMs: number): void {
     const timer = this.#timer!;
     this.#timer = undefined;

@@ -10,7 +10,7 @@ import { testCompliance } from "./compliance.js";
 import { testKeyRing } from "./log-contents.js";
 import { MemoryLogStorage } from "./memory-log-storage.js";
 
-/** Small, so that every rule goes over several segments and groups. */
+/** The sizes are small, so that every test spans several segments and write groups. */
 const SIZES = { segmentBytes: 8 << 10, maxGroupBytes: 512 };
 
 function onDisk(disk: () => Disk, sizes: { segmentBytes?: number; maxGroupBytes?: number }, dispose = async () => {}) {

@@ -7,9 +7,9 @@ import { SnapshotMissingError } from "../../../src/raft/storage/log-storage.js";
 import { batch, chunksOf, entries, entry, hardState, shown, snapshotAt, storeSnapshot } from "./log-contents.js";
 
 export interface StorageBed {
-  /** The storage of a new life on the same log; the one before was closed or has crashed. Not loaded. */
+  /** Opens a new storage on the same log without loading it. The previous one was closed or has crashed. */
   open(): Promise<LogStorage>;
-  /** Removes what the bed made. */
+  /** Removes everything that the fixture created. */
   dispose(): Promise<void>;
 }
 

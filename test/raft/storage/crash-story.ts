@@ -1,4 +1,4 @@
-/** A member's life with its log, from a seed: what it writes, and how the power fails in between. */
+/** A seeded workload of a Raft member on its log storage, interrupted by crashes and power failures. */
 import type { SnapshotMetadata } from "../../../src/api/generated/raftpb/raft.js";
 import { openLogStorage, type SealedLogStorage } from "../../../src/raft/storage/disk-log-storage.js";
 import { dataKey, type MemoryKeyRing } from "../../../src/security/at-rest/key-ring.js";
@@ -7,7 +7,7 @@ import { MemoryDisk } from "../disk/memory-disk.js";
 import { chunksOf, entry, hardState, snapshotAt, storeSnapshot, testKeyRing } from "./log-contents.js";
 import { LogModel } from "./log-model.js";
 
-/** In [0, 1): mulberry32. */
+/** Returns a seeded generator of numbers in [0, 1) (mulberry32). */
 export function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -18,7 +18,7 @@ export function seeded(seed: number): () => number {
   };
 }
 
-/** Bytes from the same source. */
+/** Returns a generator of bytes that draws from `random`. */
 export function seededBytes(random: () => number): (size: number) => Uint8Array {
   return (size) => Uint8Array.from({ length: size }, () => Math.floor(random() * 256));
 }
@@ -27,9 +27,9 @@ const SEGMENT_BYTES = 4 << 10;
 const GROUP_BYTES = 700;
 const STEPS = 14;
 
-/** Where the member stands; only what a Raft member would do is done. */
+/** The member's Raft state, tracked so that the workload makes only writes that a real member would. */
 interface Member {
-  /** Durable, like the vote. */
+  /** The current term, which is durable like the vote. */
   term: number;
   vote: string;
   lastIndex: number;
@@ -53,11 +53,11 @@ export class CrashStory {
   }
 
   /**
-   * One life, until it ends so or the story does.
-   * @returns changes of the disk
+   * Runs one process until the configured crash or the end of the workload.
+   * @returns the number of mutating disk operations
    */
   async live(end: { readonly powerFailsAfter?: number; readonly processEndsAfter?: number } = {}): Promise<number> {
-    // What chance decides about the disk must not change what is written: every crash point is one of the same story.
+    // The disk has its own random source, so that the workload is the same for every crash point.
     const random = seeded(this.#seed * 31 + (end.powerFailsAfter ?? end.processEndsAfter ?? 0));
     const faulty = new FaultyDisk(this.disk, { random, ...end });
     try {
@@ -74,7 +74,7 @@ export class CrashStory {
     return faulty.changes;
   }
 
-  /** A life that only looks. */
+  /** Opens the log and verifies it, without running the workload. */
   async check(): Promise<void> {
     const storage = this.#open(this.disk);
     await this.#load(storage);
@@ -123,7 +123,7 @@ export class CrashStory {
     else await this.#identify(storage);
   }
 
-  /** @returns resolves when acknowledged */
+  /** Appends a few entries, and resolves when the storage acknowledges them. */
   async #append(storage: SealedLogStorage, first: number): Promise<void> {
     const member = this.#member;
     const count = 1 + Math.floor(this.#random() * 4);
@@ -227,7 +227,7 @@ async function allDone(some: readonly Promise<unknown>[]): Promise<void> {
   if (failed) throw failed.reason;
 }
 
-/** What a life that is over has left in the queue of the event loop fails now. */
+/** Waits one turn of the event loop, so that the pending operations of a crashed process fail. */
 function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -2,7 +2,7 @@ import test from "ava";
 import { rounds } from "../../soak.js";
 import { CrashStory } from "./crash-story.js";
 
-/** More by hand: CRASH_SEEDS=1000-1100. */
+/** The range of seeds. Override it with, for example, CRASH_SEEDS=1000-1100. */
 const [FIRST, LAST] = (process.env.CRASH_SEEDS ?? `1-${rounds(12, 120)}`).split("-").map(Number) as [number, number];
 
 for (let seed = FIRST; seed <= LAST; seed++) {

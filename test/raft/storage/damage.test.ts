@@ -21,7 +21,7 @@ import {
 const SIZES = { segmentBytes: 4 << 10, maxGroupBytes: 512 };
 const keyRing = testKeyRing(1);
 
-/** A log of three lives: several segments, two snapshots; its last life ended without being closed, after an acknowledged write. */
+/** Writes a log with several segments and two snapshots in three runs. The last run ends after an acknowledged write, without closing the log. */
 async function writtenLog(): Promise<MemoryDisk> {
   const disk = new MemoryDisk();
   for (let life = 0; life < 3; life++) {
@@ -201,7 +201,7 @@ test("a torn write at the end is cut off with a note, and the log goes on", asyn
   const name = disk.names().findLast((one) => one.endsWith(".wal"))!;
   const { text } = await read(await writtenLog());
   const end = usedBytes(disk, name);
-  // The first sector of a write that went over two of them.
+  // Simulate a torn write across two sectors, of which the first was lost.
   disk.file(name).write(end, Buffer.alloc(SECTOR_BYTES - (end % SECTOR_BYTES), 0));
   disk.file(name).write(Math.ceil(end / SECTOR_BYTES) * SECTOR_BYTES, Buffer.alloc(300, 0x5a));
   const found = await read(disk);
@@ -216,7 +216,7 @@ test("recovered entries survive an immediate power failure, even if they were ne
     const first = openLogStorage({ disk, keyRing, ...SIZES });
     await first.load();
     await first.append(batch(entries(1, 2), hardState(1, 1)));
-    // The process ended after a write, before it was durable: the next segment has it in memory alone.
+    // The process ended between a write and its sync, so the next process reads data that is not durable yet.
     const name = disk.names().find((one) => one.endsWith(".wal"))!;
     const acknowledged = disk.file(name).read(0, disk.file(name).size);
     await first.append(batch(entries(3, 3)));

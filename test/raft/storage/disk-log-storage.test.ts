@@ -1,4 +1,4 @@
-/** What is particular to the log on a disk: groups, failures, keys. */
+/** Tests what is specific to the on-disk log: group commit, disk failures and encryption keys. */
 import test from "ava";
 import { DiskError } from "../../../src/raft/disk/disk.js";
 import { type LogStorageOptions, openLogStorage } from "../../../src/raft/storage/disk-log-storage.js";
@@ -30,7 +30,7 @@ function open(disk: MemoryDisk, faults: Partial<DiskFaults> = {}, options: Parti
   });
 }
 
-/** Holds durable writes up until it is told. */
+/** Blocks durable writes until the test releases them. */
 class Gate {
   readonly waiting: (() => void)[] = [];
   isShut = false;

@@ -12,7 +12,7 @@ export function entry(index: number, term = 1, data: string | Uint8Array = `${in
   return { Index: index, Term: term, Type: EntryType.EntryNormal, Data: Buffer.from(data) };
 }
 
-/** `first` to `last`. */
+/** Builds the entries from index `first` to `last`, inclusive. */
 export function entries(first: number, last: number, term = 1): Entry[] {
   return Array.from({ length: last - first + 1 }, (_, at) => entry(first + at, term));
 }
@@ -46,7 +46,7 @@ export async function chunksOf(storage: LogStorage, index: number): Promise<Buff
   return chunks;
 }
 
-/** What can be compared: index, term and data of each. */
+/** Formats each entry's index, term, type and data for comparison. */
 export function shown(some: readonly Entry[]): string[] {
   return some.map(({ Index, Term, Type, Data }) => `${Index}@${Term}:${Type}:${Data.toString("latin1")}`);
 }

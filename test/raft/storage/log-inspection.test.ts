@@ -8,7 +8,7 @@ import { batch, entries, hardState, snapshotAt, storeSnapshot, testKeyRing } fro
 
 const NO_KEYS = { get: () => undefined };
 
-/** Entries 1 to 40 in segments of two keys, a snapshot of 20, an unfinished file. */
+/** Writes entries 1 to 40 in segments encrypted with two keys, a snapshot at index 20, and an unfinished file. */
 async function writtenLog() {
   const disk = new MemoryDisk();
   const keyRing = testKeyRing(1);

@@ -1,9 +1,9 @@
-/** What a log storage has to give back after a crash, whatever became of the disk. */
+/** A model of the states that a log storage may recover after a crash. */
 import type { Entry, HardState } from "../../../src/api/generated/raftpb/raft.js";
 import type { StoredState } from "../../../src/raft/storage/log-storage.js";
 import { shown } from "./log-contents.js";
 
-/** The log after some of what was asked for. */
+/** The log's state after a prefix of the requested writes. */
 interface Point {
   /** Index → entry; none at or below {@link base}. */
   readonly entries: ReadonlyMap<number, string>;
@@ -13,9 +13,7 @@ interface Point {
   readonly identity: string | undefined;
 }
 
-/**
- * Follows what is asked of a storage, in order, in the smallest steps that it may be cut into; and how far it was acknowledged.
- */
+/** Records the requested writes as the smallest steps that a crash can separate, and tracks how many were acknowledged. */
 export class LogModel {
   readonly #points: Point[] = [
     { entries: new Map(), lastIndex: 0, base: 0, hardState: { term: 0, vote: "0", commit: 0 }, identity: undefined },
@@ -32,7 +30,7 @@ export class LogModel {
     return this.#points.at(-1)!;
   }
 
-  /** @returns acknowledges it */
+  /** Records an append. @returns a function that marks it as acknowledged */
   append(entries: readonly Entry[], hardState: HardState | undefined, mustSync: boolean): () => void {
     if (hardState) {
       const { commit } = this.#last.hardState;
@@ -52,7 +50,7 @@ export class LogModel {
     return this.#acknowledger(0);
   }
 
-  /** Written whole; or perhaps. */
+  /** Records a snapshot that was, or may have been, written completely. */
   snapshot(index: number, content: string): void {
     this.#snapshots.set(index, content);
   }
@@ -73,7 +71,7 @@ export class LogModel {
     };
   }
 
-  /** What recovery gave back is what is known from now on. @returns why it cannot be, or undefined */
+  /** Checks a recovered state and adopts it as the model's. @returns why the state is invalid, or undefined */
   recovered(state: StoredState, snapshotContent: string | undefined): string | undefined {
     const reasons: string[] = [];
     for (let at = this.#points.length - 1; at >= this.#acknowledged; at--) {

@@ -16,7 +16,7 @@ interface Contents {
   readonly snapshots: Map<number, { readonly metadata: SnapshotMetadata; readonly chunks: readonly Uint8Array[] }>;
 }
 
-/** A log in memory: everything is durable at once, and nothing ever fails. {@link reopened} is the next life of the member. */
+/** An in-memory log in which every write is durable at once and never fails. {@link reopened} simulates a restart. */
 export class MemoryLogStorage implements LogStorage {
   readonly #contents: Contents;
   #isClosed = false;
@@ -31,7 +31,7 @@ export class MemoryLogStorage implements LogStorage {
     };
   }
 
-  /** The same log for the next life; this one is over. */
+  /** Closes this storage and returns a new one with the same contents. */
   reopened(): MemoryLogStorage {
     this.#isClosed = true;
     return new MemoryLogStorage(this.#contents);
@@ -124,7 +124,7 @@ export class MemoryLogStorage implements LogStorage {
     this.#isClosed = true;
   }
 
-  /** Those that the log knows, from the oldest to the newest. */
+  /** Lists the snapshots that are consistent with the log, oldest first. */
   #counting(): SnapshotMetadata[] {
     const { snapshots, snapshot, entries } = this.#contents;
     return [...snapshots.values()]

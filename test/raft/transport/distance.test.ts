@@ -1,4 +1,4 @@
-/** Managers that are far from each other: what one sends takes its time to the other. */
+/** Tests the transport over links with high latency. */
 import { connect, createServer, type Socket } from "node:net";
 import test, { type ExecutionContext } from "ava";
 import { MANAGER_WINDOW_BYTES } from "../../../src/api/transport-options.js";
@@ -8,7 +8,7 @@ import { app, heartbeat } from "./messages.js";
 const ONE_WAY_MS = 75;
 const ENTRY = Buffer.alloc(1.5 * (1 << 20), "x");
 
-/** Everything comes so much later, in its order. @returns its address */
+/** Starts a TCP proxy that delays all data and keeps its order. @returns the proxy's address */
 async function far(t: ExecutionContext, address: string): Promise<string> {
   const sockets = new Set<Socket>();
   const carry = (from: Socket, to: Socket) => {

@@ -75,7 +75,7 @@ test("an unreachable peer is reported, and gets messages once it returns at the 
   a.transport.setPeer("2", moved.address);
   await until(() => moved.told.received.length > 0, say);
   t.like(a.transport.peers(), [{ id: "2", address: moved.address, connected: true }]);
-  // One line when it broke, not one for every try.
+  // One line is logged when the connection breaks, not one per retry.
   t.is(a.logged.filter((line) => line.includes(`member 2 at ${b.address} broke`)).length, 2);
   t.true(a.told.unreachable.every((id) => id === "2"));
 });
@@ -106,7 +106,7 @@ test("what is queued for a dead peer stays bounded, is dropped and counted, and 
   t.is(a.told.unreachable.filter((id) => id === "3").length, 1, "reported once in the interval");
 });
 
-/** A peer that greets and reads only when it is told to. */
+/** Starts a peer that completes the handshake, but reads only when the test lets it. */
 async function startReader(t: Parameters<typeof serve>[0]) {
   const received: { type: MessageType; index: number }[] = [];
   let stream: ServerDuplexStream<RaftBatch, RaftBatchReceipt> | undefined;

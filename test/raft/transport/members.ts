@@ -1,4 +1,4 @@
-/** Members' transports on loopback: real servers, and handlers that write down what they are told. */
+/** Raft transports on loopback, with real servers and handlers that record their calls. */
 
 import {
   ChannelCredentials,
@@ -33,20 +33,20 @@ export interface TestMember {
   readonly handler: TransportHandler;
   readonly told: HandlerCalls;
   readonly logged: string[];
-  /** The other side of nothing: connections break. */
+  /** Stops the server, which breaks its connections. */
   stopServer(): void;
-  /** Listens again where it was. */
+  /** Restarts the server at the same address. */
   startServer(): Promise<void>;
 }
 
 export interface MemberOptions {
   readonly handler?: Partial<TransportHandler>;
   readonly limits?: Partial<TransportLimits>;
-  /** Which services its server has; both without. */
+  /** The services that the server offers. Defaults to both. */
   readonly serves?: readonly ("transport" | "raft")[];
   readonly credentials?: { readonly server: ServerCredentials; readonly channel: ChannelCredentials };
   readonly isNotRunning?: boolean;
-  /** That of HTTP/2 without. */
+  /** The flow-control window. Defaults to that of HTTP/2. */
   readonly windowBytes?: number;
 }
 
@@ -110,7 +110,7 @@ export async function startMember(t: ExecutionContext, id: string, options: Memb
   };
 }
 
-/** Any services on a port of their own. @returns the address */
+/** Serves the given services on a new port. @returns the address */
 export async function serve(
   t: ExecutionContext,
   ...services: { definition: ServiceDefinition; implementation: UntypedServiceImplementation }[]
@@ -134,7 +134,7 @@ function listen(server: Server, port: number, credentials: ServerCredentials): P
   });
 }
 
-/** Looks again and again. @param meanwhile done before each look. @throws when it never holds, with its text */
+/** Polls until the condition holds. @param meanwhile runs before each check @throws on timeout, with the condition's source text */
 export function until(condition: () => boolean, meanwhile: () => void = () => {}): Promise<void> {
   return untilSo(String(condition), () => {
     meanwhile();

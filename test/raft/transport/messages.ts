@@ -1,4 +1,4 @@
-/** Messages as the core makes them, and at random. */
+/** Builders and random generators for Raft messages. */
 import fc from "fast-check";
 import { type Entry, type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 

@@ -42,7 +42,7 @@ test("a stream lives as long as receipts come for what is sent, and no longer", 
     { opened: () => {}, drained: () => {}, ended: (end) => ends.push(end) },
   );
   await until(() => stream.isOpen);
-  // Nothing is out: nothing is expected.
+  // Nothing is in flight, so no receipt is expected.
   clock.advance(DEFAULT_LIMITS.connectTimeoutMs + DEFAULT_LIMITS.receiptTimeoutMs);
   for (let index = 1; index <= 5; index++) {
     outbox.push(app("1", "2", index));

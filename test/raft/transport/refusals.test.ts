@@ -1,4 +1,4 @@
-/** What other members may not send, and what they are told then. */
+/** Tests which messages from other members are refused, and with which status. */
 import type { Client, StatusObject } from "@grpc/grpc-js";
 import { Metadata, status } from "@grpc/grpc-js";
 import test from "ava";
@@ -17,7 +17,7 @@ import { app, heartbeat, message } from "./messages.js";
 
 const same = (bytes: Buffer): Buffer => bytes;
 
-/** Sends these bytes on a stream of their own. @returns how it ended */
+/** Sends raw messages on a new stream. @returns the stream's final status */
 function send(client: Client, path: string, parts: readonly Uint8Array[]): Promise<StatusObject> {
   const stream = client.makeBidiStreamRequest(path, same, same, new Metadata());
   stream.resume();

@@ -33,7 +33,7 @@ function source(sizeBytes: number, chunkBytes = 128 << 10) {
   return { counted, open: () => ({ metadata: METADATA, chunks: chunks() }) };
 }
 
-/** Keeps what comes in. @param each awaited after each chunk */
+/** Builds a handler that records incoming snapshots. @param each awaited after each chunk */
 function sink(each: (bytes: number) => Promise<void> = async () => {}) {
   const taken = { messages: [] as Message[], bytes: 0, whole: 0, broken: [] as string[], first: Buffer.alloc(0) };
   const handler: MemberOptions["handler"] = {

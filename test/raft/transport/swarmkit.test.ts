@@ -1,4 +1,4 @@
-/** Managers of SwarmKit on the other side: what they send is taken, and they are sent what they know. */
+/** Tests that the transport exchanges messages with SwarmKit managers in their protocol. */
 import type { ServerReadableStream, ServerUnaryCall, ServiceError, sendUnaryData } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import test from "ava";
@@ -25,7 +25,7 @@ const snap = (data: Buffer, fields: Partial<Message> = {}): Message =>
     ...fields,
   });
 
-/** Puts together what comes in pieces, as SwarmKit does. @param answer of each message */
+/** Starts a fake SwarmKit peer that reassembles chunked messages. @param answer decides the response to each message */
 async function startSwarmKit(t: Parameters<typeof serve>[0], answer: (message: Message) => object | null = () => null) {
   const received: Message[] = [];
   const pieces: number[] = [];

@@ -1,4 +1,4 @@
-/** How a torn tail is told from damage, case by case. */
+/** Tests how the scan distinguishes a torn tail from corruption. */
 import test from "ava";
 import { CONTINUATION_NUMBER, encodeRecord, recordBytes } from "../../../src/raft/wal/record.js";
 import { SECTOR_BYTES } from "../../../src/raft/wal/segment-header.js";
@@ -7,10 +7,10 @@ import { nextRecord, type SegmentScanResult, scanAt } from "../../../src/raft/wa
 const KEY = Buffer.alloc(32, 1);
 const START = 512;
 const SIZE = 16 << 10;
-/** Goes over several sectors. */
+/** A record length that spans several sectors. */
 const LONG = 1500;
 
-/** Records of these lengths, one after the other, from {@link START}. */
+/** Builds a segment with consecutive records of the given lengths, starting at {@link START}. */
 function segment(...lengths: readonly number[]): { readonly bytes: Buffer; readonly offsets: readonly number[] } {
   const bytes = Buffer.alloc(SIZE);
   const offsets = [START];

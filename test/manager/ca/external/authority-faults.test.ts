@@ -50,7 +50,7 @@ function signed(asked: Asked, more: Partial<Parameters<typeof issueCertificate>[
 
 const good: Behaviour = (asked, response) => answer(response, signed(asked));
 
-/** Authorities of the root, that do as they are told; asked in their order. */
+/** A fixture with scripted external CAs for the root, which are asked in order. */
 class Bed {
   readonly clock = new ManualClock(Date.now());
   readonly authority = new ExternalAuthority({ clock: this.clock, own: () => undefined });

@@ -1,4 +1,4 @@
-/** Debian's cfssl as an authority that holds a root's key; it talks to members of the cluster alone. */
+/** Runs Debian's cfssl as an external CA that holds the root key and accepts only cluster members as clients. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -20,7 +20,7 @@ const CONFIG = {
   },
 };
 
-/** A certificate of a root for a server at 127.0.0.1, made by openssl. */
+/** Uses openssl to issue a server certificate for 127.0.0.1, signed by the given root. */
 export function serverCertificate(openssl: OpenSsl, root: CertifiedKey, name: string): CertifiedKey {
   const files = {
     root: openssl.write(`${name}-root.crt`, root.certificatePem),
@@ -56,7 +56,7 @@ export class CfsslServer {
     });
   }
 
-  /** @param member whose certificate it takes */
+  /** Starts cfssl. @param member a client certificate that the server accepts */
   static async start(t: ExecutionContext, root: CertifiedKey, member: NodeCertificate): Promise<CfsslServer> {
     const openssl = new OpenSsl(t);
     serverCertificate(openssl, root, "server");

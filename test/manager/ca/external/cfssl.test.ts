@@ -1,4 +1,4 @@
-/** The root's key is with Debian's cfssl, and members get their certificates through the managers all the same. */
+/** Tests that nodes get their certificates through the managers when Debian's cfssl holds the root key. */
 import test from "ava";
 import { NodeCAService } from "../../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { CAConfig, NodeRole, type RootCA } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -18,7 +18,7 @@ import { freePort } from "./free-port.js";
 
 type PartialConfig = Parameters<typeof CAConfig.fromPartial>[0];
 
-/** A cluster that can have an authority outside. */
+/** Starts a cluster that can use an external CA. */
 async function begun(t: Parameters<typeof AuthorityBed.start>[0]) {
   const shown: { own: NodeCertificate | undefined } = { own: undefined };
   const external = new ExternalAuthority({ clock: systemClock, own: () => shown.own });
@@ -29,7 +29,7 @@ async function begun(t: Parameters<typeof AuthorityBed.start>[0]) {
     certificatePem: bed.rootPem,
     keyPem: bed.cluster.rootCa!.caKey.toString(),
   };
-  /** What the control API does with a cluster's settings. */
+  /** Applies a CA configuration as the control API does. */
   const ask = async (config: PartialConfig): Promise<RootCA> => {
     const caConfig = CAConfig.fromPartial(config);
     const log = (line: string) => bed.logged.push(line);

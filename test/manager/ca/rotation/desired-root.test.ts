@@ -1,4 +1,4 @@
-/** What a cluster's root becomes when somebody asks for another: SwarmKit's rules. */
+/** Tests SwarmKit's rules for requests to change a cluster's root CA. */
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -12,7 +12,7 @@ import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../../src/security/pki/root-ca.js";
 import { foreignRoot, OpenSsl } from "../../../security/pki/openssl.js";
 
-// Roots that openssl makes in the meantime are valid from their own moment on.
+// Ahead of the real time, because roots that openssl creates during the test are valid only from their creation.
 const NOW_MS = Date.now() + 60_000;
 const DAY_MS = 86_400_000;
 const NONE = Buffer.alloc(0);
@@ -20,7 +20,7 @@ const present = makeRootCa(NOW_MS);
 const next = makeRootCa(NOW_MS);
 const third = makeRootCa(NOW_MS);
 
-/** An authority that has a root's key, and listens at a URL. */
+/** A fake external CA that holds a root key and is reachable at the given URLs. */
 class Outside implements Authorities {
   readonly asked: string[] = [];
   readonly reachable: readonly string[];

@@ -1,4 +1,4 @@
-/** From one root to the next, with a manager, its port for nodes and agents that go on working: not one request fails. */
+/** Tests root CA rotation with a real manager and active agents. No request may fail during it. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
@@ -26,7 +26,7 @@ import { nodeId, TestCluster } from "../../test-cluster.js";
 import { RotatingAgent } from "./rotating-agent.js";
 
 const NO_ROTATION: KeyRotation = { workerJoinToken: false, managerJoinToken: false, managerUnlockKey: false };
-/** Longer than managers count how often a node comes. */
+/** Longer than the window in which managers rate-limit a node's registrations. */
 const STEP_MS = 9000;
 
 class Bed {
@@ -37,7 +37,7 @@ class Bed {
     this.cluster = cluster;
   }
 
-  /** @param workers that join; the manager's own node has an agent too */
+  /** @param workers how many workers join; the manager's own node has an agent too */
   static async start(t: ExecutionContext, workers: number): Promise<Bed> {
     const bed = new Bed(await TestCluster.start(t, 0));
     t.teardown(() => {
@@ -67,7 +67,7 @@ class Bed {
     return this.object.rootCa!;
   }
 
-  /** By its file: what the manager shows at this moment. */
+  /** The manager's current certificate and root, read from its files. */
   get managerCertificate(): { readonly certificatePem: string; readonly rootPem: string } {
     const read = (name: string) => readFileSync(join(this.cluster.dir, "state", "certificates", name), "utf8");
     return { certificatePem: read("swarm-node.crt"), rootPem: read("swarm-root-ca.crt") };
@@ -103,7 +103,7 @@ class Bed {
     await Promise.all([this.fetchRoot(), ...this.agents.map((agent) => agent.request())]);
   }
 
-  /** Some seconds pass; all that follows has happened, and everybody has made calls. */
+  /** Advances the clock, waits until the manager is idle, and has every node make a call. */
   async step(): Promise<void> {
     this.cluster.clock.advance(STEP_MS);
     await this.cluster.manager.idle();
@@ -230,7 +230,7 @@ test("a replaced rotation and an aborted one each end with the right root", asyn
   t.is(bed.rootCa.caCert.toString(), own.certificatePem);
   t.deepEqual(bed.rootCa.joinTokens, tokens);
   deaf.listen();
-  // Who has a certificate of a root that never came to be is as good as the others.
+  // Nodes whose certificate is from the root of an abandoned rotation keep working.
   for (let i = 0; i < 3; i++) await bed.step();
   for (const agent of bed.agents) t.is(agent.failure, undefined);
   t.notDeepEqual(before.caCert, bed.rootCa.caCert);

@@ -1,4 +1,4 @@
-/** An agent that has joined with a token, renews its certificate when it is told to, and says by whom it is signed. */
+/** An agent that joins with a token, renews its certificate on request, and reports its issuer. */
 import type { Client, ClientReadableStream } from "@grpc/grpc-js";
 import { callUnary, openChannel } from "../../../../src/api/client-call.js";
 import { DispatcherService, type SessionMessage } from "../../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
@@ -19,13 +19,13 @@ const TIMEOUT_MS = 60_000;
 export class RotatingAgent {
   readonly nodeId: string;
   readonly identity: TlsIdentity;
-  /** It hears that it is to renew its certificate, and does not. */
+  /** Makes the agent ignore requests to renew its certificate. */
   isDeaf = false;
   renewals = 0;
-  /** The roots that it was told of last. */
+  /** The root certificates that the agent received last. */
   roots = "";
   failure: Error | undefined;
-  /** What it says of its certificate; of its node's manager's where that is older. */
+  /** Returns the TLS info that the agent reports. On a manager node, tests override it to report the manager's certificate if that is older. */
   tlsInfo = (): NodeTLSInfo => tlsInfoOf(this.identity.current!);
   readonly #address: string;
   readonly #clients: Client[] = [];
@@ -41,7 +41,7 @@ export class RotatingAgent {
     this.identity = identity;
   }
 
-  /** @param rootPem what it fetched and checked by the token */
+  /** Joins the cluster. @param rootPem the root certificate, already fetched and verified against the token */
   static async join(address: string, token: string, rootPem: string): Promise<RotatingAgent> {
     const { csrPem, keyPem } = makeCsr();
     const client = openChannel(`dns:${address}`, verifyingCredentials(rootPem), true);
@@ -56,7 +56,7 @@ export class RotatingAgent {
     }
   }
 
-  /** Another session; the one before ends. */
+  /** Starts a new session, which replaces the previous one. */
   async begin(): Promise<void> {
     const { session } = DispatcherService;
     this.#told = this.tlsInfo();
@@ -84,19 +84,19 @@ export class RotatingAgent {
     });
   }
 
-  /** Agents look from time to time whether what they say of themselves still holds. */
+  /** Starts a new session if the issuer has changed since it was reported. Real agents check this periodically. */
   async describe(): Promise<void> {
     if (!this.tlsInfo().certIssuerPublicKey.equals(this.#told.certIssuerPublicKey)) await this.begin();
   }
 
-  /** A request over a connection of its own, with what the node has at this moment. */
+  /** Sends a request over a new connection with the node's current credentials. */
   async request(): Promise<void> {
     const sessionId = this.#sessionId;
     const client = openChannel(`dns:${this.#address}`, this.identity.channelCredentials(), true);
     try {
       await callUnary(client, DispatcherService.heartbeat, { sessionId }, { timeoutMs: TIMEOUT_MS });
     } catch (error) {
-      // It has begun another session meanwhile, with its new certificate.
+      // Retry if the agent has meanwhile started a new session with its new certificate.
       await this.settled();
       if (sessionId === this.#sessionId) throw error;
       await this.request();
@@ -105,13 +105,13 @@ export class RotatingAgent {
     }
   }
 
-  /** Hears again: what it was asked for counts. */
+  /** Stops ignoring renewal requests, and renews if one is pending. */
   listen(): void {
     this.isDeaf = false;
     if (this.#isAsked) this.#renew();
   }
 
-  /** Resolves when it renews nothing. */
+  /** Resolves when no renewal is in progress. */
   async settled(): Promise<void> {
     while (this.#renewing) await this.#renewing;
   }
