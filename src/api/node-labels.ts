@@ -29,6 +29,15 @@ export const LISTENERS_LABEL = "tswarm.listeners";
 /** The destinations of the host's routes, "10.0.0.0/16,192.168.1.0/24". No network should have such addresses. */
 export const ROUTES_LABEL = "tswarm.routes";
 
+/** What the node's tswarm can do that earlier releases ignore, separated by commas; see {@link Feature}. */
+export const FEATURES_LABEL = "tswarm.features";
+export const FEATURES = ["volume-pins"] as const;
+export type Feature = (typeof FEATURES)[number];
+
+export function hasFeature(description: NodeDescription | undefined, feature: Feature): boolean {
+  return description?.engine?.labels[FEATURES_LABEL]?.split(",").includes(feature) ?? false;
+}
+
 /** Whether the node's agent is tswarm's. */
 export function isTswarmAgent(description: NodeDescription | undefined): boolean {
   return description?.engine?.labels[LOAD_BALANCER_LABEL] !== undefined;

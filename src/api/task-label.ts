@@ -3,6 +3,10 @@ import type { Task } from "./generated/docker/swarmkit/v1/objects.js";
 
 /** The label of a task that was evicted from its node although it ran well; its value is the reason. */
 export const EVICTED_LABEL = "tswarm.evicted";
+/** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */
+export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
+/** A task has this label when its replacement starts as soon as it is reported to have ended, and must never run beside it. */
+export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 
 /**
  * Returns a name such as `web.1`. For a task of a global service the node's id replaces the slot; a task without a service is named by its

@@ -50,6 +50,8 @@ import {
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
   ENCRYPTION_PROBLEM_LABEL,
+  FEATURES,
+  FEATURES_LABEL,
   IPV6_LABEL,
   LISTENERS_LABEL,
   LOAD_BALANCER_LABEL,
@@ -439,6 +441,7 @@ export class Agent {
       engineLabels: {
         [LOAD_BALANCER_LABEL]: facts.loadBalancer,
         [PACKET_FILTER_LABEL]: facts.packetFilter,
+        [FEATURES_LABEL]: FEATURES.join(),
         [IPV6_LABEL]: ipv6Support(facts),
         [ENCRYPTION_LABEL]: facts.encryption.join() || "none",
         ...(facts.encryptionReasons.length === 0
