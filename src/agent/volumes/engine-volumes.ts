@@ -65,6 +65,10 @@ export class EngineVolumes implements VolumeStore {
     return found.map((volume) => volumeOf(volume, users));
   }
 
+  async has(name: string): Promise<boolean> {
+    return (await withVolumeErrors(this.#one(name))).length > 0;
+  }
+
   async remove(name: string): Promise<void> {
     try {
       await this.#client.json({ method: "DELETE", path: `/volumes/${encodeURIComponent(name)}` });

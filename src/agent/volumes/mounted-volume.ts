@@ -1,13 +1,20 @@
 /** Reads the volumes that services mount. Pure. */
 
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Mount, Mount_Type as Type } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../api/spec-labels.js";
+import { EXISTING_VOLUMES_LABEL } from "../../api/task-label.js";
 import { type VolumeDraft, VolumeError } from "./contract.js";
 
 /** Returns the volume of a mount of type volume. */
 export function volumeDraft({ source, volumeOptions }: Mount): VolumeDraft {
   const { driverConfig, labels = {} } = volumeOptions ?? {};
   return { name: source, driver: driverConfig?.name ?? "", options: driverConfig?.options ?? {}, labels };
+}
+
+/** Returns the names of the task's volumes that hold data already, and must not be created anew. */
+export function existingVolumes(task: Task): readonly string[] {
+  return task.annotations?.labels[EXISTING_VOLUMES_LABEL]?.split(",").filter((name) => name !== "") ?? [];
 }
 
 /** Returns whether a mount is a volume. Images are mounted as volumes too, with a driver name that stands for no driver. */

@@ -71,6 +71,19 @@ export class NodeVolumes {
   }
 
   /**
+   * Checks that volumes which have held data are still there, so that no task starts on a new and empty one.
+   * @throws VolumeError: "missing", "away"
+   */
+  async checkExisting(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      if (this.#folder.has(name)) continue;
+      if (this.#hasEngine() && (await this.#withEngine((engine) => engine.has(name)))) continue;
+      const advice = `restore it, or start empty with "tsctl volume release ${name}"`;
+      throw new VolumeError(`volume ${name} is missing on this node: ${advice}`, "missing");
+    }
+  }
+
+  /**
    * Holds volumes ready for a task that is not a container, until {@link release}. Missing volumes are created; one without a
    * name belongs to the task.
    * @returns their folders on this host, in the same order

@@ -6,6 +6,10 @@ import { timestampOf } from "../../api/time.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import type { NodeVolumes } from "./node-volumes.js";
+import { measureVolumes, type VolumeUsage } from "./volume-usage.js";
+
+/** How long a list may wait for the sizes of its volumes. */
+const USAGE_LIMIT_MS = 5000;
 
 const CODES: Readonly<Record<VolumeProblem, status>> = {
   missing: status.NOT_FOUND,
@@ -20,9 +24,10 @@ export function volumeAccess(volumes: NodeVolumes): readonly CallHandler[] {
     unaryHandler(create, async ({ name, driver, options, labels }) => ({
       volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))),
     })),
-    unaryHandler(list, async ({ name }) => {
+    unaryHandler(list, async ({ name, withUsage }) => {
       const { volumes: found, problem = "" } = await withStatusErrors(volumes.list(name || undefined));
-      return { volumes: found.map(toNodeVolume), problem };
+      const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
+      return { volumes: found.map((volume) => toNodeVolume(volume, usage?.get(volume.name))), problem };
     }),
     unaryHandler(remove, async ({ name }) => {
       await withStatusErrors(volumes.remove(name));
@@ -31,8 +36,12 @@ export function volumeAccess(volumes: NodeVolumes): readonly CallHandler[] {
   ];
 }
 
-function toNodeVolume({ createdMs, ...volume }: Volume): NodeVolume {
-  return { ...volume, createdAt: timestampOf(createdMs) };
+function toNodeVolume({ createdMs, ...volume }: Volume, usage?: VolumeUsage): NodeVolume {
+  return {
+    ...volume,
+    createdAt: timestampOf(createdMs),
+    ...(usage && { usage: { sizeBytes: usage.sizeBytes, changedAt: timestampOf(usage.changedMs) } }),
+  };
 }
 
 async function withStatusErrors<Result>(work: Promise<Result>): Promise<Result> {

@@ -15,8 +15,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
-import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { makeTaskBed, type TaskBed, until } from "./task-bed.js";
+import { Annotations, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { EXISTING_VOLUMES_LABEL } from "../../../src/api/task-label.js";
+import { makeTaskBed, processTask, type TaskBed, until } from "./task-bed.js";
 
 const { VOLUME } = MountType;
 
@@ -115,4 +116,18 @@ test("purging an orphaned task releases its volumes", async (t) => {
   await next.purge(task.id);
   await next.stop();
   t.deepEqual(readdirSync(join(bed.stateDir, "task-volumes", "folder")), []);
+});
+
+test("a task is rejected when a volume that held data is missing, and the volume is not created", async (t) => {
+  const bed = makeTaskBed(t);
+  const mounts = [{ type: VOLUME, source: "data", target: hostFolder(t) }];
+  const annotations = Annotations.fromPartial({ labels: { [EXISTING_VOLUMES_LABEL]: "data" } });
+  const controller = bed.executor.controller({ ...processTask("existing", ["true"], { mounts }), annotations });
+  const message =
+    'web.1: volume data is missing on this node: restore it, or start empty with "tsctl volume release data"';
+  t.like(await t.throwsAsync(controller.prepare()), { message, fatal: true });
+  t.false(existsSync(dataOf(bed, "data")));
+  mkdirSync(dataOf(bed, "data"), { recursive: true });
+  await t.notThrowsAsync(controller.prepare(), "an empty volume exists");
+  await controller.remove();
 });

@@ -7,6 +7,7 @@ import { EngineClient } from "../../../src/agent/runtime/docker/engine-client.js
 import { EngineVolumes } from "../../../src/agent/volumes/engine-volumes.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { EXISTING_VOLUMES_LABEL } from "../../../src/api/task-label.js";
 import { EngineBed } from "../runtime/engine-bed.js";
 import { draft, refused, testVolumeStore, uniqueName } from "./compliance.js";
 
@@ -87,6 +88,23 @@ test.serial("both stores share one set of names, and containers can mount volume
   t.false(existsSync(own.mountpoint));
 });
 
+/** Prepares a container whose volume has held data. */
+function prepareOnExisting(name: string) {
+  const mounts = [Mount.fromPartial({ type: VOLUME, source: name, target: "/data" })];
+  const task = bed.task({ mounts }, { annotations: { labels: { [EXISTING_VOLUMES_LABEL]: name } } });
+  const controller = bed.agent().controller(task);
+  return controller.prepare(new AbortController().signal, () => {}).finally(() => controller.remove());
+}
+
+test.serial("a container is rejected when a volume that held data is missing", async (t) => {
+  const name = uniqueName();
+  const error = await t.throwsAsync(prepareOnExisting(name), { message: /volume data-\w+ is missing on this node/ });
+  t.like(error, { fatal: true });
+  t.deepEqual((await bed.volumes().list(name)).volumes, []);
+  await bed.volumes().create(draft(name));
+  await t.notThrowsAsync(prepareOnExisting(name));
+});
+
 test.serial("no volume is created in the folder while the engine that may have it is unavailable", async (t) => {
   const volumes = bed.volumes();
   const name = uniqueName();
@@ -105,6 +123,7 @@ test.serial("no volume is created in the folder while the engine that may have i
     /may be in the node's engine: .*Docker Engine at .*--engine-socket off/,
   );
   await refused(t, volumes.create(draft(name)), "away", /Docker Engine at .* does not run/);
+  await refused(t, volumes.checkExisting([name]), "away", /Docker Engine at .* does not run/);
   const { volumes: found, problem } = await volumes.list();
   t.false(found.some((volume) => volume.name === name));
   t.regex(problem!, /Docker Engine at .* does not run/);

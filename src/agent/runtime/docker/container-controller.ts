@@ -4,6 +4,7 @@ import type { Privilege } from "../../../api/spec-labels.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import { forTask } from "../../volumes/contract.js";
+import { existingVolumes } from "../../volumes/mounted-volume.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import type { Clock } from "../../worker/clock.js";
 import {
@@ -195,6 +196,7 @@ export class ContainerController implements TaskController {
   async #create(): Promise<void> {
     const { name, network, task, spec, label } = this.#task;
     const user = { taskId: task.id, name };
+    await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, spec.mounts));
     await this.#makeFiles();
     const files = this.#files.mounts(this.#task.payloads, network === "sandbox");

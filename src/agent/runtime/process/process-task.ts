@@ -5,6 +5,7 @@ import { taskLabel } from "../../../api/task-label.js";
 import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
+import { existingVolumes } from "../../volumes/mounted-volume.js";
 import { TaskError } from "../contract.js";
 import { parseEnvironment } from "./environment.js";
 import { parseSignal, type SignalName } from "./exit-status.js";
@@ -27,6 +28,8 @@ export interface ProcessTask {
   readonly health?: HealthSpec;
   readonly files: readonly PayloadFile[];
   readonly mounts: readonly TaskMount[];
+  /** The names of the volumes that must not be created anew. */
+  readonly existingVolumes?: readonly string[];
   /** The capability bounding set, see rights.ts. */
   readonly boundingSet: string;
   readonly limitOptions: readonly string[];
@@ -67,6 +70,7 @@ export function readProcessTask(task: Task): ProcessTask {
     health: readHealthSpec(spec.healthcheck, fail),
     files: readPayloadFiles(spec.secrets, spec.configs, fail),
     mounts: readTaskMounts(spec.mounts, fail),
+    existingVolumes: existingVolumes(task),
     boundingSet: boundingSet(spec.capabilityAdd, spec.capabilityDrop, fail),
     limitOptions: limitOptions(spec.ulimits, fail),
   };

@@ -1,0 +1,34 @@
+/** Tests the measurement of volumes. */
+import { linkSync, mkdtempSync, rmSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "ava";
+import { FolderVolumes } from "../../../src/agent/volumes/folder-volumes.js";
+import { measureVolumes } from "../../../src/agent/volumes/volume-usage.js";
+import { draft } from "./compliance.js";
+
+const MIB = 1 << 20;
+
+test("each local volume is measured by itself, and others are left out", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-usage "));
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const store = new FolderVolumes(join(folder, "volumes"), join(folder, "tasks"));
+  const make = (name: string) => store.create(draft(name));
+  const [one, other] = [await make("one"), await make("other")];
+  const file = join(one.mountpoint, "file");
+  writeFileSync(file, Buffer.alloc(MIB, 1));
+  truncateSync(file, 100 * MIB);
+  utimesSync(file, 4e9, 4e9);
+  linkSync(file, join(other.mountpoint, "link"));
+  const unknown = [
+    { ...(await make("plugin")), driver: "plugin" },
+    { ...(await make("unmounted")), options: { type: "none", o: "bind", device: "/srv" } },
+    { ...one, name: "gone", mountpoint: join(folder, "gone") },
+  ];
+  const usage = await measureVolumes([one, other, ...unknown], 60_000);
+  t.deepEqual([...usage.keys()].sort(), ["one", "other"]);
+  for (const { sizeBytes, changedMs } of usage.values()) {
+    t.is(Math.round(sizeBytes / MIB), 1);
+    t.is(changedMs, 4e12);
+  }
+});
