@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { ClientError } from "../client/failure.js";
 import type { Struct } from "../model/template/values.js";
-import { ExitCode } from "./failure.js";
+import { CommandError, ExitCode } from "./failure.js";
 import type { Invocation } from "./invocation.js";
 import { withTemplates } from "./leaf-command.js";
 import { printJson } from "./render/list.js";
@@ -65,6 +65,7 @@ export async function forEachArgument(
     } catch (error) {
       // When the daemon is unreachable, it is so for the other arguments too.
       if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
+      if (error instanceof CommandError && error.exitCode === ExitCode.interrupted) throw error;
       terminal.writeError(`tsctl: ${visible(error.message)}\n`);
       failed = true;
     }

@@ -23,6 +23,7 @@ import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
+import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { serverCredentials } from "../../src/security/transport.js";
@@ -87,6 +88,7 @@ export class Peer {
       CAService,
       TaskAccessService,
       VolumeAccessService,
+      VolumePinsService,
     ];
     for (const service of services) {
       const names = Object.keys(service);

@@ -31,8 +31,8 @@ test("ls shows the volumes of all nodes, with docker's filters", async (t) => {
   ]);
   const lines = (await output(t, "volume", "ls")).split("\n").map((line) => line.split(/ {2,}/));
   t.deepEqual(lines, [
-    ["DRIVER", "VOLUME NAME", "NODE"],
-    ["nfs", "backup", "host1"],
+    ["DRIVER", "VOLUME NAME", "NODE", "SIZE", "SERVICES", "STATE"],
+    ["nfs", "backup", "host1", "remote"],
     ["local", "data", "host1"],
     ["local", "data", "host2"],
     [""],

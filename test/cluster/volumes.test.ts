@@ -27,7 +27,7 @@ test("what a process writes to a volume a container of another service reads, on
       return said.includes("from a process") && said.includes("Read-only file system");
     });
 
-    t.regex(volumes("ls"), /^DRIVER +VOLUME NAME +NODE\nlocal +data +host2\n$/);
+    t.regex(volumes("ls"), /^DRIVER +VOLUME NAME +NODE +SIZE +SERVICES +STATE\nlocal +data +host2\b.*\n$/);
     const [found] = JSON.parse(volumes("inspect", "data", "--format", "json"));
     t.like(found, { node: "host2", driver: "local", labels: { tier: "db" } });
     t.deepEqual(found.users.map((name: string) => name.split(".")[0]).sort(), ["reader", "writer"]);

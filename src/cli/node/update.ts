@@ -1,4 +1,4 @@
-import type { NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -10,17 +10,20 @@ import { printChanged } from "../render/list.js";
 import { oneOf } from "../values/amount.js";
 import { parseLabels } from "../values/pair.js";
 import { changeNode, parseAvailability } from "./change.js";
+import { drainWithVolumes } from "./move-volumes.js";
 
 const ROLES = { manager: NodeRole.MANAGER, worker: NodeRole.WORKER } as const;
 
 /** Implements `tsctl node update NODE…`. */
 export const updateNodeCommand: Action = async (invocation) => {
   const change = readChange(invocation.flags);
+  const movesVolumes = invocation.flags.moveVolumes === true;
   const connection = await invocation.connect();
   const changed: { id: string; name: string }[] = [];
   const failed = await forEachArgument(invocation, async (argument) => {
     const node = await findNode(connection, argument);
-    await changeNode(connection, node, change);
+    if (movesVolumes) await drainWithVolumes(invocation, connection, node, change);
+    else await changeNode(connection, node, change);
     changed.push({ id: node.id, name: nodeName(node) });
   });
   printChanged(invocation, changed, "name");
@@ -32,9 +35,17 @@ export const NODE_UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--availability <availability>", "active, pause (no new tasks) or drain (no tasks)")
+      .option("--move-volumes", "with drain: first move the volumes that are pinned to the node to other nodes")
       .option("--role <role>", "manager or worker")
       .option("--label-add <key=value>", "add or change a label (may be repeated)", repeated)
-      .option("--label-rm <key>", "remove a label (may be repeated)", repeated);
+      .option("--label-rm <key>", "remove a label (may be repeated)", repeated)
+      .addHelpText(
+        "after",
+        `
+Examples:
+  tsctl node update --label-add disk=ssd host2
+  tsctl node update --availability drain --move-volumes host2`,
+      );
   },
   run: updateNodeCommand,
 };
@@ -46,6 +57,7 @@ function readChange(values: Readonly<Record<string, unknown>>): (spec: NodeSpec)
   const role = flags.value("--role", oneOf("manager", "worker"));
   const added = parseLabels(flags.texts("--label-add"), "--label-add");
   const removed = flags.values("--label-rm", nonEmpty);
+  if (availability !== Availability.DRAIN) flags.refuse(["--move-volumes"], "it goes only with --availability drain");
   if (availability === undefined && !role && Object.keys(added).length === 0 && removed.length === 0)
     throw new UsageError("nothing to change: give --availability, --role, --label-add or --label-rm");
   return (spec) => {

@@ -69,6 +69,13 @@ export function formatSize(bytes: number): string {
   return `${Number(value.toFixed(2))}${name}`;
 }
 
+/** Writes a measured number of bytes with three digits, `1.25GiB`, `640MiB`. */
+export function formatRoughSize(bytes: number): string {
+  return formatSize(Math.round(bytes)).replace(/^[\d.]+/, (digits) =>
+    String(Number(digits) >= 100 ? Math.round(Number(digits)) : Number(Number(digits).toPrecision(3))),
+  );
+}
+
 /** Writes billionths of a CPU as CPUs, `0.5`. */
 export function formatCpus(nanoCpus: number): string {
   return String(nanoCpus / NANO);

@@ -3,7 +3,7 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl volume`. */
 export const VOLUME_GROUP: GroupEntry = {
   name: "volume",
-  summary: "Create, list, inspect and remove the volumes of nodes",
+  summary: "Create, list, move and remove the volumes of nodes",
   commands: [
     {
       usage: "create [name]",
@@ -20,6 +20,21 @@ export const VOLUME_GROUP: GroupEntry = {
       usage: "inspect <volume...>",
       summary: "Show all that is known of volumes, and who uses them",
       load: async () => (await import("./inspect.js")).VOLUME_INSPECT_COMMAND,
+    },
+    {
+      usage: "move <volume>",
+      summary: "Move a volume to another node, with the tasks that use it",
+      load: async () => (await import("./move.js")).VOLUME_MOVE_COMMAND,
+    },
+    {
+      usage: "pin <volume>",
+      summary: "Choose the copy of a volume that tasks use",
+      load: async () => (await import("./pin.js")).VOLUME_PIN_COMMAND,
+    },
+    {
+      usage: "release <volume>",
+      summary: "Give up a volume's data, so that its tasks start on an empty one",
+      load: async () => (await import("./pin.js")).VOLUME_RELEASE_COMMAND,
     },
     {
       usage: "rm <volume...>",

@@ -3,7 +3,7 @@ import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { UsageError } from "../failure.js";
 import { splitPair } from "../values/pair.js";
 
-type Test = (volume: NodeVolume) => boolean;
+type Test = (volume: NodeVolume, isDangling: boolean) => boolean;
 
 const KEYS = ["name", "driver", "label", "dangling"] as const;
 
@@ -25,11 +25,11 @@ export function readVolumeFilters(texts: readonly string[]): Test {
     string[],
   ];
   const isUnused = dangling.map(yesOrNo);
-  return (volume) =>
+  return (volume, isDangling) =>
     (names.length === 0 || names.some((part) => volume.name.includes(part))) &&
     (drivers.length === 0 || drivers.includes(volume.driver)) &&
     labels.map(splitPair).every(([key, value]) => hasLabel(volume, key, value)) &&
-    isUnused.every((wanted) => wanted === (volume.users.length === 0));
+    isUnused.every((wanted) => wanted === isDangling);
 }
 
 function hasLabel({ labels }: NodeVolume, key: string, value: string | undefined): boolean {

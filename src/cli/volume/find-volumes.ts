@@ -2,29 +2,22 @@
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { type Connection, TimeoutError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { byName, findNode, listNodes, nodeName } from "../../client/objects.js";
+import { listPins, type Pins } from "../../client/volumes/pins.js";
+import { type KnownVolume, knownVolumes, type LocatedVolume } from "../../client/volumes/volume-states.js";
 import { CommandError } from "../failure.js";
-import { timestampText } from "../render/time-ago.js";
 
-export interface LocatedVolume extends NodeVolume {
-  readonly nodeId: string;
-  /** The name of the volume's node. */
-  readonly node: string;
-}
-
-/** Returns a volume as JSON; the keys are documented and must not change. */
-export function volumeJson(volume: LocatedVolume): Record<string, unknown> {
-  const { name, driver, nodeId, node, mountpoint, createdAt, labels, options, users } = volume;
-  return { name, driver, nodeId, node, mountpoint, created: timestampText(createdAt), labels, options, users };
-}
+export type { LocatedVolume };
 
 export interface VolumeListing {
   readonly volumes: readonly LocatedVolume[];
   /** The reasons why some nodes may have more volumes: "host3 is down". */
   readonly problems: readonly string[];
+  /** The ids of those nodes. */
+  readonly silentNodeIds: ReadonlySet<string>;
 }
 
 /** The number of nodes that are called concurrently, which trades the listing's latency against load on the manager that relays the calls. */
@@ -38,29 +31,69 @@ export async function nodesToAsk(connection: Connection, argument: string | unde
 }
 
 /** Asks the nodes for their volumes. A node that does not answer does not affect the others. @param name the name of the volumes; empty for all */
-export async function findVolumes(connection: Connection, nodes: readonly Node[], name = ""): Promise<VolumeListing> {
+export async function findVolumes(
+  connection: Connection,
+  nodes: readonly Node[],
+  name = "",
+  withUsage = false,
+): Promise<VolumeListing> {
   const volumes: LocatedVolume[] = [];
   const problems: string[] = [];
+  const silentNodeIds = new Set<string>();
   const waiting = [...nodes];
   const askNext = async () => {
     for (let node = waiting.pop(); node; node = waiting.pop()) {
-      const found = await ask(connection, node, name);
+      const found = await ask(connection, node, name, withUsage);
       volumes.push(...found.volumes);
       problems.push(...found.problems);
+      if (found.problems.length > 0) silentNodeIds.add(node.id);
     }
   };
   await Promise.all(Array.from({ length: NODES_AT_ONCE }, askNext));
   return {
     volumes: volumes.sort((a, b) => byName(a.name, b.name) || byName(a.node, b.node)),
     problems: problems.sort(byName),
+    silentNodeIds,
   };
 }
 
-async function ask(connection: Connection, node: Node, name: string): Promise<VolumeListing> {
+/** What to find out about volumes. */
+export interface VolumeQuery {
+  /** Names the only node to ask. */
+  readonly node?: string | undefined;
+  /** The name of the volumes; all when absent. */
+  readonly name?: string;
+  readonly withUsage: boolean;
+}
+
+export interface KnownListing extends VolumeListing {
+  readonly volumes: readonly KnownVolume[];
+  readonly nodes: readonly Node[];
+  readonly pins: Pins;
+}
+
+/** Asks the nodes for their volumes, and the leader what they are to the cluster. */
+export async function findKnownVolumes(
+  connection: Connection,
+  { node, name = "", withUsage }: VolumeQuery,
+): Promise<KnownListing> {
+  const nodes = await nodesToAsk(connection, node);
+  const [listing, pins] = await Promise.all([findVolumes(connection, nodes, name, withUsage), listPins(connection)]);
+  const known = knownVolumes({ ...listing, nodes, isWholeCluster: node === undefined }, pins);
+  return { ...listing, volumes: known.filter((volume) => name === "" || volume.name === name), nodes, pins };
+}
+
+async function ask(
+  connection: Connection,
+  node: Node,
+  name: string,
+  withUsage: boolean,
+): Promise<Omit<VolumeListing, "silentNodeIds">> {
   const about = { nodeId: node.id, node: nodeName(node) || node.id };
   if (node.status?.state === NodeState.DOWN) return { volumes: [], problems: [`node ${about.node} is down`] };
   try {
-    const { volumes, problem } = await connection.call(VolumeAccessService.list, { nodeId: node.id, name });
+    const request = { nodeId: node.id, name, withUsage: withUsage || undefined };
+    const { volumes, problem } = await connection.call(VolumeAccessService.list, request);
     return {
       volumes: volumes.map((volume) => ({ ...volume, ...about })),
       problems: problem === "" ? [] : [`node ${about.node}: ${problem}`],
@@ -79,18 +112,17 @@ export class NoSuchVolumeError extends CommandError {
 }
 
 /**
- * Finds the one volume that a name means.
+ * Returns the one volume that a name means.
+ * @param listing the volumes of that name
  * @param purpose for removal, the volume must not also be on another node, which may not answer now
  * @throws CommandError when there is none, or more than one
  */
-export async function findVolume(
-  connection: Connection,
-  nodes: readonly Node[],
+export function onlyVolume<Volume extends LocatedVolume>(
+  { volumes, problems }: { readonly volumes: readonly Volume[]; readonly problems: readonly string[] },
   name: string,
   purpose: "show" | "remove",
-): Promise<LocatedVolume> {
+): Volume {
   if (name === "") throw new CommandError("no such volume: the argument is empty");
-  const { volumes, problems } = await findVolumes(connection, nodes, name);
   const [first, ...others] = volumes;
   const unknown = problems.length > 0 ? ` (${problems.slice(0, MAX_NAMED).join("; ")})` : "";
   if (!first) {

@@ -1,20 +1,34 @@
+import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { renderSections } from "../render/sections.js";
-import { timestampText } from "../render/time-ago.js";
+import { timeAgo, timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
-import { findVolume, type LocatedVolume, nodesToAsk, volumeJson } from "./find-volumes.js";
+import { findKnownVolumes, onlyVolume } from "./find-volumes.js";
+import { problemLines, sizeText, stateText } from "./state-text.js";
+import { volumeJson } from "./volume-json.js";
 
 /** Implements `tsctl volume inspect VOLUME…`. */
 const inspectVolumes: Action = async (invocation) => {
   const node = new FlagReader(invocation.flags).value("--node", nonEmpty);
   const connection = await invocation.connect();
-  const nodes = await nodesToAsk(connection, node);
-  return inspectEach<LocatedVolume>(invocation, {
-    find: (argument) => findVolume(connection, nodes, argument, "show"),
+  const nowMs = invocation.terminal.now();
+  /** The copies on other nodes, by the volume's name. */
+  const others = new Map<string, readonly KnownVolume[]>();
+  return inspectEach<KnownVolume>(invocation, {
+    async find(name) {
+      const { volumes, problems } = await findKnownVolumes(connection, { node, name, withUsage: name !== "" });
+      const held = volumes.filter(({ isHolder }) => isHolder);
+      const volume = onlyVolume({ volumes: held.length > 0 ? held : volumes, problems }, name, "show");
+      others.set(
+        name,
+        volumes.filter((other) => other !== volume),
+      );
+      return volume;
+    },
     toJson: volumeJson,
     shape: ({ name, driver, mountpoint, labels, options, createdAt }) => ({
       Name: name,
@@ -25,26 +39,37 @@ const inspectVolumes: Action = async (invocation) => {
       Labels: new Map(Object.entries(labels)),
       Options: new Map(Object.entries(options)),
     }),
-    describe: async (volume) => describe(volume),
+    describe: async (volume) => describe(volume, others.get(volume.name) ?? [], nowMs),
   });
 };
 
 /** Defines `tsctl volume inspect` and its flags. */
 export const VOLUME_INSPECT_COMMAND: CommandDefinition = {
   configure(command) {
-    withTemplates(command).option("--node <node>", "the node that has them, where several have volumes of these names");
+    withTemplates(command).option(
+      "--node <node>",
+      "the node whose copy to show (default: the one that the volume is pinned to)",
+    );
   },
   run: inspectVolumes,
 };
 
-function describe(volume: LocatedVolume): string {
+function describe(volume: KnownVolume, others: readonly KnownVolume[], nowMs: number): string {
+  const copyText = (copy: KnownVolume) =>
+    [copy.node, copy.state, sizeText(copy), timeAgo(copy.usage?.changedAt, nowMs)].filter(Boolean).join(", ");
   return renderSections([
     ["Name", volume.name],
     ["Node", volume.node],
     ["Driver", volume.driver],
     ["Mountpoint", volume.mountpoint],
     ["Created", timestampText(volume.createdAt)],
+    ["Changed", timestampText(volume.usage?.changedAt)],
+    ["Size", sizeText(volume)],
+    ["State", stateText(volume, nowMs)],
+    ["Services", volume.services],
     ["Used by", volume.users],
+    ["Other copies", others.map(copyText)],
+    ["Problems", problemLines([volume, ...others], nowMs)],
     ["Labels", labelLines(volume.labels)],
     ["Driver options", labelLines(volume.options)],
   ]);

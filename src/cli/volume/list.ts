@@ -1,28 +1,42 @@
+import type { KnownVolume } from "../../client/volumes/volume-states.js";
+import { volumeNeeds } from "../../model/volume-needs.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printList } from "../render/list.js";
-import { cutTo, visible } from "../render/table.js";
+import { addListFlags, printList, printRemarks } from "../render/list.js";
+import { cutTo } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { joinLabels } from "../values/pair.js";
 import { readVolumeFilters } from "./filter.js";
-import { findVolumes, nodesToAsk, volumeJson } from "./find-volumes.js";
+import { findKnownVolumes } from "./find-volumes.js";
+import { problemLines, sizeText, stateText } from "./state-text.js";
+import { volumeJson } from "./volume-json.js";
 
 /** Implements `tsctl volume ls`. */
 const listVolumes: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const fits = readVolumeFilters(flags.texts("--filter"));
   const connection = await invocation.connect();
-  const nodes = await nodesToAsk(connection, flags.value("--node", nonEmpty));
-  const { volumes, problems } = await findVolumes(connection, nodes);
+  const isQuiet = flags.isSet("--quiet");
+  const query = { node: flags.value("--node", nonEmpty), withUsage: !isQuiet };
+  const { volumes, problems, nodes, pins } = await findKnownVolumes(connection, query);
+  const whyNeeded = volumeNeeds(pins);
+  const isDangling = ({ users, name, nodeId }: KnownVolume) => users.length === 0 && !whyNeeded(name, nodeId);
+  // Bare names are passed on to commands that act on volumes, so only those that exist are printed.
+  const rows = volumes.filter((volume) => fits(volume, isDangling(volume)) && (volume.isListed || !isQuiet));
+  const nowMs = invocation.terminal.now();
   await printList(invocation, {
-    rows: volumes.filter(fits),
+    rows,
     id: ({ name }) => name,
     columns: [
       { title: "DRIVER", value: ({ driver }) => driver },
       // Volumes without a name from a user have names of 64 characters.
       { title: "VOLUME NAME", value: ({ name }) => name, narrow: ({ name }, cells) => cutTo(name, cells) },
       { title: "NODE", value: ({ node }) => node },
+      { title: "SIZE", value: sizeText, align: "right" },
+      { title: "SERVICES", value: servicesText, narrow: (volume, cells) => cutTo(servicesText(volume), cells) },
+      { title: "STATE", value: (volume) => stateText(volume, nowMs) },
     ],
     fields: {
       Name: ({ name }) => name,
@@ -32,10 +46,16 @@ const listVolumes: Action = async (invocation) => {
     },
     json: volumeJson,
   });
-  for (const text of problems) invocation.terminal.writeError(`tsctl: warning: ${visible(text)}\n`);
-  const nobodyAnswered = volumes.length === 0 && nodes.length > 0 && problems.length >= nodes.length;
+  printWarnings(invocation.terminal, problems);
+  printRemarks(invocation, problemLines(rows, nowMs), "tsctl volume ls");
+  const nobodyAnswered =
+    !volumes.some(({ isListed }) => isListed) && nodes.length > 0 && problems.length >= nodes.length;
   return nobodyAnswered ? ExitCode.failure : ExitCode.success;
 };
+
+function servicesText({ services }: KnownVolume): string {
+  return services.join(",");
+}
 
 /** Defines `tsctl volume ls` and its flags. */
 export const VOLUME_LS_COMMAND: CommandDefinition = {
@@ -44,7 +64,7 @@ export const VOLUME_LS_COMMAND: CommandDefinition = {
       .option("--node <node>", "only those of this node")
       .option(
         "-f, --filter <key=value>",
-        "only volumes with name=, driver=, label= or dangling=true, which nobody uses (may be repeated; values of name and driver are alternatives)",
+        "only volumes with name=, driver=, label= or dangling=true, which nobody uses or names (may be repeated; values of name and driver are alternatives)",
         repeated,
       );
   },

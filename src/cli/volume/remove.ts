@@ -1,26 +1,37 @@
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { listPins } from "../../client/volumes/pins.js";
+import { volumeNeeds } from "../../model/volume-needs.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { ExitCode } from "../failure.js";
+import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
-import { findVolume, NoSuchVolumeError, nodesToAsk } from "./find-volumes.js";
+import { printWarnings } from "../render/warnings.js";
+import { findVolumes, type LocatedVolume, NoSuchVolumeError, nodesToAsk, onlyVolume } from "./find-volumes.js";
 
 /** Implements `tsctl volume rm VOLUME…`. */
 const removeVolumes: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const node = flags.value("--node", nonEmpty);
+  const isForced = flags.isSet("--force");
   const connection = await invocation.connect();
-  const nodes = await nodesToAsk(connection, node);
+  const [nodes, pins] = await Promise.all([nodesToAsk(connection, node), listPins(connection)]);
+  const whyNeeded = volumeNeeds(pins);
   const removed: { id: string; name: string }[] = [];
   const failed = await forEachArgument(invocation, async (name) => {
     try {
-      const { nodeId } = await findVolume(connection, nodes, name, "remove");
-      await connection.call(VolumeAccessService.remove, { nodeId, name });
+      const volume = onlyVolume(await findVolumes(connection, nodes, name), name, "remove");
+      const reason = isForced ? undefined : whyNeeded(name, volume.nodeId);
+      if (reason !== undefined) throw refusal(volume, reason);
+      await connection.call(VolumeAccessService.remove, { nodeId: volume.nodeId, name });
+      if (pins.pins.some((pin) => pin.name === name)) await forgetCopy(invocation, connection, volume);
     } catch (error) {
       // As in docker, --force accepts that the volume does not exist.
-      if (!(error instanceof NoSuchVolumeError) || !flags.isSet("--force")) throw error;
+      if (!(error instanceof NoSuchVolumeError) || !isForced) throw error;
     }
     removed.push({ id: name, name });
   });
@@ -28,12 +39,33 @@ const removeVolumes: Action = async (invocation) => {
   return failed ? ExitCode.failure : ExitCode.success;
 };
 
+/** A volume that is mounted is refused in the node's words, because --force does not help there. */
+function refusal({ name, node, users }: LocatedVolume, reason: string): CommandError {
+  if (users.length > 0) return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
+  return new CommandError(`volume ${name} stays on node ${node}: ${reason}; --force removes it with its data`);
+}
+
+async function forgetCopy({ terminal }: Invocation, connection: Connection, volume: LocatedVolume): Promise<void> {
+  const { name, nodeId } = volume;
+  try {
+    await connection.call(VolumePinsService.forgetCopy, { name, nodeId });
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    printWarnings(terminal, [
+      `volume ${name} is removed, but may still be pinned (${error.message}): "tsctl volume release ${name}" lets tasks start without it`,
+    ]);
+  }
+}
+
 /** Defines `tsctl volume rm` and its flags. */
 export const VOLUME_RM_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--node <node>", "the node that has them, where several have volumes of these names")
-      .option("-f, --force", "do not fail for those that are not there");
+      .option(
+        "-f, --force",
+        "also those that a service names or a move needs; do not fail for those that are not there",
+      );
   },
   run: removeVolumes,
 };

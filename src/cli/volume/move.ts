@@ -1,0 +1,99 @@
+import { type VolumeMove, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { findNode, nodeName } from "../../client/objects.js";
+import { movedText, untilCleanedUp } from "../../client/volumes/follow-move.js";
+import { requirePins } from "../../client/volumes/pins.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action, Invocation } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { visible } from "../render/table.js";
+import { volumeArgument } from "./volume-argument.js";
+import { moveCommands, moveText, waitForMove } from "./wait-for-move.js";
+
+/** Implements `tsctl volume move VOLUME`. */
+const moveVolume: Action = async (invocation) => {
+  const flags = new FlagReader(invocation.flags);
+  const name = volumeArgument(invocation);
+  const target = flags.value("--to", nonEmpty);
+  if (flags.isSet("--cancel")) {
+    flags.refuse(["--to"], "--cancel ends the move that is under way, wherever it leads");
+    return cancelMove(invocation, name);
+  }
+  if (target === undefined) throw new UsageError(`--to is missing: write tsctl volume move ${name} --to NODE`);
+  const connection = await invocation.connect();
+  const node = await findNode(connection, target);
+  const request = { name, toNodeId: node.id };
+  const { move } = await requirePins(
+    "moving a volume",
+    connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs),
+  );
+  if (!move) {
+    tell(invocation, `volume ${name} is on node ${nodeName(node)} already`);
+    printVolumes(invocation, [{ name, oldCopyName: "" }], nodeName(node));
+  } else if (flags.isSet("--detach")) {
+    tell(invocation, `${moveText(move)}; ${moveCommands(move)}`);
+    printVolumes(invocation, move.volumes, move.toNodeName);
+  } else {
+    printVolumes(invocation, (await waitForMove(invocation, connection, move)).volumes, move.toNodeName);
+  }
+  return undefined;
+};
+
+async function cancelMove(invocation: Invocation, name: string): Promise<undefined> {
+  const connection = await invocation.connect();
+  const { move } = await requirePins("cancelling a move", connection.call(VolumePinsService.cancelMove, { name }));
+  if (!move) throw new CommandError(`volume ${name} is not being moved`);
+  if (invocation.flags.detach !== true) {
+    const { terminal, settings } = invocation;
+    const signal = new AbortController().signal;
+    await untilCleanedUp(connection, move, { now: terminal.now, signal, waitTimeoutMs: settings.waitTimeoutMs });
+  }
+  tell(invocation, `the move of ${movedText(move)} is cancelled; the data stays on node ${move.fromNodeName}`);
+  printVolumes(
+    invocation,
+    move.volumes.map((volume) => ({ ...volume, oldCopyName: "" })),
+    move.fromNodeName,
+  );
+  return undefined;
+}
+
+function tell({ terminal, flags }: Invocation, text: string): void {
+  if (flags.quiet !== true) terminal.writeError(`${visible(text)}\n`);
+}
+
+function printVolumes(
+  invocation: Invocation,
+  volumes: readonly Pick<VolumeMove["volumes"][number], "name" | "oldCopyName">[],
+  node: string,
+): void {
+  if (invocation.settings.format === "json") {
+    printJson(
+      invocation,
+      volumes.map(({ name, oldCopyName }) => ({ id: name, name, node, oldCopy: oldCopyName })),
+    );
+  } else invocation.terminal.write(volumes.map(({ name }) => `${name}\n`).join(""));
+}
+
+/** Defines `tsctl volume move` and its flags. */
+export const VOLUME_MOVE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--to <node>", "the node that is to hold the volume")
+      .option("--cancel", "end the move that is under way; the volume stays where it was")
+      .option("-d, --detach", "do not wait until the move has ended")
+      .option("-q, --quiet", "wait without showing progress")
+      .addHelpText(
+        "after",
+        `
+The volume is copied while its services run. Then they stop, the rest is copied,
+and they start on the new node. Volumes that share a task move together. The old
+node keeps its copy for a day, under another name.
+
+Examples:
+  tsctl volume move shop_data --to host2
+  tsctl volume move shop_data --cancel`,
+      );
+  },
+  run: moveVolume,
+};

@@ -1,0 +1,71 @@
+/** Implements the commands by which an operator decides which copy of a volume counts. */
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { findNode } from "../../client/objects.js";
+import { requirePins } from "../../client/volumes/pins.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action } from "../invocation.js";
+import { printChanged } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
+import { volumeArgument } from "./volume-argument.js";
+
+/** Implements `tsctl volume pin VOLUME`. */
+const pinVolume: Action = async (invocation) => {
+  const name = volumeArgument(invocation);
+  const wanted = new FlagReader(invocation.flags).value("--node", nonEmpty);
+  if (wanted === undefined) {
+    throw new UsageError(
+      `--node is missing: write tsctl volume pin ${name} --node NODE; "tsctl volume ls" has the copies`,
+    );
+  }
+  const connection = await invocation.connect();
+  const request = { name, nodeId: (await findNode(connection, wanted)).id };
+  const call = connection.call(VolumePinsService.pin, request, invocation.settings.longTimeoutMs);
+  printWarnings(invocation.terminal, (await requirePins("pinning a volume", call)).warnings);
+  printChanged(invocation, [{ id: name, name }], "name");
+  return undefined;
+};
+
+/** Defines `tsctl volume pin` and its flags. */
+export const VOLUME_PIN_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--node <node>", "the node whose copy counts from now on").addHelpText(
+      "after",
+      `
+Volumes are pinned by themselves. This command chooses among several copies of
+one name. It copies no data, and deletes none.
+
+Example:
+  tsctl volume ls --filter name=shop_data
+  tsctl volume pin shop_data --node host2`,
+    );
+  },
+  run: pinVolume,
+};
+
+/** Implements `tsctl volume release VOLUME`. */
+const releaseVolume: Action = async (invocation) => {
+  const name = volumeArgument(invocation);
+  const connection = await invocation.connect();
+  const call = connection.call(VolumePinsService.release, { name }, invocation.settings.longTimeoutMs);
+  printWarnings(invocation.terminal, (await requirePins("releasing a volume", call)).warnings);
+  printChanged(invocation, [{ id: name, name }], "name");
+  return undefined;
+};
+
+/** Defines `tsctl volume release`. */
+export const VOLUME_RELEASE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.addHelpText(
+      "after",
+      `
+This is for a volume whose node is lost. No copy is deleted: when the node comes
+back, "tsctl volume pin" returns to its data.
+
+Example:
+  tsctl volume release shop_data`,
+    );
+  },
+  run: releaseVolume,
+};

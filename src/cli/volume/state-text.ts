@@ -1,0 +1,77 @@
+/** Describes the states of volumes for people, with the commands that help. */
+
+import { VolumeMove_Phase as Phase } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import type { KnownVolume } from "../../client/volumes/volume-states.js";
+import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
+import { timeAgo } from "../render/time-ago.js";
+import { formatRoughSize } from "../values/amount.js";
+
+/** Returns the space that a volume takes; empty when it was not measured. */
+export function sizeText({ usage }: KnownVolume): string {
+  return usage ? formatRoughSize(usage.sizeBytes) : "";
+}
+
+/** Returns when an old copy is removed, in milliseconds since 1970; undefined for other volumes, and before the copy is renamed. */
+export function expiresMs({ state, move }: KnownVolume): number | undefined {
+  return state === "old-copy" && move?.phase === Phase.DONE ? timestampMs(move.since) + OLD_COPY_KEPT_MS : undefined;
+}
+
+/** Describes a volume's state in a few words, for a table. */
+export function stateText(volume: KnownVolume, nowMs: number): string {
+  const { state, holder, move, nodeId } = volume;
+  switch (state) {
+    case "unpinned":
+      return "";
+    case "moving":
+      return nodeId === move?.toNodeId ? `moving from ${move.fromNodeName}` : `moving to ${move?.toNodeName}`;
+    case "stray":
+      return `stray (pinned to ${holder})`;
+    case "old-copy": {
+      const endMs = expiresMs(volume);
+      return endMs === undefined || endMs <= nowMs ? "old copy" : `old copy (${humanDuration(endMs - nowMs)} left)`;
+    }
+    case "missing":
+      return "pinned, missing";
+    case "unreachable":
+      return "pinned, unreachable";
+    case "node-removed":
+      return "pinned, node removed";
+    default:
+      return state;
+  }
+}
+
+/** Returns a line for each volume name that needs the operator. */
+export function problemLines(volumes: readonly KnownVolume[], nowMs: number): readonly string[] {
+  const undecided = new Map<string, KnownVolume[]>();
+  for (const volume of volumes) {
+    if (volume.state === "undecided") undecided.set(volume.name, [...(undecided.get(volume.name) ?? []), volume]);
+  }
+  const choices = [...undecided].map(
+    ([name, copies]) =>
+      `volume ${name} is undecided between ${copies.map((copy) => copyText(copy, nowMs)).join(" and ")}: choose with "tsctl volume pin ${name} --node NODE"`,
+  );
+  return [...choices, ...volumes.flatMap((volume) => absenceText(volume) ?? [])];
+}
+
+function copyText(copy: KnownVolume, nowMs: number): string {
+  const changed = copy.usage?.changedAt && `changed ${timeAgo(copy.usage.changedAt, nowMs)}`;
+  const facts = [sizeText(copy), changed, !copy.isListed && "no answer"].filter(Boolean);
+  return facts.length === 0 ? copy.node : `${copy.node} (${facts.join(", ")})`;
+}
+
+function absenceText({ state, name, node }: KnownVolume): string | undefined {
+  const release = `start empty with "tsctl volume release ${name}"`;
+  const choose = `choose another copy with "tsctl volume pin ${name} --node NODE"`;
+  switch (state) {
+    case "missing":
+      return `volume ${name} is missing on node ${node}: restore it there, ${choose}, or ${release}`;
+    case "unreachable":
+      return `volume ${name} is on node ${node}, which does not answer: bring the node back, or ${release}`;
+    case "node-removed":
+      return `volume ${name} is on node ${node}, which was removed: ${choose}, or ${release}`;
+    default:
+      return undefined;
+  }
+}

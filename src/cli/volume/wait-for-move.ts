@@ -1,0 +1,88 @@
+/** Follows a move until its services run again, and tells the user. */
+import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { listServices, serviceName } from "../../client/objects.js";
+import { patientConnection } from "../../client/patient-connection.js";
+import type { PollOptions } from "../../client/poll.js";
+import { hasFailed, movedText, untilCleanedUp, untilDecided } from "../../client/volumes/follow-move.js";
+import { isJob } from "../../model/service-spec.js";
+import { CommandError, ExitCode } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { readWaitFlags, waitForService } from "../service/progress/wait.js";
+import { MoveDisplay } from "./move-display.js";
+
+/** Says which volumes move where. */
+export function moveText(move: VolumeMove): string {
+  const together = move.volumes.length > 1 ? " (they share a task)" : "";
+  return `moving ${movedText(move)} from ${move.fromNodeName} to ${move.toNodeName}${together}`;
+}
+
+/** Says how a move that goes on is watched and ended. */
+export function moveCommands({ volumes }: VolumeMove): string {
+  return `"tsctl volume ls" shows it, and "tsctl volume move ${volumes[0]?.name} --cancel" ends it`;
+}
+
+/**
+ * Waits until a move has switched the pins and its services have converged. Ctrl-C ends the waiting, not the move.
+ * @returns the move at its end
+ * @throws CommandError when the move failed, a service does not run, or the waiting ended before that was known
+ */
+export async function waitForMove(
+  invocation: Invocation,
+  manager: Connection,
+  started: VolumeMove,
+): Promise<VolumeMove> {
+  const { terminal, settings } = invocation;
+  const isQuiet = invocation.flags.quiet === true;
+  const tell = (text: string) => isQuiet || terminal.writeError(`${visible(text)}\n`);
+  const interrupt = new AbortController();
+  const restore = terminal.onInterrupt(() => interrupt.abort());
+  const options: PollOptions = { now: terminal.now, signal: interrupt.signal, waitTimeoutMs: settings.waitTimeoutMs };
+  const connection = patientConnection(manager, options);
+  const display = isQuiet ? undefined : new MoveDisplay(terminal);
+  let outcome = `the move of ${movedText(started)} goes on; ${moveCommands(started)}`;
+  try {
+    tell(moveText(started));
+    const move = await untilDecided(connection, started.id, options, (now, sent) => display?.show(now, sent));
+    if (!move) throw new ClientError(`not finished within ${settings.waitTimeoutMs! / 1000} s (--timeout)`);
+    const [is, stays] = move.volumes.length === 1 ? ["is", "stays"] : ["are", "stay"];
+    if (hasFailed(move)) {
+      outcome = `${movedText(move)} ${stays} on node ${move.fromNodeName}`;
+      await untilCleanedUp(connection, move, options);
+      throw new ClientError(`the move to node ${move.toNodeName} failed: ${move.error}`);
+    }
+    outcome = `${movedText(move)} ${is} on node ${move.toNodeName} now`;
+    await waitForServices(invocation, connection, move);
+    interrupt.signal.throwIfAborted();
+    const ended = await untilCleanedUp(connection, move, options);
+    for (const line of [outcome, ...oldCopyLines(ended)]) tell(line);
+    return ended;
+  } catch (error) {
+    if (interrupt.signal.aborted) throw new CommandError(`no longer waiting: ${outcome}`, ExitCode.interrupted);
+    throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome}`) : error;
+  } finally {
+    restore();
+  }
+}
+
+/** Waits for the services that the move has stopped, until Ctrl-C. A job is not waited for, because it may run for any time. */
+async function waitForServices(invocation: Invocation, connection: Connection, move: VolumeMove): Promise<void> {
+  if (move.serviceIds.length === 0) return;
+  const flags = readWaitFlags(invocation.flags);
+  for (const service of await listServices(connection, { idPrefixes: move.serviceIds })) {
+    if (isJob(service.spec)) continue;
+    // An update that was rolled back long ago is no failure of the move.
+    const awaited = { id: service.id, name: serviceName(service), rollbackWanted: true };
+    if ((await waitForService(invocation, connection, awaited, flags)) !== ExitCode.success) return;
+  }
+}
+
+function oldCopyLines({ phase, volumes, fromNodeName }: VolumeMove): readonly string[] {
+  return volumes.map(({ oldCopyName }) =>
+    phase === Phase.DONE
+      ? `${fromNodeName} keeps the old copy for a day, as ${oldCopyName}`
+      : `${fromNodeName} has yet to rename the old copy to ${oldCopyName}, and then keeps it for a day`,
+  );
+}

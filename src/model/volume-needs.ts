@@ -1,0 +1,42 @@
+/** Decides which volumes must not be removed without force. This module is pure. */
+import { type ListPinsResponse, VolumeMove_Phase as Phase } from "../api/generated/tswarm/v1/volume_pins.js";
+
+/** How long the source of a move keeps the old copy. */
+export const OLD_COPY_KEPT_MS = 24 * 60 * 60 * 1000;
+/** How many services a reason names, which keeps it on one line. */
+const MAX_NAMED = 3;
+
+/**
+ * Returns a function that says why a node's copy of a volume is needed: "service db names it". It gives undefined for a copy that may be removed.
+ */
+export function volumeNeeds({
+  uses,
+  moves,
+}: Pick<ListPinsResponse, "uses" | "moves">): (name: string, nodeId: string) => string | undefined {
+  const services = servicesByVolume(uses);
+  const ofMoves = new Map<string, string>();
+  for (const { phase, volumes, fromNodeId, toNodeId, toNodeName } of moves) {
+    if (phase === Phase.ABANDONED) continue;
+    for (const { name, oldCopyName } of volumes) {
+      ofMoves.set(`${fromNodeId}/${oldCopyName}`, `it is the old copy of volume ${name}, which is kept for a day`);
+      if (phase === Phase.DONE) continue;
+      const reason = phase === Phase.FAILED ? "its failed move is being undone" : `it is moving to node ${toNodeName}`;
+      for (const nodeId of [fromNodeId, toNodeId]) ofMoves.set(`${nodeId}/${name}`, reason);
+    }
+  }
+  return (name, nodeId) => ofMoves.get(`${nodeId}/${name}`) ?? namedBy(services.get(name) ?? []);
+}
+
+/** Returns the names of the services that name each volume, in order. */
+export function servicesByVolume(uses: ListPinsResponse["uses"]): ReadonlyMap<string, readonly string[]> {
+  const found = new Map<string, Set<string>>();
+  for (const { volume, serviceName } of uses)
+    found.set(volume, (found.get(volume) ?? new Set<string>()).add(serviceName));
+  return new Map([...found].map(([volume, names]) => [volume, [...names].sort()]));
+}
+
+function namedBy(services: readonly string[]): string | undefined {
+  if (services.length <= 1) return services[0] && `service ${services[0]} names it`;
+  const more = services.length > MAX_NAMED ? ` and ${services.length - MAX_NAMED} more` : "";
+  return `services ${services.slice(0, MAX_NAMED).join(", ")}${more} name it`;
+}
