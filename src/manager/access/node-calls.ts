@@ -26,6 +26,7 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "../link/link-service.js";
 import { type Answer, type Call, IncomingCall } from "./incoming-call.js";
+import { type NodeCaller, ownCall, type UnaryMethod } from "./own-call.js";
 import { type NodeStream, PipedCall } from "./piped-call.js";
 
 /** The services whose calls go to nodes. Each first message names the node in its field `nodeId`. */
@@ -56,7 +57,7 @@ interface OpenCall {
   joined?: PipedCall;
 }
 
-export class NodeCalls {
+export class NodeCalls implements NodeCaller {
   /** The handlers of each service whose calls go to nodes; they expect requests as bytes. */
   readonly services: ReadonlyMap<ServiceDefinition, UntypedServiceImplementation>;
   readonly #options: NodeCallsOptions;
@@ -71,6 +72,15 @@ export class NodeCalls {
   /** Creates the handlers of tswarm.v1.NodeCalls. */
   answers(): UntypedServiceImplementation {
     return { answer: ((stream: NodeStream) => this.#handleNodeStream(stream)) as UntypedHandleCall };
+  }
+
+  ask<Request extends { readonly nodeId: string }, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response> {
+    const limit = { clock: this.#options.clock, timeoutMs };
+    return ownCall(method, request, limit, (definition, call) => void this.#handleCall(definition, call));
   }
 
   stop(reason: Error): void {

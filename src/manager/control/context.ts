@@ -1,4 +1,5 @@
 import { type handleUnaryCall, Metadata, type UntypedHandleCall } from "@grpc/grpc-js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Log } from "../../api/log/log.js";
 import { unary } from "../../api/server-call.js";
 import { invalidArgument } from "../../api/status-error.js";
@@ -28,6 +29,8 @@ export interface ControlContext {
   readonly raft: ControlLog;
   /** The external authorities that hold the root's key. */
   readonly authorities: Authorities;
+  /** Refuses what a specification asks of volumes in vain; see ServiceChecks. The id is empty for a new service. */
+  readonly checkVolumes?: (serviceId: string, spec: ServiceSpec) => Promise<void> | undefined;
   /** Ports that no service may publish. */
   readonly clusterPorts: readonly ClusterPort[];
   readonly log: Log;

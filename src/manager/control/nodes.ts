@@ -18,6 +18,7 @@ import { failedPrecondition, invalidArgument, notFound } from "../../api/status-
 import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
 import { hasEnded, statusAt } from "../task-life.js";
+import { checkPromotion } from "../volumes/manager-support.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";
@@ -69,6 +70,7 @@ async function updateNode(
     if (spec.desiredRole === NodeRole.WORKER && node.spec?.desiredRole === NodeRole.MANAGER) {
       checkDemotion(context, nodeId, tx);
     }
+    if (spec.desiredRole === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER) checkPromotion(tx, node);
     tx.update("node", { ...atVersion(node, nodeVersion), spec });
   });
   return { node: store.view((read) => read.get("node", nodeId)) };

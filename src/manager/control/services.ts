@@ -78,6 +78,7 @@ async function createService(
   const { store, random } = context;
   if (!asked) throw invalidArgument("invalid argument: the specification of the service is missing");
   checkServiceSpec(asked, context.clusterPorts);
+  await context.checkVolumes?.("", asked);
   const id = newObjectId(random);
   await store.update((tx) => {
     const spec = checkReferences(id, asked, tx);
@@ -109,6 +110,7 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
   if (rollback === Rollback.NONE) {
     if (!request.spec) throw invalidArgument("invalid argument: the specification of the service is missing");
     checkServiceSpec(request.spec, context.clusterPorts);
+    await context.checkVolumes?.(serviceId, request.spec);
   }
   await store.update((tx) => {
     const service = tx.get("service", serviceId);

@@ -12,6 +12,7 @@ import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
 import { newNode } from "../new-node.js";
 import { hasEnded, stateOf, statusAt } from "../task-life.js";
+import { isExclusive } from "../volumes/slot-rules.js";
 import type { NodeStatusChange } from "./node-liveness.js";
 import type { SessionOrigin } from "./node-sessions.js";
 import { WriteBatches } from "./write-batches.js";
@@ -66,6 +67,10 @@ export class NodeRegistry {
     const tasks = this.#store.view((read) => read.find("task", "node", nodeId).map(({ id }) => id));
     await this.#store.batch(tasks, (tx, id) => {
       if (tx.get("node", nodeId)?.status?.state !== NodeState.DOWN) return;
+      // Time does not prove that a task has ended, so an exclusive one holds back its replacement until its node is back or removed.
+      const task = tx.get("task", id);
+      const service = task && tx.get("service", task.serviceId);
+      if (service && isExclusive(tx, service, task.slot)) return;
       this.#orphan(tx, id, "its node has been down for too long");
     });
   }

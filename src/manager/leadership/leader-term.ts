@@ -33,6 +33,9 @@ import { ConstraintEnforcer } from "../scheduler/constraint-enforcer.js";
 import { Planner, type Planning } from "../scheduler/planner-service.js";
 import { Rebalancer } from "../scheduler/rebalancer.js";
 import { Scheduler } from "../scheduler/scheduler.js";
+import { adoptCluster } from "../volumes/adoption.js";
+import { LeaderVolumes } from "../volumes/leader-volumes.js";
+import type { ServiceChecks } from "../volumes/service-checks.js";
 import type { Term } from "./terms.js";
 
 export interface LeaderTermOptions {
@@ -62,6 +65,10 @@ export interface LeaderServices {
   readonly nodeCalls: NodeCalls;
   /** The handlers of tswarm.v1.Planner. */
   readonly planner: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.VolumePins. */
+  readonly volumePins: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.VolumeNeeds. */
+  readonly volumeNeeds: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.NetworkKeys. */
   readonly networkKeys: UntypedServiceImplementation;
   readonly membership: UntypedServiceImplementation;
@@ -85,6 +92,9 @@ export class LeaderTerm implements Term {
   readonly services: LeaderServices;
   /** The registrar writes what nodes report. */
   readonly registrar: Registrar;
+  /** The checks of a service's specification that need the nodes' answers. */
+  readonly volumeChecks: ServiceChecks;
+  readonly #volumes: LeaderVolumes;
   readonly #relay: RelayService;
   readonly #links: LinkService;
   readonly #authority: LeaderAuthority;
@@ -111,11 +121,16 @@ export class LeaderTerm implements Term {
     });
     this.#logs = new LogBroker({ store, clock, random, identity, log });
     const resources = new ResourceAllocator({ store, clock, random, identity, log });
+    const nodeCalls = new NodeCalls({ store, clock, random, identity, links: this.#links, log });
+    this.#volumes = new LeaderVolumes({ store, random, identity, nodeId, caller: nodeCalls, log });
+    this.volumeChecks = this.#volumes.checks;
     this.services = {
       relay: this.#relay.service(),
       links: this.#links.handlers(),
       inspector: new Inspector(store, this.#links, log).service(),
-      nodeCalls: new NodeCalls({ store, clock, random, identity, links: this.#links, log }),
+      nodeCalls,
+      volumePins: this.#volumes.pins.service(),
+      volumeNeeds: this.#volumes.pins.needs(),
       planner: new Planner({ store, clock, planning: () => this.#planning, log }).service(),
       networkKeys: networkKeysService({ store, clock, random, log }),
       membership: new MembershipService({ store, raft, identity, log }).service(),
@@ -135,13 +150,14 @@ export class LeaderTerm implements Term {
     const { clock } = store;
     await bootstrapCluster(store, random, nodeId, () => this.#newCluster());
     await addNodeLocalNetworks(store, random, log);
+    await adoptCluster(store);
     if (this.#ended) return;
     this.registrar.start();
     this.#relay.start();
     this.#links.start();
     const loop = (...reconcilers: ConstructorParameters<typeof ControlLoop>[2]) =>
       new ControlLoop(store, clock, reconcilers, log);
-    const scheduler = new Scheduler(store, clock);
+    const scheduler = new Scheduler(store, clock, { awaitsSurveys: true });
     const rebalancer = new Rebalancer({ store, clock, random, scheduler });
     this.#planning = { scheduler, rebalancer };
     const work = loop(
@@ -158,8 +174,9 @@ export class LeaderTerm implements Term {
     // Certificates have loops of their own, because they wait for authorities outside of the cluster, and for nodes.
     const certificates = this.#authority.reconcilers.map((one) => loop(one));
     const keys = loop(new KeyManager(store, clock, random));
-    this.#loops = [work, roles, statuses, keys, ...certificates];
+    this.#loops = [work, roles, statuses, keys, this.#volumes.loop, ...certificates];
     for (const one of this.#loops) one.start();
+    this.#volumes.mover.start();
   }
 
   /** Accepts nothing from now on; resolves when all parts have stopped. */
@@ -171,7 +188,7 @@ export class LeaderTerm implements Term {
     this.services.nodeCalls.stop(reason);
     this.#logs.stop(reason);
     this.#authority.stop();
-    await Promise.all(this.#loops.map((loop) => loop.stop()));
+    await Promise.all([...this.#loops.map((loop) => loop.stop()), this.#volumes.mover.stop()]);
   }
 
   #newCluster(): NewCluster {

@@ -183,6 +183,7 @@ export class RunningMember {
         leaderlessMs: () => raft.leaderlessMs,
       },
       authorities: this.#external,
+      checkVolumes: (serviceId, spec) => this.term?.volumeChecks.refuse(serviceId, spec),
       // The VXLAN port was chosen when the cluster was created, and may differ from this manager's flag.
       get clusterPorts() {
         return clusterPorts(

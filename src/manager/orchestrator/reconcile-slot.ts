@@ -5,7 +5,7 @@ import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
 import { type Action, desire, type Labels, NOTHING, type Outcome } from "./action.js";
 import { isUp, nodeCondition } from "./node-condition.js";
 import { mayRestart, startDueMs, startWhenDue, whyNoRestart } from "./restart.js";
-import { type ClusterContext, newestTask, type Slot, wantedTasks } from "./slot.js";
+import { type ClusterContext, isExclusive, newestTask, type Slot, wantedTasks } from "./slot.js";
 import { failedIn, isMadeBy, madeBy } from "./task-marks.js";
 
 /** What must be known of a service to keep its slots occupied. */
@@ -42,6 +42,10 @@ export function reconcileSlot(slot: Slot, rules: SlotRules, context: ClusterCont
   // The old task is up again and matches the specification, so its replacement is not needed.
   const good = alive.findLast((task) => isUp(task, context) && rules.isClean(task));
   if (good) return oneStep([...shutdowns, ...alive.filter((task) => task !== good).map(stop), stop(current)]);
+  // The replacement waits for the old task to end, so one that is back but is not to stay has to stop.
+  if (current.desiredState === TaskState.READY && isExclusive(slot, context)) {
+    shutdowns.push(...alive.filter((task) => nodeCondition(task, context) === "suitable").map(stop));
+  }
   const outcome = reconcileCurrentTask(slot, current, rules, context);
   return shutdowns.length > 0 ? { ...outcome, steps: [shutdowns, ...outcome.steps] } : outcome;
 }
@@ -66,7 +70,7 @@ function reconcileCurrentTask(slot: Slot, current: Task, rules: SlotRules, conte
   const condition = nodeCondition(current, context);
   // A task that may still run on a silent node stays wanted, so that it is not killed if the node comes back before another one runs.
   if (condition === "unreachable" && stateOf(current) === TaskState.RUNNING) {
-    return mayRestart(slot, current) ? oneStep([substitute(slot, current, rules)]) : NOTHING;
+    return mayRestart(slot, current) ? oneStep([substitute(slot, current, rules, context)]) : NOTHING;
   }
   if (condition !== "suitable") {
     const next = mayRestart(slot, current)
@@ -77,9 +81,9 @@ function reconcileCurrentTask(slot: Slot, current: Task, rules: SlotRules, conte
   return current.desiredState === TaskState.READY ? startWhenDue(slot, current, context) : NOTHING;
 }
 
-/** Replaces a task on a silent node. There is nothing to wait for, unless another task of the slot is still stopping. */
-function substitute(slot: Slot, lost: Task, rules: SlotRules): Action {
-  const isFree = slot.tasks.every((task) => task === lost || isOver(task));
+/** Replaces a task on a silent node. There is nothing to wait for, unless another task of the slot is still stopping, or the slot is exclusive. */
+function substitute(slot: Slot, lost: Task, rules: SlotRules, context: ClusterContext): Action {
+  const isFree = !isExclusive(slot, context) && slot.tasks.every((task) => task === lost || isOver(task));
   const goal = lost.jobIteration ? TaskState.COMPLETE : TaskState.RUNNING;
   return replacement(slot, isFree ? goal : TaskState.READY, replacementLabels(lost, rules));
 }

@@ -5,6 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
+  NodeStatus_State as NodeState,
   RestartPolicy_RestartCondition as RestartCondition,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -16,7 +17,7 @@ import { lacksEngine } from "../scheduler/plugins.js";
 import { isDrained, isNodeLost, isOver, isWanted, stateOf } from "../task-life.js";
 import { desire, type Outcome } from "./action.js";
 import { haveSameSpec } from "./dirty.js";
-import { type ClusterContext, changedMs, createdMs, predecessors, type Slot } from "./slot.js";
+import { type ClusterContext, changedMs, createdMs, isExclusive, predecessors, type Slot } from "./slot.js";
 import { isMadeByUpdate } from "./task-marks.js";
 
 /** A restart policy in milliseconds. */
@@ -114,6 +115,8 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
       `starts ${secondsOf(earliestMs - createdMs(task))} s after task ${before.id} ended`,
     );
   }
+  const rival = slot.tasks.find((other) => other !== task && !isOver(other));
+  if (rival && isExclusive(slot, context)) return waits(task, undefined, context, waitsForEnd(rival, context));
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
   const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopGraceMs(old.spec) + STOP_REPORT_MS));
   const latestMs = earliestMs + timeoutMs;
@@ -158,9 +161,22 @@ function isAwaited(old: Task, context: ClusterContext): boolean {
   return !(stateOf(old) < TaskState.RUNNING && node && lacksEngine(old, node));
 }
 
-function waits(task: Task, wakeAtMs: number, context: ClusterContext, message: string): Outcome {
+/** Explains a wait that has no time limit: only the old task's node, or the operator, can say that it has ended. */
+function waitsForEnd(old: Task, context: ClusterContext): string {
+  const text = `waits for task ${old.id} to stop`;
+  const node = context.node(old.nodeId);
+  if (!node) return text;
+  const name = node.description?.hostname || node.id;
+  const isDown = node.status?.state === NodeState.DOWN;
+  if (!isDown && !lacksEngine(old, node)) return text;
+  const why = isDown ? "is down" : "has lost its engine";
+  return `${text} on node ${name}, which ${why}: if that host is off for good, run "tsctl node rm --force ${name}"`;
+}
+
+function waits(task: Task, wakeAtMs: number | undefined, context: ClusterContext, message: string): Outcome {
   const isExplained = stateOf(task) !== TaskState.READY || task.status?.message === message;
-  if (isExplained || wakeAtMs - context.nowMs < MIN_EXPLAINED_MS) return { steps: [], wakeAtMs };
+  const isShort = wakeAtMs !== undefined && wakeAtMs - context.nowMs < MIN_EXPLAINED_MS;
+  if (isExplained || isShort) return { steps: [], wakeAtMs };
   return { steps: [[{ kind: "explain", taskId: task.id, message }]], wakeAtMs };
 }
 

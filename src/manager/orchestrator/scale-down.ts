@@ -12,7 +12,8 @@ const STRIDE = 200;
 
 /**
  * Selects the slots to remove. Slots whose task does not run come first, then those on the nodes that have the most tasks, so that the rest is
- * spread evenly. Among equals, the highest number is removed.
+ * spread evenly. Among equals, the highest number is removed. Slots with volumes of their own are removed by number alone, and one on the holder of
+ * the service's volume stays.
  * @param slots the open slots of the service
  * @param surplus how many slots to remove
  */
@@ -21,10 +22,17 @@ export function* surplusSlots(
   surplus: number,
   context: ClusterContext,
 ): Generator<undefined, readonly Slot[]> {
+  const { isOrdered, holder } = context.volumes ?? {};
+  if (isOrdered) return highest([...slots], surplus);
   const ranks: readonly [useless: Slot[], waiting: Slot[], starting: Slot[], running: Slot[]] = [[], [], [], []];
   const load = new Map<string, number>();
   let examined = 0;
+  let kept: Slot | undefined;
   for (const slot of slots) {
+    if (!kept && holder !== undefined && currentTask(slot)?.nodeId === holder) {
+      kept = slot;
+      continue;
+    }
     const rank = rankOf(slot, context);
     ranks[rank].push(slot);
     if (rank >= 2) count(load, nodeOf(slot), 1);

@@ -5,6 +5,7 @@
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { atMostOneSetting } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Outcome, Step } from "./action.js";
@@ -89,6 +90,7 @@ export class ServiceReconciler {
     this.#service = service;
     this.#isDue = true;
     if (!service || !before || !sameTasks(before, service)) this.#needsResync = true;
+    else if (atMostOneSetting(service.spec) !== atMostOneSetting(before.spec)) this.#needsResync = true;
     else if (service.jobStatus !== before.jobStatus) this.#needsResync = true;
     // Each update decides anew which slots take part in it, and when one is over, the history that it needed may be deleted.
     else if (lastUpdate(service) !== lastUpdate(before)) this.#needsResync = true;
@@ -144,7 +146,8 @@ export class ServiceReconciler {
     this.#dirty.clear();
     const service = this.#service;
     if (!service) return { steps: yield* this.#endSlots(keys), timers: [] };
-    const view = { ...cluster, constraints: service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS };
+    const constraints = service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS;
+    const view = { ...cluster, constraints, volumes: cluster.volumesOf?.(service) };
     const rules = new ServiceRules(service, (id) => view.node(id), this.#rules);
     this.#rules = rules;
     const timers: ServiceTimer[] = [];

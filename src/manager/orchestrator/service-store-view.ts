@@ -1,6 +1,7 @@
-import type { Cluster, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Cluster, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { type SlotVolumes, slotVolumes } from "../volumes/slot-rules.js";
 import type { ClusterContext } from "./slot.js";
 
 /** What the reconciler of a service can read from the store. */
@@ -10,6 +11,7 @@ export interface ServiceStoreView extends ClusterContext {
   task(id: string): Task | undefined;
   tasksOf(serviceId: string): readonly Task[];
   nodes(): readonly Node[];
+  volumesOf?(service: Service): SlotVolumes | undefined;
 }
 
 /** SwarmKit's default for the number of tasks that a slot keeps. */
@@ -25,6 +27,7 @@ export function serviceStoreView(store: Store, nowMs: number): ServiceStoreView 
     nodes: () => view((read) => read.all("node")),
     task: (id) => view((read) => read.get("task", id)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
+    volumesOf: (service) => slotVolumes(service, view),
   };
 }
 

@@ -3,6 +3,7 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { isWanted, stateOf } from "../task-life.js";
+import type { SlotVolumes } from "../volumes/slot-rules.js";
 
 export interface Slot {
   readonly number: number;
@@ -19,7 +20,14 @@ export interface ClusterContext {
   readonly nowMs: number;
   /** The constraints that the service has now: one that it has dropped no longer binds its tasks. If undefined, each task's own constraints apply. */
   readonly constraints?: readonly string[] | undefined;
+  /** What the service's volumes mean for its slots; undefined when they mean nothing. */
+  readonly volumes?: SlotVolumes | undefined;
   node(id: string): Node | undefined;
+}
+
+/** Whether a task of the slot may start only when all others are known to have ended. */
+export function isExclusive(slot: Slot, { volumes }: ClusterContext): boolean {
+  return volumes?.isExclusive(slot.number) ?? false;
 }
 
 export function wantedTasks(slot: Slot): readonly Task[] {

@@ -17,7 +17,7 @@ import type { Action, Step } from "./action.js";
 import { isUp } from "./node-condition.js";
 import { deadlineText } from "./progress-deadline.js";
 import { replacement, stop } from "./reconcile-slot.js";
-import { type ClusterContext, changedMs, type Slot, wantedTasks } from "./slot.js";
+import { type ClusterContext, changedMs, isExclusive, type Slot, wantedTasks } from "./slot.js";
 import { madeBy } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 import type { UpdateTally } from "./update-tally.js";
@@ -144,12 +144,14 @@ function setStatus(service: Service, status: UpdateStatus): Action {
 
 /**
  * Replaces the task of a slot. With stop-first, the new task is prepared while the old one stops, and starts when it has stopped. With
- * start-first, the old task runs until the new one is up; if no old task is up, there is nothing to wait for.
+ * start-first, the old task runs until the new one is up; if no old task is up, there is nothing to wait for. A slot that must never have two
+ * live tasks always stops first.
  * @param update the update that is in progress; see updateInProgress
  */
 export function replaceSlot(slot: Slot, order: UpdateOrder, update: string, context: ClusterContext): Step {
   const wanted = wantedTasks(slot);
-  const kept = order === UpdateOrder.START_FIRST ? wanted.findLast((task) => isUp(task, context)) : undefined;
+  const startsFirst = order === UpdateOrder.START_FIRST && !isExclusive(slot, context);
+  const kept = startsFirst ? wanted.findLast((task) => isUp(task, context)) : undefined;
   const stopped = wanted.filter((task) => task !== kept).map(stop);
   const next = replacement(slot, kept ? TaskState.RUNNING : TaskState.READY, madeBy(update));
   return [...stopped, next];

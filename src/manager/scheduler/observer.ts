@@ -40,6 +40,8 @@ export class Observer {
       const { object: task, previous } = event;
       if (matters(task, previous) && !(event.action === "update" && this.#isAsDecided(task)))
         this.#taskIds.add(task.id);
+    } else {
+      this.pending.withVolumes.retry(event.object.id);
     }
   }
 

@@ -1,9 +1,13 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { namesVolumes } from "../../model/volume-use.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
+import { ANY_NODE, VolumeTasks } from "./volume-tasks.js";
 
 export class PendingTasks {
+  /** The tasks whose volumes have yet to be looked at, or keep them waiting. Those that may run anywhere join their groups afterwards. */
+  readonly withVolumes = new VolumeTasks();
   readonly #groups = new Map<string, PendingGroup>();
   readonly #waiting = new Map<string, QueuedTask>();
   /** The tasks that wait for a certain node, by the id of the node. */
@@ -12,7 +16,7 @@ export class PendingTasks {
   readonly #dueTasks = new Map<string, Task>();
 
   get hasDue(): boolean {
-    return this.#dueGroups.size > 0 || this.#dueTasks.size > 0;
+    return this.#dueGroups.size > 0 || this.#dueTasks.size > 0 || this.withVolumes.hasDue;
   }
 
   /** Groups that are to be scheduled. The caller reports when it has finished with one. */
@@ -35,6 +39,12 @@ export class PendingTasks {
       return;
     }
     if (this.#waiting.has(task.id)) return;
+    if (namesVolumes(task.spec)) this.withVolumes.add(task);
+    else this.addToGroup(task);
+  }
+
+  /** Adds a task that any node may take. */
+  addToGroup(task: Task): void {
     const key = groupKey(task);
     let group = this.#groups.get(key);
     if (!group) {
@@ -55,6 +65,7 @@ export class PendingTasks {
       this.#dueTasks.delete(taskId);
       if (tasks.size === 0) this.#preassigned.delete(nodeId);
     }
+    this.withVolumes.delete(taskId);
     const waiting = this.#waiting.get(taskId);
     if (waiting) this.deleteWaiting(waiting);
   }
@@ -86,6 +97,7 @@ export class PendingTasks {
 
   /** Schedules a task again, because the reason why it waits may not have been written. */
   retryTask(taskId: string): void {
+    this.withVolumes.retryTask(taskId);
     const waiting = this.#waiting.get(taskId);
     if (waiting) {
       waiting.group.untell(waiting);
@@ -105,6 +117,8 @@ export class PendingTasks {
   /** Schedules the tasks that wait for this node again, because it has more free resources. */
   retryNode(nodeId: string): void {
     for (const task of this.#preassigned.get(nodeId)?.values() ?? []) this.#dueTasks.set(task.id, task);
+    this.withVolumes.retry(nodeId);
+    this.withVolumes.retry(ANY_NODE);
   }
 
   /** Discards the requirements that were read for all groups, so that they are read again. */
@@ -130,6 +144,6 @@ export class PendingTasks {
 }
 
 /** The key of the group that a task belongs to. A task without a version is a group by itself. */
-function groupKey({ id, serviceId, specVersion }: Task): string {
+export function groupKey({ id, serviceId, specVersion }: Task): string {
   return specVersion ? versionKey(serviceId, specVersion.index) : id;
 }

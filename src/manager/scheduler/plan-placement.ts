@@ -8,7 +8,7 @@ import { adviceFor } from "./advice.js";
 import { ClusterState, type TaskReservation } from "./cluster-state.js";
 import { ACCEPTED, explain, FILTERS, FilterSet } from "./filters.js";
 import { rulesOf } from "./pending-group.js";
-import { GroupPlacement } from "./placement.js";
+import { type Decision, GroupPlacement } from "./placement.js";
 import { Ranking } from "./ranking.js";
 import { requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
@@ -31,6 +31,8 @@ export interface PlacementOptions {
    * successor; 0 means all at once. If undefined, all of them are removed before the first successor starts.
    */
   readonly startFirst?: number;
+  /** Decides on the next task if its volumes leave no choice of node. */
+  readonly placeBound?: (task: Task) => Decision | undefined;
 }
 
 export interface PlannedNode {
@@ -71,7 +73,7 @@ export function planPlacement(
   view: PlacementView,
   spec: ServiceSpec,
   replicas: number,
-  { serviceId = "", without = [], startFirst }: PlacementOptions = {},
+  { serviceId = "", without = [], startFirst, placeBound }: PlacementOptions = {},
 ): PlacementPlan {
   if (replicas > MAX_PLANNED_TASKS)
     throw new RangeError(`a plan is for ${MAX_PLANNED_TASKS} tasks at most, not ${replicas}`);
@@ -86,7 +88,7 @@ export function planPlacement(
     const replaced = (from: number, to: number) => {
       for (const [taskId, reservation] of withdraw(state, without.slice(from, to))) gone.set(taskId, reservation);
     };
-    return planReplicas(view, sample, replicas, isStopFirst ? undefined : { atOnce, replaced });
+    return planReplicas(view, sample, replicas, isStopFirst ? undefined : { atOnce, replaced }, placeBound);
   } finally {
     for (const [taskId, reservation] of gone) state.restore(taskId, reservation);
   }
@@ -131,6 +133,7 @@ function planReplicas(
   sample: Task,
   replicas: number,
   startFirst: StartFirst | undefined,
+  placeBound: PlacementOptions["placeBound"],
 ): PlacementPlan {
   const rules = rulesOf(sample);
   const ranking = new Ranking(state, requirementsOf(sample, strategy), rules);
@@ -139,12 +142,15 @@ function planReplicas(
   const made: string[] = [];
   const counts = new Map<string, number>();
   let reason: string | undefined;
-  for (let number = 0; number < replicas && reason === undefined; number++) {
+  for (let number = 0; number < replicas; number++) {
     // The id has a space in it, which no object's id has.
     const id = `planned ${number}`;
-    const decision = run.place({ ...sample, id });
+    const bound = placeBound?.({ ...sample, id });
+    if (bound?.entry) ranking.changed(bound.entry);
+    const decision = bound ?? run.place({ ...sample, id });
     if (!decision.entry) {
-      reason = decision.reason;
+      reason ??= decision.reason;
+      if (placeBound) continue;
       break;
     }
     made.push(id);

@@ -17,15 +17,27 @@ import type { Log } from "../../api/log/log.js";
 import { partialService } from "../../api/partial-service.js";
 import { unary } from "../../api/server-call.js";
 import { invalidArgument, notFound, unavailable, unimplemented } from "../../api/status-error.js";
+import { namesVolumes } from "../../model/volume-use.js";
 import type { Clock } from "../../store/clock.js";
+import { Overlay } from "../../store/overlay.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
 import { withKnownCredentials } from "../registry-credentials.js";
 import { hasEnded, isWanted } from "../task-life.js";
-import { MAX_PLANNED_TASKS, type PlacementView, placementView, planPlacement } from "./plan-placement.js";
+import { isExclusive } from "../volumes/slot-rules.js";
+import { volumeDemand } from "../volumes/task-demand.js";
+import {
+  MAX_PLANNED_TASKS,
+  type PlacementOptions,
+  type PlacementView,
+  placementView,
+  planPlacement,
+} from "./plan-placement.js";
 import type { Rebalancer } from "./rebalancer.js";
 import type { Scheduler } from "./scheduler.js";
+import { VolumePlacement } from "./volume-placement.js";
 
 /** The scheduler and the rebalancer of the current term. */
 export interface Planning {
@@ -79,8 +91,19 @@ export class Planner {
     }
     const without = outdated.map(({ id }) => id);
     const { order, parallelism = 1 } = spec.update ?? {};
-    const startFirst = order === UpdateOrder.START_FIRST && !isJob(service) ? { startFirst: parallelism } : {};
-    const plan = planPlacement(this.#view(), spec, count, { serviceId, without, ...startFirst });
+    const view = this.#view();
+    const plan = store.view((read) => {
+      const planned = { ...service, spec };
+      const overlaps = order === UpdateOrder.START_FIRST && !isJob(service) && !isExclusive(read, planned, 1);
+      const gone = new Set(without);
+      const keptSlots = new Set(tasks.filter(({ id }) => !gone.has(id)).map(({ slot }) => slot));
+      return planPlacement(view, spec, count, {
+        serviceId,
+        without,
+        startFirst: overlaps ? parallelism : undefined,
+        placeBound: namesVolumes(spec.task) ? boundPlacement(planned, keptSlots, view, read) : undefined,
+      });
+    });
     const { nodes, unplaced, reason = "" } = plan;
     const staying = new Set(tasks.filter(({ id }) => !without.includes(id)).map(({ nodeId }) => nodeId));
     // In a global service, a node that keeps its task gets no new one.
@@ -134,6 +157,31 @@ export class Planner {
       tasks.filter((task) => check.isDirty(task, read.get("node", task.nodeId))),
     );
   }
+}
+
+/** Places the planned tasks that name volumes, which take the lowest slots that keep no task. */
+function boundPlacement(
+  service: Service,
+  keptSlots: ReadonlySet<number>,
+  { state, strategy }: PlacementView,
+  store: StoreReader,
+): PlacementOptions["placeBound"] {
+  const read = new Overlay(store);
+  read.put("service", service);
+  const placement = new VolumePlacement(state, strategy, read);
+  let slot = 0;
+  return (sample) => {
+    do slot++;
+    while (keptSlots.has(slot));
+    const task = { ...sample, slot };
+    const outcome = placement.place(task, volumeDemand(read, task, false));
+    if (outcome.kind === "anywhere") return undefined;
+    if (outcome.kind === "placed") return outcome.decision;
+    return {
+      taskId: task.id,
+      reason: outcome.reason || "its volume's node has no room until a task there has stopped",
+    };
+  };
 }
 
 function isAlive(task: Task): boolean {

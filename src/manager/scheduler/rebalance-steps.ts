@@ -18,7 +18,7 @@ import { type Strategy, strategyOf } from "./strategy.js";
 /** A label of services: with the value "auto", a service is rebalanced whenever nodes are added. */
 export const REBALANCE_LABEL = "tswarm.rebalance";
 /** A label of tasks that holds the node that the task was moved away from. */
-const MOVED_FROM = "tswarm.moved-from";
+export const MOVED_FROM = "tswarm.moved-from";
 
 export const UPDATING = "an update is in progress";
 export const UPDATE_PAUSED = "its update is paused";

@@ -2,7 +2,7 @@
  * Rebalances services that ask for it when nodes are added or return. It moves as many tasks at a time as the service's updates replace at once,
  * with the same pauses. It plans again after each move, and ends when no move would improve the balance by two.
  */
-import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
@@ -11,7 +11,8 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
-import { stateOf } from "../task-life.js";
+import { isWanted, stateOf } from "../task-life.js";
+import { volumeDemand } from "../volumes/task-demand.js";
 import { acceptsTasks } from "./node-entry.js";
 import { rulesOf } from "./pending-group.js";
 import { plannedTask } from "./plan-placement.js";
@@ -154,6 +155,13 @@ export class Rebalancer implements Reconciler {
     if (reason !== undefined) return { moves: [], reason };
     if (!this.#scheduler.isUpToDate) return { moves: [], reason: BUSY };
     const tasks = this.#store.view((read) => read.find("task", "service", service.id));
+    const pinned = this.#store.view((read) => pinnedVolume(tasks, read));
+    if (pinned !== undefined) {
+      return {
+        moves: [],
+        reason: `its tasks stay with their volumes: "tsctl volume move ${pinned} --to NODE" moves one`,
+      };
+    }
     const { movable } = rebalanceStatus(service, tasks, sinceMs, this.#clock.now());
     const sample = { ...plannedTask(service), networks: movable[0]?.networks ?? [] };
     const rules = rulesOf(sample);
@@ -187,6 +195,12 @@ export class Rebalancer implements Reconciler {
     }
     if (this.#active.has(id)) this.#due.add(id);
   }
+}
+
+/** Returns the name of a volume that ties the tasks to their nodes. All tasks of a service are alike in that. */
+function pinnedVolume(tasks: readonly Task[], read: StoreReader): string | undefined {
+  const task = tasks.find(isWanted);
+  return task && volumeDemand(read, task, false).volumes[0]?.pin.name;
 }
 
 const BUSY = "the scheduler is catching up with what has changed";

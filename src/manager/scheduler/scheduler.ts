@@ -5,6 +5,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { AT_MOST_ONE_LABEL, namesVolumes } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -13,6 +14,8 @@ import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
+import { PINS } from "../volumes/records.js";
+import { allowsNode, claimVolumes, volumeDemand } from "../volumes/task-demand.js";
 import type { ClusterState } from "./cluster-state.js";
 import { acceptsTasks, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
@@ -22,6 +25,7 @@ import type { Ranking, RankingRules } from "./ranking.js";
 import { Rankings } from "./rankings.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
+import { VolumePlacement } from "./volume-placement.js";
 import { WorkBudget } from "./work-budget.js";
 
 /** The budget of a slice, which takes a millisecond or less, and somewhat more before the code is compiled. */
@@ -41,18 +45,28 @@ const GROUP_WORK = 60;
 export interface SchedulerOptions {
   /** Decides the order of nodes that are otherwise equal. */
   readonly seed?: number;
+  /** Whether a task waits until the nodes have been asked about its volumes, which a PinKeeper does. Otherwise a volume without a pin is new. */
+  readonly awaitsSurveys?: boolean;
 }
 
 export class Scheduler implements Reconciler {
   readonly name = "scheduler";
-  readonly selectors: readonly Selector[] = [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }];
+  readonly selectors: readonly Selector[] = [
+    { kind: "task" },
+    { kind: "node" },
+    { kind: "cluster" },
+    { kind: "service" },
+    { kind: "resource", index: "kind", key: PINS.kind },
+  ];
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #observer: Observer;
   readonly #rankings: Rankings;
+  readonly #awaitsSurveys: boolean;
   #strategy: Strategy = "spread";
 
-  constructor(store: Store, clock: Clock, { seed = 0 }: SchedulerOptions = {}) {
+  constructor(store: Store, clock: Clock, { seed = 0, awaitsSurveys = false }: SchedulerOptions = {}) {
+    this.#awaitsSurveys = awaitsSurveys;
     this.#store = store;
     this.#clock = clock;
     this.#observer = new Observer(seed);
@@ -109,6 +123,9 @@ export class Scheduler implements Reconciler {
     this.#observer.state.expireFailures(nowMs);
     const decisions: Decision[] = [];
     this.#placePreassigned(decisions, budget);
+    if (this.#observer.pending.withVolumes.hasDue) {
+      this.#store.view((read) => this.#placeWithVolumes(read, decisions, budget));
+    }
     for (const group of this.#observer.pending.dueGroups) {
       if (!budget.spend(GROUP_WORK) || !this.#placeGroup(group, decisions, budget, nowMs)) break;
     }
@@ -152,6 +169,23 @@ export class Scheduler implements Reconciler {
       const decision = placeOnItsNode(task, state, requirementsOf(task, this.#strategy), rulesOf(task));
       if (decision.entry) pending.delete(task.id, task.nodeId);
       decisions.push(decision);
+    }
+  }
+
+  #placeWithVolumes(read: StoreReader, decisions: Decision[], budget: WorkBudget): void {
+    const { pending, state } = this.#observer;
+    const placement = new VolumePlacement(state, this.#strategy, read);
+    for (const task of pending.withVolumes.due) {
+      if (!budget.spend(TASK_WORK)) return;
+      const outcome = placement.place(task, volumeDemand(read, task, this.#awaitsSurveys));
+      if (outcome.kind === "waits") {
+        pending.withVolumes.rest(task, outcome.keys);
+        if (outcome.reason !== "") decisions.push({ taskId: task.id, reason: outcome.reason });
+        continue;
+      }
+      pending.withVolumes.delete(task.id);
+      if (outcome.kind === "placed") decisions.push(outcome.decision);
+      else pending.addToGroup(task);
     }
   }
 
@@ -224,12 +258,28 @@ export class Scheduler implements Reconciler {
     const current = tx.get("node", entry.id);
     if (!current || !(acceptsTasks(current) || isAttachment(task)) || !sameFacts(current, node)) return;
     if (task.nodeId !== "" && task.nodeId !== entry.id) return;
+    const annotations = this.#claim(tx, task, entry.id);
+    if (annotations === "refused") return;
     tx.update("task", {
       ...task,
+      annotations,
       nodeId: entry.id,
       assignedGenericResources: generic,
       status: statusAt(task.status, { state: TaskState.ASSIGNED, message: messageFor(task) }, this.#clock.now()),
     });
+  }
+
+  /**
+   * Pins the task's new volumes to its node, in the transaction that assigns it.
+   * @returns the task's annotations from now on; "refused" when its volumes no longer allow this node
+   */
+  #claim(tx: Transaction, task: Task, nodeId: string): Task["annotations"] | "refused" {
+    const { annotations, serviceAnnotations, spec } = task;
+    if (!namesVolumes(spec) && serviceAnnotations?.labels[AT_MOST_ONE_LABEL] === undefined) return annotations;
+    const demand = volumeDemand(tx, task, this.#awaitsSurveys);
+    if (!allowsNode(demand, nodeId)) return "refused";
+    const labels = claimVolumes(tx, task, demand, nodeId);
+    return annotations && { ...annotations, labels: { ...annotations.labels, ...labels } };
   }
 }
 

@@ -27,8 +27,16 @@ export function readerControl(reads: UntypedServiceImplementation): UntypedServi
   };
 }
 
-/** The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are, and what an update would do. */
-const READS: ReadonlySet<string> = new Set(["usage", "processes", "list", "planUpdate"]);
+/** The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are and where, and what an update would do. */
+const READS: ReadonlySet<string> = new Set([
+  "usage",
+  "processes",
+  "list",
+  "planUpdate",
+  "listPins",
+  "getMove",
+  "checkService",
+]);
 
 /**
  * Restricts a service to its read-only methods.

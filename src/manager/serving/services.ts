@@ -22,6 +22,8 @@ import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
+import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { Log } from "../../api/log/log.js";
 import { LOG_SERVICES } from "../../api/logs/log-codec.js";
 import { CallProxy } from "../../api/proxy/call-proxy.js";
@@ -94,6 +96,7 @@ export class Services {
     server.addService(CallBatchesService, callBatches([control], manager.log));
     add(server, waiting(this.#service(InspectorService, (member) => member.leading?.inspector, this.#own)));
     add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
+    add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
     add(server, waiting(this.#service(NetworkKeysService, ({ leading }) => leading?.networkKeys, this.#own)));
     add(
       server,
@@ -126,6 +129,9 @@ export class Services {
     waiting(InspectorService, ({ leading }) => leading?.inspector);
     waiting(PlannerService, ({ leading }) =>
       isReader ? readerCalls(PlannerService, leading?.planner) : leading?.planner,
+    );
+    waiting(VolumePinsService, ({ leading }) =>
+      isReader ? readerCalls(VolumePinsService, leading?.volumePins) : leading?.volumePins,
     );
     waiting(NetworkKeysService, ({ leading }) =>
       isReader ? refusedToReaders(NetworkKeysService) : leading?.networkKeys,
@@ -162,6 +168,7 @@ export class Services {
     add(server, this.#waiting(leaderOnly(ControlService, ({ control }) => control)));
     add(server, this.#waiting(leaderOnly(InspectorService, ({ leading }) => leading?.inspector)));
     add(server, this.#waiting(leaderOnly(PlannerService, ({ leading }) => leading?.planner)));
+    add(server, this.#waiting(leaderOnly(VolumePinsService, ({ leading }) => leading?.volumePins)));
     add(server, this.#waiting(leaderOnly(NetworkKeysService, ({ leading }) => leading?.networkKeys)));
     add(server, this.#waiting(leaderOnly(ClientCertificatesService, ({ leading }) => leading?.clientCertificates)));
     for (const definition of NODE_SERVICES) {
@@ -208,6 +215,7 @@ export class Services {
       this.#nodes,
     );
     add(server, this.#waiting(containerNetworks));
+    add(server, this.#waiting(this.#service(VolumeNeedsService, ({ leading }) => leading?.volumeNeeds, this.#nodes)));
     add(server, this.#waiting(this.#service(NodeIdentityService, ({ leading }) => leading?.nodeIdentity, this.#nodes)));
     add(
       server,

@@ -1,0 +1,58 @@
+/** Calls that the leader itself makes to a node. They take the same way as those of clients. */
+import { EventEmitter } from "node:events";
+import { status } from "@grpc/grpc-js";
+import type { Method } from "../../api/proxy/raw-service.js";
+import { StatusError } from "../../api/status-error.js";
+import type { Clock } from "../../store/clock.js";
+import { type Call, IncomingCall } from "./incoming-call.js";
+
+/** A method with one request and one response, of a generated service definition. */
+export interface UnaryMethod<Request, Response> {
+  readonly path: string;
+  readonly requestSerialize: (request: Request) => Buffer;
+  readonly responseDeserialize: (bytes: Buffer) => Response;
+}
+
+export interface NodeCaller {
+  /** Calls the node that the request names. @throws StatusError */
+  ask<Request extends { readonly nodeId: string }, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response>;
+}
+
+/**
+ * Makes a call as a client would.
+ * @param forward passes the call on to its node
+ * @throws StatusError
+ */
+export async function ownCall<Request, Response>(
+  method: UnaryMethod<Request, Response>,
+  request: Request,
+  limit: { readonly clock: Clock; readonly timeoutMs: number },
+  forward: (method: Method, call: IncomingCall) => void,
+): Promise<Response> {
+  const call = Object.assign(new EventEmitter(), { request: method.requestSerialize(request) });
+  let cancelTimeout = () => {};
+  const answered = new Promise<Buffer>((resolve, reject) => {
+    const incoming = new IncomingCall(method as unknown as Method, call as unknown as Call, (error, response) => {
+      const { code, details } = (error ?? {}) as { readonly code: status; readonly details: string };
+      if (error) reject(new StatusError(code, details));
+      else resolve(response!);
+    });
+    cancelTimeout = limit.clock.after(limit.timeoutMs, () =>
+      incoming.end(new StatusError(status.DEADLINE_EXCEEDED, `no answer within ${limit.timeoutMs / 1000} s`)),
+    );
+    forward(method as unknown as Method, incoming);
+  });
+  const bytes = await answered.finally(() => {
+    cancelTimeout();
+    call.emit("cancelled");
+  });
+  try {
+    return method.responseDeserialize(bytes);
+  } catch {
+    throw new StatusError(status.INTERNAL, "the node's answer cannot be read");
+  }
+}

@@ -1,0 +1,150 @@
+/** Finds nodes for tasks that name volumes: the node that holds them, or else that of the task's predecessor. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { volumeUses } from "../../model/volume-use.js";
+import { type StoreReader, taskSlotKey } from "../../store/tables.js";
+import { isOnNode, isWanted } from "../task-life.js";
+import { releasedReason, remoteReason, strandedReason } from "../volumes/reasons.js";
+import { PINS } from "../volumes/records.js";
+import { isUnpinned } from "../volumes/slot-rules.js";
+import { allowsNode, type VolumeDemand } from "../volumes/task-demand.js";
+import type { ClusterState } from "./cluster-state.js";
+import { ACCEPTED, FILTERS, FilterSet } from "./filters.js";
+import type { NodeEntry } from "./node-entry.js";
+import { rulesOf } from "./pending-group.js";
+import { groupKey } from "./pending-tasks.js";
+import type { Decision } from "./placement.js";
+import type { RankingRules } from "./ranking.js";
+import { MOVED_FROM } from "./rebalance-steps.js";
+import { failureRank } from "./recent-failures.js";
+import { type Requirements, requirementsOf } from "./requirements.js";
+import type { Strategy } from "./strategy.js";
+import { ANY_NODE } from "./volume-tasks.js";
+
+export type VolumeDecision =
+  | { readonly kind: "placed"; readonly decision: Decision }
+  /** The task is placed like one without volumes. */
+  | { readonly kind: "anywhere" }
+  /** The task waits for a change of the objects with these ids. An empty reason is not worth writing. */
+  | { readonly kind: "waits"; readonly reason: string; readonly keys: readonly string[] };
+
+const ANYWHERE: VolumeDecision = { kind: "anywhere" };
+
+interface GroupFacts {
+  readonly wanted: Requirements;
+  readonly filters: FilterSet;
+  readonly rules: RankingRules;
+}
+
+/** Places tasks in one run, during which the store and the strategy do not change. */
+export class VolumePlacement {
+  readonly #state: ClusterState;
+  readonly #strategy: Strategy;
+  readonly #read: StoreReader;
+  readonly #groups = new Map<string, GroupFacts>();
+
+  constructor(state: ClusterState, strategy: Strategy, read: StoreReader) {
+    this.#state = state;
+    this.#strategy = strategy;
+    this.#read = read;
+  }
+
+  /** Decides on a task, and counts it on the node that it is given. */
+  place(task: Task, demand: VolumeDemand): VolumeDecision {
+    const { waits, blocker, only, released } = demand;
+    if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : []);
+    if (!only && !released) return this.#besidePredecessor(task) ?? ANYWHERE;
+    const nodeIds = only?.nodeIds ?? [...this.#state.entries()].map(({ id }) => id);
+    const entries = nodeIds.flatMap((id) => (allowsNode(demand, id) && this.#state.entry(id)) || []);
+    const placed = this.#onBest(task, entries);
+    if (placed) return placed;
+    const keys = only?.nodeIds ?? [ANY_NODE];
+    if (entries.some((entry) => this.#isFreedSoon(task, entry))) return this.#waits(task, "", keys);
+    return this.#waits(task, this.#refusal(task, demand), keys);
+  }
+
+  /** Returns why a node does not take a task, in the words of its filter; undefined when it does. */
+  refusalOn(task: Task, entry: NodeEntry): string | undefined {
+    const { filters, rules } = this.#factsOf(task);
+    const tasks = this.#state.service(rules.serviceId)?.tasksOn(entry.index) ?? 0;
+    const verdict = filters.verdict(entry, tasks, rules.maxReplicas);
+    return verdict === ACCEPTED ? undefined : FILTERS[verdict]!.explain(1).replace(/ (?:on|by) 1 node$|^1 node /, "");
+  }
+
+  /** Places a task on a node, if that takes it. */
+  on(task: Task, entry: NodeEntry): VolumeDecision | undefined {
+    if (!entry.node || this.refusalOn(task, entry) !== undefined) return undefined;
+    const reservation = this.#state.decide(task, entry, this.#factsOf(task).wanted.generic);
+    if (!reservation) return undefined;
+    return { kind: "placed", decision: { taskId: task.id, entry, node: entry.node, generic: reservation.generic } };
+  }
+
+  #onBest(task: Task, entries: NodeEntry[]): VolumeDecision | undefined {
+    if (entries.length > 1) {
+      const before = this.#predecessor(task)?.nodeId;
+      entries.sort((a, b) => Number(b.id === before) - Number(a.id === before) || a.tasks - b.tasks || a.rank - b.rank);
+    }
+    for (const entry of entries) {
+      const placed = this.on(task, entry);
+      if (placed) return placed;
+    }
+    return undefined;
+  }
+
+  /** Prefers the node whose copy the slot has used so far, unless the task was moved away from it or keeps failing there. */
+  #besidePredecessor(task: Task): VolumeDecision | undefined {
+    if (task.annotations?.labels[MOVED_FROM] !== undefined) return undefined;
+    const entry = this.#state.entry(this.#predecessor(task)?.nodeId ?? "");
+    if (!entry?.node || failureRank(entry, this.#factsOf(task).rules.version) > 0) return undefined;
+    return this.on(task, entry) ?? (this.#isFreedSoon(task, entry) ? this.#waits(task, "", [entry.id]) : undefined);
+  }
+
+  /** Whether the node would take the task but for its load, of which a stopping task of the slot is a part. */
+  #isFreedSoon(task: Task, entry: NodeEntry): boolean {
+    if (!entry.node || this.#factsOf(task).filters.factsVerdict(entry) !== ACCEPTED) return false;
+    return this.#slot(task).some((other) => other.nodeId === entry.id && isOnNode(other) && !isWanted(other));
+  }
+
+  #refusal(task: Task, demand: VolumeDemand): string {
+    const { only, released } = demand;
+    if (!only?.nodeIds.some((nodeId) => allowsNode(demand, nodeId))) return releasedReason(released![0]!);
+    const { pin, nodeIds } = only;
+    if (isUnpinned(pin)) return remoteReason(pin);
+    const nodeId = nodeIds[0]!;
+    const entry = this.#state.entry(nodeId);
+    const nodeName = pin.nodeName || (pin.copies.find((copy) => copy.nodeId === nodeId)?.nodeName ?? nodeId);
+    return strandedReason(pin.name, nodeName, entry?.node, (entry?.node && this.refusalOn(task, entry)) ?? "");
+  }
+
+  #waits(task: Task, reason: string, nodeIds: readonly string[]): VolumeDecision {
+    const pinIds = volumeUses(task).map(({ name }) => PINS.idOf(name));
+    return { kind: "waits", reason, keys: [...nodeIds, ...pinIds, task.serviceId] };
+  }
+
+  #predecessor(task: Task): Task | undefined {
+    let newest: Task | undefined;
+    for (const other of this.#slot(task)) {
+      if (other.nodeId !== "" && (!newest || isNewer(other, newest))) newest = other;
+    }
+    return newest;
+  }
+
+  #slot(task: Task): readonly Task[] {
+    return this.#read.find("task", "slot", taskSlotKey(task));
+  }
+
+  #factsOf(task: Task): GroupFacts {
+    const key = groupKey(task);
+    let facts = this.#groups.get(key);
+    if (!facts) {
+      const wanted = requirementsOf(task, this.#strategy);
+      facts = { wanted, filters: new FilterSet(wanted), rules: rulesOf(task) };
+      this.#groups.set(key, facts);
+    }
+    return facts;
+  }
+}
+
+function isNewer({ meta: a }: Task, { meta: b }: Task): boolean {
+  const seconds = (a?.createdAt?.seconds ?? 0) - (b?.createdAt?.seconds ?? 0);
+  return (seconds || (a?.createdAt?.nanos ?? 0) - (b?.createdAt?.nanos ?? 0)) > 0;
+}

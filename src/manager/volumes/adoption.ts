@@ -1,0 +1,116 @@
+/** Brings pins in line with the tasks that run. A task may have been placed before an upgrade, by an older leader, or while its service was not pinned. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { VolumeCopy_Kind as CopyKind, VolumeCopy, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import { isWanted, stateOf } from "../task-life.js";
+import {
+  heldBy,
+  including,
+  KEPT_START_FIRST,
+  MOVES,
+  named,
+  newPin,
+  nodeNameOf,
+  PINS,
+  type RecordWriter,
+} from "./records.js";
+import { isUnpinned, pinnedUses, startsFirst } from "./slot-rules.js";
+import { pinnedFor, serviceName } from "./task-demand.js";
+
+/** Prepares the store when a term begins, before any task can be replaced. */
+export async function adoptCluster(store: Store): Promise<void> {
+  if (!store.view((read) => read.get("extension", PINS.kind))) await introducePins(store);
+  const tasks = store.view((read) =>
+    read.all("service").flatMap(({ id, spec }) => (namesVolumes(spec?.task) ? read.find("task", "service", id) : [])),
+  );
+  await store.batch(tasks, (tx, { id }) => adoptTask(tx, id));
+}
+
+/** Runs once in the life of a cluster. SwarmKit's store demands an extension for each kind of resource; that of pins also marks this step as done. */
+async function introducePins(store: Store): Promise<void> {
+  const overlapping = store.view((read) =>
+    read.all("service").filter((one) => startsFirst(one) && pinnedUses(one, 1).some(({ isWritable }) => isWritable)),
+  );
+  await store.update((tx) => {
+    for (const { kind } of [KEPT_START_FIRST, MOVES]) addExtension(tx, kind);
+    if (overlapping.length === 0) addExtension(tx, PINS.kind);
+  });
+  if (overlapping.length === 0) return;
+  await store.batch(overlapping, (tx, { id }) => KEPT_START_FIRST.put(tx, id));
+  await store.update((tx) => addExtension(tx, PINS.kind));
+}
+
+function addExtension(tx: RecordWriter, kind: string): void {
+  if (tx.get("extension", kind)) return;
+  tx.create("extension", { id: kind, meta: undefined, annotations: named(kind), description: "" });
+}
+
+/** Updates the pins of a task's volumes. */
+export function adoptTask(tx: RecordWriter, taskId: string): void {
+  const task = tx.get("task", taskId);
+  const service = task && tx.get("service", task.serviceId);
+  if (!task || !service || !hasRun(task)) return;
+  for (const use of volumeUses(task)) {
+    const before = PINS.get(tx, use.name);
+    const pin = adopted(before ?? newPin(use.name), use, task, service, tx);
+    if (pin && pin !== before) PINS.put(tx, pin);
+  }
+}
+
+/** Whether the task is known to have come up. One that was stopped before says nothing about its volumes. */
+function hasRun(task: Task): boolean {
+  return task.nodeId !== "" && (stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.COMPLETE);
+}
+
+/** Returns the pin as the task's place demands it; undefined when it stays as it is. */
+function adopted(
+  pin: VolumePin,
+  use: VolumeUse,
+  task: Task,
+  service: Service,
+  read: StoreReader,
+): VolumePin | undefined {
+  const binding = volumeBinding(use, service.spec);
+  if (binding === "free" || isUnpinned(pin)) return undefined;
+  const name = serviceName(service);
+  const isCurrent = isWanted(task) && stateOf(task) === TaskState.RUNNING;
+  if (binding === "shared" && !pin.serviceIds.includes(service.id)) {
+    const isNews = isCurrent && !pin.spreadServices.includes(name);
+    return isNews ? { ...pin, spreadServices: [...pin.spreadServices, name] } : undefined;
+  }
+  if (pin.nodeId === task.nodeId) return pin.hasData ? undefined : { ...pin, hasData: true };
+  if (binding === "shared" || !isCurrent || pin.moveId !== "") return undefined;
+  if (!use.isPerSlot && isScalingDown(task, read)) return undefined;
+  const copies = pin.nodeId === "" ? pin.copies : [holderCopy(pin, read)];
+  if (pin.nodeId === "" && (pin.isReleased || copies.every(({ services }) => services.length === 0))) {
+    return { ...pinnedFor(heldBy(pin, read, task.nodeId), use, service), hasData: true };
+  }
+  // The data has diverged. A service that is known on one copy stays there; one that has used two waits for the operator when it next starts.
+  return { ...pin, nodeId: "", nodeName: "", hasData: false, copies: withUser(copies, task.nodeId, name, read) };
+}
+
+/** Whether other slots of the service still have their tasks, so that it is open which one stays. */
+function isScalingDown(task: Task, read: StoreReader): boolean {
+  const isRival = (other: Task) => other.slot !== task.slot && isWanted(other) && stateOf(other) <= TaskState.RUNNING;
+  return read.find("task", "service", task.serviceId).some(isRival);
+}
+
+function holderCopy({ nodeId, nodeName, serviceIds, spreadServices }: VolumePin, read: StoreReader): VolumeCopy {
+  const admitted = serviceIds.flatMap((id) => read.get("service", id) ?? []).map(serviceName);
+  return VolumeCopy.fromPartial({ nodeId, nodeName, services: [...new Set([...spreadServices, ...admitted])] });
+}
+
+function withUser(
+  copies: readonly VolumeCopy[],
+  nodeId: string,
+  service: string,
+  read: StoreReader,
+): readonly VolumeCopy[] {
+  const own = copies.find((copy) => copy.nodeId === nodeId);
+  const copy = own ?? VolumeCopy.fromPartial({ nodeId, nodeName: nodeNameOf(read, nodeId) });
+  const used = { ...copy, kind: CopyKind.LOCAL, services: including(copy.services, service) };
+  return own ? copies.map((one) => (one === own ? used : one)) : [...copies, used];
+}

@@ -1,0 +1,99 @@
+/** Compares how a service defines its volumes with the volumes that exist. An engine mounts an existing volume as it is, whatever the mount says. Pure. */
+import { isDeepStrictEqual } from "node:util";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
+import { slotUser, VOLUME_SCOPE_LABEL, type VolumeUse, volumeUses } from "../../model/volume-use.js";
+import type { StoreReader } from "../../store/tables.js";
+import { mounts } from "./pin-plan.js";
+import { nodeNameOf, PINS } from "./records.js";
+import type { VolumeSurvey } from "./survey.js";
+import { slotsOf } from "./users.js";
+
+/** A volume whose driver or options a specification sets anew. */
+export interface ChangedDefinition {
+  readonly use: VolumeUse;
+  /** How the stored service defines the volume; undefined when it does not mount it. */
+  readonly before: VolumeUse | undefined;
+}
+
+/** Lists the volumes whose definition has to be checked. Those that the stored service defines in the same way never are. */
+export function changedDefinitions(
+  service: Service,
+  stored: Service | undefined,
+  read: StoreReader,
+): readonly ChangedDefinition[] {
+  return slotsOf(service, read).flatMap(({ slot, uses }) => {
+    const earlier = stored ? volumeUses(slotUser(stored.id, stored.spec, slot)) : [];
+    return uses.flatMap((use) => {
+      const before = earlier.find(({ name }) => name === use.name);
+      const isChanged = before ? differences(use, before).length > 0 : isDefined(use);
+      return isChanged ? [{ use, before }] : [];
+    });
+  });
+}
+
+/** Says why a changed definition would not take effect; undefined when it would. Values of options are not shown, because they can be passwords. */
+export function definitionProblem(
+  { use, before }: ChangedDefinition,
+  serviceId: string,
+  { found, silent }: VolumeSurvey,
+  read: StoreReader,
+): string | undefined {
+  const { name } = use;
+  // A mount that says nothing about its volume, as that of an external one, asks for the volume as it is.
+  if (!isDefined(use) && use.driver === "" && Object.keys(use.labels).length === 0) return undefined;
+  const conflicts = [...found].flatMap(([nodeId, copy]) => {
+    const differing = hasTemplates(use) ? (before ? differences(use, before) : []) : copyDifferences(use, copy);
+    return differing.length > 0 ? [{ nodeId, differing }] : [];
+  });
+  for (const nodeId of before ? silent : []) {
+    const hasIt =
+      PINS.get(read, name)?.nodeId === nodeId ||
+      read.find("task", "node", nodeId).some((task) => task.serviceId === serviceId && mounts(task, name));
+    if (hasIt) conflicts.push({ nodeId, differing: differences(use, before!) });
+  }
+  const [first] = conflicts;
+  if (!first) return undefined;
+  const nodes = conflicts.map(({ nodeId }) => nodeNameOf(read, nodeId)).sort();
+  const where =
+    nodes.length === 1
+      ? `node ${nodes[0]}`
+      : `nodes ${nodes.slice(0, 5).join(", ")}${nodes.length > 5 ? " and more" : ""}`;
+  const removing = `tsctl volume rm --force --node ${nodes.length === 1 ? nodes[0] : "NODE"} ${name}`;
+  return `volume ${name} exists on ${where} with another ${first.differing.join(", ")}, and a volume cannot be changed: give the new one another name, or stop its users and run "${removing}"`;
+}
+
+/** Lists the labels that a mount asks for and an existing volume does not have. Those of tswarm take effect from the mount. */
+export function missingLabels(use: VolumeUse, copy: NodeVolume): readonly string[] {
+  const isOwn = (key: string) => key === VOLUME_SCOPE_LABEL || key.startsWith("com.docker.");
+  return Object.entries(use.labels).flatMap(([key, value]) =>
+    isOwn(key) || value.includes("{{") || copy.labels[key] === value ? [] : [key],
+  );
+}
+
+function isDefined({ driver, options }: VolumeUse): boolean {
+  return driverOf(driver) !== "local" || Object.keys(options).length > 0;
+}
+
+function hasTemplates({ options }: VolumeUse): boolean {
+  return Object.values(options).some((value) => value.includes("{{"));
+}
+
+function copyDifferences(use: VolumeUse, copy: NodeVolume): readonly string[] {
+  // An engine does not know the options of a plugin's volume that was created on another host.
+  const isUnknown = driverOf(copy.driver) !== "local" && Object.keys(copy.options).length === 0;
+  return differences(use, isUnknown ? { driver: copy.driver, options: use.options } : copy);
+}
+
+type Definition = Pick<VolumeUse, "driver" | "options">;
+
+function differences(one: Definition, other: Definition): readonly string[] {
+  if (driverOf(one.driver) !== driverOf(other.driver)) return ["driver"];
+  if (isDeepStrictEqual(one.options, other.options)) return [];
+  const keys = new Set([...Object.keys(one.options), ...Object.keys(other.options)]);
+  return [...keys].filter((key) => one.options[key] !== other.options[key]).map((key) => `driver option "${key}"`);
+}
+
+function driverOf(name: string): string {
+  return name.replace(/:latest$/, "") || "local";
+}

@@ -1,0 +1,220 @@
+/** Takes one move from the phase in which it is recorded to its end. The nodes' steps can be repeated, so a new leader begins that phase again. */
+import { status } from "@grpc/grpc-js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
+import {
+  type TransferStepRequest,
+  type TransferStepResponse,
+  VolumeTransferService,
+} from "../../api/generated/tswarm/v1/volume_transfer.js";
+import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import type { Log } from "../../api/log/log.js";
+import { StatusError } from "../../api/status-error.js";
+import { taskName } from "../../api/task-label.js";
+import { timestampMs } from "../../api/time.js";
+import { stopGraceMs } from "../../model/task-limits.js";
+import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
+import type { RandomBytes } from "../../store/object-id.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { NodeCaller } from "../access/own-call.js";
+import { plannedTasks, volumeGroup } from "./move-start.js";
+import { advanced, failed, isUnderWay, stepsOf } from "./move-steps.js";
+import { writeMove } from "./move-writes.js";
+import { MOVES, PINS } from "./records.js";
+import { liveUsers } from "./users.js";
+
+export interface MoveDependencies {
+  readonly store: Store;
+  readonly caller: NodeCaller;
+  readonly random: RandomBytes;
+  readonly log: Log;
+}
+
+/** A node answers a step within a second, once its link is up, for which a call waits eight. */
+const CALL_TIMEOUT_MS = 10_000;
+/** How long a node may be out of reach before the move fails. It covers a change of leader, and bounds the outage of a stopped service. */
+const SILENCE_LIMIT_MS = 20_000;
+const CALL_RETRY_MS = 250;
+/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
+const STOP_POLL_MS = 25;
+/** The time that a node gets beyond a task's grace period to report its end. */
+const STOP_REPORT_MS = 30_000;
+/** The pause before a clean-up is tried again, as while its node is down. */
+const CLEAN_UP_RETRY_MS = 5000;
+/** How long the record of a failed move stays, so that people can read why it failed. */
+const FAILURE_KEPT_MS = 60 * 60_000;
+/** The pause before an old copy that could not be removed, or is still needed, is looked at again. */
+const EXPIRY_RETRY_MS = 10 * 60_000;
+/** The limit on what a node's error adds to the log. */
+const MAX_ERROR_LENGTH = 1000;
+
+export class MoveRun {
+  readonly #id: string;
+  readonly #deps: MoveDependencies;
+  /** The phase and pass that the following fields belong to. */
+  #stage = "";
+  #answers: TransferStepResponse[] = [];
+  #sendingBytes = 0;
+  #heardMs = 0;
+
+  constructor(id: string, dependencies: MoveDependencies) {
+    this.#id = id;
+    this.#deps = dependencies;
+  }
+
+  /** The bytes that the current pass has sent. */
+  sentBytes({ phase, pass, volumes }: VolumeMove): number {
+    if (this.#stage !== `${phase} ${pass}` || (phase !== Phase.COPYING && phase !== Phase.FINISHING)) return 0;
+    return this.#answers.slice(0, volumes.length).reduce((sum, { bytes }) => sum + bytes, this.#sendingBytes);
+  }
+
+  /**
+   * Does the next thing that the move needs.
+   * @returns how long to pause before the next call; undefined when the move's record is gone
+   */
+  async advance(): Promise<number | undefined> {
+    const { store } = this.#deps;
+    const move = store.view((read) => MOVES.get(read, this.#id));
+    if (!move) return undefined;
+    if (this.#stage !== `${move.phase} ${move.pass}`) {
+      this.#stage = `${move.phase} ${move.pass}`;
+      this.#answers = [];
+      this.#sendingBytes = 0;
+      this.#heardMs = store.clock.now();
+    }
+    if (move.phase === Phase.DONE || move.phase === Phase.ABANDONED) return this.#expire(move);
+    if (!isUnderWay(move)) return this.#cleanUp(move);
+    const lost = store.view((read) => lostNode(move, read));
+    if (lost !== undefined) return this.#fail(move, lost);
+    return move.phase === Phase.STOPPING ? this.#awaitUsers(move) : this.#step(move);
+  }
+
+  async #step(move: VolumeMove): Promise<number> {
+    const { store, caller } = this.#deps;
+    const needsTasks = move.phase === Phase.CHECKING && this.#answers.length === move.volumes.length;
+    const tasks = needsTasks ? store.view((read) => tasksAfter(move, read)) : [];
+    const request = stepsOf(move, this.#answers, tasks)[this.#answers.length];
+    if (!request) return this.#write(move, advanced(move, this.#answers, store.clock.now()));
+    try {
+      const answer = await caller.ask(VolumeTransferService.step, request, CALL_TIMEOUT_MS);
+      this.#heardMs = store.clock.now();
+      this.#sendingBytes = answer.isDone || request.step?.$case !== "copy" ? 0 : answer.bytes;
+      if (answer.isDone) this.#answers.push(answer);
+      return 0;
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return CALL_RETRY_MS;
+      return this.#fail(move, nodeError(move, request, error));
+    }
+  }
+
+  async #awaitUsers(move: VolumeMove): Promise<number> {
+    const { store } = this.#deps;
+    const names = move.volumes.map(({ name }) => name);
+    const users = store.view((read) => liveUsers(read, move.fromNodeId, names));
+    const nowMs = store.clock.now();
+    if (users.length === 0) return this.#write(move, advanced(move, [], nowMs));
+    const late = users.find(({ spec }) => nowMs > timestampMs(move.since) + stopGraceMs(spec) + STOP_REPORT_MS);
+    return late ? this.#fail(move, `task ${taskName(late)} has not stopped in time`) : STOP_POLL_MS;
+  }
+
+  /** Has the nodes put away the copies that are not the volume. One node that is out of reach does not keep the other from it. */
+  async #cleanUp(move: VolumeMove): Promise<number> {
+    const { store, caller } = this.#deps;
+    let problem: string | undefined;
+    let isDone = true;
+    for (const [at, request] of stepsOf(move, [], []).entries()) {
+      if (this.#answers[at] || !store.view((read) => needsCleanUp(move, request, read))) continue;
+      try {
+        const answer = await caller.ask(VolumeTransferService.step, request, CALL_TIMEOUT_MS);
+        if (answer.isDone) this.#answers[at] = answer;
+        else isDone = false;
+      } catch (error) {
+        if (!(error instanceof StatusError)) throw error;
+        // The target forgets the transfer by itself when it restarts, so the old copy's day does not wait for it.
+        if (request.step?.$case !== "finish") problem ??= nodeError(move, request, error);
+      }
+    }
+    if (problem === undefined) return isDone ? this.#write(move, advanced(move, [], store.clock.now())) : 0;
+    if (move.phase === Phase.SWITCHED) await this.#write(move, { ...move, error: problem });
+    return CLEAN_UP_RETRY_MS;
+  }
+
+  async #expire(move: VolumeMove): Promise<number> {
+    const { store, caller, log } = this.#deps;
+    const isDone = move.phase === Phase.DONE;
+    const leftMs = timestampMs(move.since) + (isDone ? OLD_COPY_KEPT_MS : FAILURE_KEPT_MS) - store.clock.now();
+    if (leftMs > 0) return leftMs;
+    for (const { name, oldCopyName } of isDone ? move.volumes : []) {
+      const fate = store.view((read) => oldCopyFate(move, name, oldCopyName, read));
+      if (fate === "needed") return EXPIRY_RETRY_MS;
+      if (fate === "not ours") continue;
+      try {
+        await caller.ask(VolumeAccessService.remove, { nodeId: move.fromNodeId, name: oldCopyName }, EXPIRY_RETRY_MS);
+        log(`volume ${oldCopyName} on node ${move.fromNodeName}, the old copy of ${name}, has expired and is removed`);
+      } catch (error) {
+        if (!(error instanceof StatusError)) throw error;
+        if (error.code !== status.NOT_FOUND) return EXPIRY_RETRY_MS;
+      }
+    }
+    await store.update((tx) => MOVES.remove(tx, move.id));
+    return 0;
+  }
+
+  #fail(move: VolumeMove, reason: string): Promise<number> {
+    return this.#write(move, failed(move, reason, this.#deps.store.clock.now()));
+  }
+
+  async #write(move: VolumeMove, next: VolumeMove): Promise<number> {
+    const { store, random, log } = this.#deps;
+    await store.update((tx) => writeMove(tx, move, next, random, store.clock.now()));
+    const now = store.view((read) => MOVES.get(read, move.id));
+    const what = `volume ${move.volumes.map(({ name }) => name).join(", ")}`;
+    if (now?.phase === move.phase) return 0;
+    if (now?.phase === Phase.SWITCHED) log(`${what} has moved from node ${move.fromNodeName} to ${move.toNodeName}`);
+    if (now?.phase === Phase.FAILED) log(`${what} stays on node ${move.fromNodeName}: ${now.error}`, "warning");
+    return 0;
+  }
+}
+
+function tasksAfter({ volumes }: VolumeMove, read: StoreReader) {
+  const { slots } = volumeGroup(read, volumes[0]!.name);
+  return plannedTasks([...new Map(slots.map((slot) => [slot.service.id, slot])).values()], read);
+}
+
+function lostNode(move: VolumeMove, read: StoreReader): string | undefined {
+  for (const [id, name] of [
+    [move.fromNodeId, move.fromNodeName],
+    [move.toNodeId, move.toNodeName],
+  ] as const) {
+    const node = read.get("node", id);
+    if (!node) return `node ${name} was removed`;
+    if (node.status?.state === NodeState.DOWN) return `node ${name} is down`;
+  }
+  return undefined;
+}
+
+function isPassing({ code }: StatusError): boolean {
+  return [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.RESOURCE_EXHAUSTED].includes(code);
+}
+
+function nodeError(move: VolumeMove, { nodeId }: TransferStepRequest, { message }: StatusError): string {
+  const name = nodeId === move.fromNodeId ? move.fromNodeName : move.toNodeName;
+  const text = message.slice(0, MAX_ERROR_LENGTH);
+  return text.startsWith(`node ${name} `) ? text : `node ${name}: ${text}`;
+}
+
+/** Whether a step of a clean-up is still to be taken. A copy that has become the volume meanwhile must stay as it is. */
+function needsCleanUp(move: VolumeMove, { nodeId, volume, step }: TransferStepRequest, read: StoreReader): boolean {
+  if (!read.get("node", nodeId)) return false;
+  const removesCopy = step?.$case === "retire" || (step?.$case === "discard" && nodeId === move.toNodeId);
+  return !removesCopy || PINS.get(read, volume)?.nodeId !== nodeId;
+}
+
+/** An old copy outlasts its day while the volume's holder is lost, because it may be all that is left. */
+function oldCopyFate(move: VolumeMove, name: string, oldCopyName: string, read: StoreReader) {
+  if (!read.get("node", move.fromNodeId) || PINS.get(read, oldCopyName)) return "not ours";
+  const holder = PINS.get(read, name)?.nodeId;
+  return holder && read.get("node", holder)?.status?.state !== NodeState.READY ? "needed" : "expired";
+}

@@ -1,0 +1,193 @@
+/** Checks that a volume can move, chooses what moves with it and where to, and records the move. */
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { failedPrecondition, notFound, resourceExhausted } from "../../api/status-error.js";
+import { timestampOf } from "../../api/time.js";
+import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import type { StoreReader } from "../../store/tables.js";
+import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
+import { placementView, plannedTask } from "../scheduler/plan-placement.js";
+import { VolumePlacement } from "../scheduler/volume-placement.js";
+import { isWanted } from "../task-life.js";
+import { knowsPins } from "./manager-support.js";
+import { isUnderWay } from "./move-steps.js";
+import { copiesText, undecidedReason } from "./reasons.js";
+import { hostnameOf, MOVES, PINS, type RecordWriter } from "./records.js";
+import { isUnpinned } from "./slot-rules.js";
+import type { Survey } from "./survey.js";
+import { serviceName } from "./task-demand.js";
+import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
+
+/** Each move keeps a disk and a link busy, so more at once would finish no sooner. */
+const MAX_MOVES = 16;
+/** The limit on volumes that move together, which keeps a move within one entry of the log. */
+const MAX_VOLUMES = 64;
+/** NAME_MAX, which limits the name of a volume. */
+const MAX_NAME = 255;
+
+/** The volumes that have to be on one node, and the slots that use them. */
+export interface VolumeGroup {
+  readonly names: readonly string[];
+  readonly slots: readonly SlotUses[];
+}
+
+/** Collects the volumes that share a task with a volume, directly or through others, and are on the same node. */
+export function volumeGroup(read: StoreReader, name: string): VolumeGroup {
+  const holder = PINS.get(read, name)?.nodeId;
+  const tied = allSlots(read).map((slot) => ({
+    slot,
+    names: slot.uses.filter((use) => isTiedTo(use, slot.service, read)).map((use) => use.name),
+  }));
+  const names = new Set([name]);
+  const slots = new Set<SlotUses>();
+  // A set's iterator also visits what is added meanwhile.
+  for (const member of names) {
+    if (names.size > MAX_VOLUMES) break;
+    for (const { slot, names: own } of tied) {
+      if (!own.includes(member)) continue;
+      slots.add(slot);
+      for (const other of own) if (holder && PINS.get(read, other)?.nodeId === holder) names.add(other);
+    }
+  }
+  return { names: [...names], slots: [...slots] };
+}
+
+/** Returns tasks such as the slots would get. */
+export function plannedTasks(slots: readonly SlotUses[], read: StoreReader): readonly Task[] {
+  return slots.map(({ service, slot }) => ({
+    ...plannedTask(service),
+    id: `planned ${service.id} ${slot}`,
+    slot,
+    networks: read.find("task", "service", service.id).findLast(({ networks }) => networks.length > 0)?.networks ?? [],
+  }));
+}
+
+export interface MoveRequest {
+  readonly id: string;
+  readonly name: string;
+  /** The target; empty to have one chosen. */
+  readonly toNodeId: string;
+  /** What the nodes have said about the volumes of the group. */
+  readonly survey: Survey;
+  readonly nowMs: number;
+}
+
+/**
+ * Records a move.
+ * @returns the move, which may have been under way already; undefined when the target holds the volume
+ * @throws StatusError
+ */
+export function startMove(tx: RecordWriter, request: MoveRequest): VolumeMove | undefined {
+  const { id, name, toNodeId, nowMs } = request;
+  const pin = movablePin(name, PINS.get(tx, name));
+  const running = MOVES.get(tx, pin.moveId);
+  if (running && (toNodeId === "" || toNodeId === running.toNodeId)) return running;
+  if (pin.nodeId === toNodeId && !running) return undefined;
+  const group = volumeGroup(tx, name);
+  const from = checkSource(pin, group, tx);
+  const to = chooseTarget(request, from, group, tx);
+  const suffix = `.moved-${new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14)}`;
+  const move = VolumeMove.fromPartial({
+    id,
+    volumes: group.names.map((one) => ({ name: one, oldCopyName: one.slice(0, MAX_NAME - suffix.length) + suffix })),
+    fromNodeId: from.id,
+    fromNodeName: hostnameOf(from),
+    toNodeId: to.id,
+    toNodeName: hostnameOf(to),
+    since: timestampOf(nowMs),
+    serviceIds: [...new Set(group.slots.map(({ service }) => service.id))].filter((serviceId) =>
+      tx.find("task", "service", serviceId).some(isWanted),
+    ),
+  });
+  MOVES.put(tx, move);
+  for (const one of group.names) PINS.put(tx, { ...PINS.get(tx, one)!, moveId: id });
+  return move;
+}
+
+function movablePin(name: string, pin: VolumePin | undefined): VolumePin {
+  if (pin?.nodeId) return pin;
+  if (!pin || pin.copies.length === 0) throw notFound(`no such volume: ${name}`);
+  if (isUnpinned(pin)) {
+    throw failedPrecondition(`volume ${name} is remote or per-node, so there is nothing to move`);
+  }
+  if (!pin.isReleased) throw failedPrecondition(undecidedReason(pin));
+  throw failedPrecondition(
+    `volume ${name} was released: first choose one of its copies, on ${copiesText(pin.copies)}, with "tsctl volume pin ${name} --node NODE"`,
+  );
+}
+
+function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGroup, read: StoreReader): Node {
+  for (const one of names) {
+    const other = MOVES.get(read, PINS.get(read, one)!.moveId);
+    if (!other) continue;
+    throw failedPrecondition(
+      `volume ${one} is moving to node ${other.toNodeName}: wait for that, or run "tsctl volume move --cancel ${one}"`,
+    );
+  }
+  if (names.length > MAX_VOLUMES) {
+    throw failedPrecondition(
+      `volume ${name} shares tasks with other volumes, and at most ${MAX_VOLUMES} can move together`,
+    );
+  }
+  if (MOVES.all(read).filter(isUnderWay).length >= MAX_MOVES) {
+    throw resourceExhausted(`${MAX_MOVES} moves are under way already: try again when one has ended`);
+  }
+  const node = read.get("node", nodeId);
+  if (node?.status?.state !== NodeState.READY) {
+    throw failedPrecondition(
+      `volume ${name} is on node ${nodeName}, which ${node ? "is not ready" : "was removed"}: nothing can be copied from there`,
+    );
+  }
+  if (!knowsPins(node)) throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm: upgrade it first`);
+  const problem = stayingUser(read, nodeId, names);
+  if (problem !== undefined) throw failedPrecondition(problem);
+  return node;
+}
+
+/** Explains why a task would be left without its data by a move; undefined when all users follow. */
+export function stayingUser(read: StoreReader, nodeId: string, names: readonly string[]): string | undefined {
+  const task = liveUsers(read, nodeId, names).find((one) => !followsVolumes(one, names, read));
+  if (!task) return undefined;
+  const why = `it is global, has several replicas, or has the label ${VOLUME_SCOPE_LABEL}`;
+  return `service ${task.serviceAnnotations?.name} uses volume ${names[0]} and would not follow it (${why}): stop its task on that node first`;
+}
+
+function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read: StoreReader): Node {
+  const { name, toNodeId, nowMs } = request;
+  const { state, strategy } = placementView(read, nowMs);
+  const placement = new VolumePlacement(state, strategy, read);
+  const tasks = plannedTasks(group.slots, read);
+  const refusal = (entry: NodeEntry): string | undefined => {
+    const problem = targetProblem(entry.node!, group, request.survey);
+    if (problem !== undefined) return problem;
+    // The tasks stay counted on the node, which matters to no other node.
+    const refused = tasks.findIndex((task) => !placement.on(task, entry));
+    if (refused < 0) return undefined;
+    return `does not take service ${serviceName(group.slots[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
+  };
+  if (toNodeId !== "") {
+    const entry = state.entry(toNodeId);
+    if (!entry?.node) throw notFound(`node ${toNodeId} not found`);
+    const problem = refusal(entry);
+    if (problem === undefined) return entry.node;
+    throw failedPrecondition(`volume ${name} cannot move: node ${hostnameOf(entry.node)} ${problem}`);
+  }
+  const others = [...state.entries()].filter(({ id, node }) => node && id !== from.id);
+  const problems: string[] = [];
+  for (const entry of others.sort((a, b) => a.tasks - b.tasks || a.rank - b.rank)) {
+    const problem = refusal(entry);
+    if (problem === undefined) return entry.node!;
+    if (problems.length < 3) problems.push(`node ${hostnameOf(entry.node)} ${problem}`);
+  }
+  throw failedPrecondition(`volume ${name} has nowhere to go: ${problems.join("; ") || "there is no other node"}`);
+}
+
+function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
+  if (node.status?.state !== NodeState.READY) return "is not ready";
+  if (!acceptsTasks(node)) return "is drained or paused";
+  if (!knowsPins(node)) return "runs an older tswarm";
+  const taken = names.find((name) => survey(name).found.has(node.id));
+  if (taken === undefined) return undefined;
+  return `has another copy of ${taken}: look at it, then run "tsctl volume rm --force --node ${hostnameOf(node)} ${taken}"`;
+}

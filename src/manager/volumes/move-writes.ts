@@ -1,0 +1,54 @@
+/** Records the progress of a move, in one transaction with what that means for its pins and tasks. */
+import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { taskName } from "../../api/task-label.js";
+import type { RandomBytes } from "../../store/object-id.js";
+import type { Transaction } from "../../store/transaction.js";
+import { acceptsTasks } from "../scheduler/node-entry.js";
+import { stayingUser } from "./move-start.js";
+import { failed, isUnderWay } from "./move-steps.js";
+import { heldBy, MOVES, PINS } from "./records.js";
+import { liveUsers, restartElsewhere } from "./users.js";
+
+/** Replaces a move by its next state. Nothing is written when it has changed meanwhile, as when it was cancelled. */
+export function writeMove(
+  tx: Transaction,
+  seen: VolumeMove,
+  wanted: VolumeMove,
+  random: RandomBytes,
+  nowMs: number,
+): void {
+  const current = MOVES.get(tx, seen.id);
+  if (current?.phase !== seen.phase || current.pass !== seen.pass) return;
+  const names = seen.volumes.map(({ name }) => name);
+  const problem = isUnderWay(seen) && wanted.phase !== Phase.FAILED ? obstacle(tx, wanted, names) : undefined;
+  let move = problem === undefined ? wanted : failed(seen, problem, nowMs);
+  if (move.phase === Phase.STOPPING) {
+    const users = liveUsers(tx, move.fromNodeId, names);
+    for (const { id } of users) {
+      restartElsewhere(tx, id, `its volume ${names[0]} moves to node ${move.toNodeName}`, random, nowMs);
+    }
+    const stopped = users.map(({ serviceId }) => serviceId).filter((id) => tx.get("service", id));
+    move = { ...move, serviceIds: [...new Set([...move.serviceIds, ...stopped])] };
+  }
+  MOVES.put(tx, move);
+  for (const name of names) {
+    const pin = PINS.get(tx, name);
+    if (pin?.moveId !== move.id) continue;
+    const held = move.phase === Phase.SWITCHED ? { ...heldBy(pin, tx, move.toNodeId), hasData: true } : pin;
+    const isFrozen = move.phase === Phase.STOPPING || move.phase === Phase.FINISHING;
+    PINS.put(tx, { ...held, isFrozen, moveId: isUnderWay(move) ? move.id : "" });
+  }
+}
+
+/** Checks again what may have changed since the move began. @returns why the move must not enter its next phase */
+function obstacle(tx: Transaction, next: VolumeMove, names: readonly string[]): string | undefined {
+  const { phase, id, fromNodeId, toNodeId, toNodeName } = next;
+  const changed = names.find((name) => PINS.get(tx, name)?.moveId !== id);
+  if (changed !== undefined) return `the pin of volume ${changed} was changed`;
+  if (phase < Phase.STOPPING) return undefined;
+  const target = tx.get("node", toNodeId);
+  if (!target || !acceptsTasks(target)) return `node ${toNodeName} takes no tasks any more`;
+  if (phase === Phase.STOPPING) return stayingUser(tx, fromNodeId, names);
+  const [user] = liveUsers(tx, fromNodeId, names);
+  return user && `task ${taskName(user)} has started on the volume meanwhile`;
+}

@@ -1,0 +1,139 @@
+/** The changes of a pin that an operator asks for: choosing a copy, giving the data up, and forgetting a copy that was removed. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  VolumeCopy_Kind as CopyKind,
+  VolumeMove_Phase as Phase,
+  VolumeCopy,
+  type VolumePin,
+} from "../../api/generated/tswarm/v1/volume_pins.js";
+import { failedPrecondition, notFound } from "../../api/status-error.js";
+import { taskLabel } from "../../api/task-label.js";
+import type { RandomBytes } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import { isWanted, statusAt } from "../task-life.js";
+import { copyKind } from "./pin-plan.js";
+import { copiesText } from "./reasons.js";
+import { heldBy, hostnameOf, MOVES, newPin, nodeNameOf, PINS, type RecordWriter } from "./records.js";
+import { isUnpinned } from "./slot-rules.js";
+import type { VolumeSurvey } from "./survey.js";
+import { followsVolumes, liveUsers, restartElsewhere } from "./users.js";
+
+export interface PinChange {
+  readonly name: string;
+  readonly survey: VolumeSurvey;
+  readonly random: RandomBytes;
+  readonly nowMs: number;
+}
+
+/** Pins a volume to a node's copy; tasks on other copies restart there. @returns warnings @throws StatusError */
+export function pinTo(tx: Transaction, nodeId: string, change: PinChange): readonly string[] {
+  const { name, survey, random, nowMs } = change;
+  const node = tx.get("node", nodeId);
+  if (!node) throw notFound(`node ${nodeId} not found`);
+  const where = `node ${hostnameOf(node)}`;
+  const pin = unmoving(tx, name) ?? newPin(name);
+  const copy = survey.found.get(nodeId);
+  if (!copy) {
+    if (survey.silent.has(nodeId)) throw failedPrecondition(`${where} does not say whether it has volume ${name}`);
+    throw notFound(
+      `${where} has no volume ${name}: to take the data there, run "tsctl volume move ${name} --to ${hostnameOf(node)}"`,
+    );
+  }
+  if (copyKind(copy) !== CopyKind.LOCAL)
+    throw failedPrecondition(`volume ${name} on ${where} is remote or per-node, and is never pinned`);
+  if (isBeingPutAway(tx, name, nodeId)) {
+    throw failedPrecondition(`the copy of volume ${name} on ${where} is left from a move, and is being put away`);
+  }
+  const users = tiedUsers(tx, pin).filter((task) => task.nodeId !== nodeId);
+  const warnings = giveUpUnreachable(tx, users, change);
+  for (const task of users.filter((one) => isReachable(tx, one.nodeId) && isWanted(one))) {
+    restartElsewhere(tx, task.id, `its volume ${name} was pinned to ${where}`, random, nowMs);
+    warnings.push(
+      `task ${taskLabel(task)} restarts there; what it wrote stays in the copy on ${nodeNameOf(tx, task.nodeId)}`,
+    );
+  }
+  PINS.put(tx, { ...heldBy(pin, tx, nodeId), hasData: true });
+  return warnings;
+}
+
+/** Gives up a volume's data. @returns warnings @throws StatusError */
+export function release(tx: Transaction, change: PinChange): readonly string[] {
+  const { name, survey } = change;
+  const pin = unmoving(tx, name);
+  if (!pin || isUnpinned(pin) || (pin.nodeId === "" && pin.copies.length === 0 && !pin.isReleased)) {
+    throw notFound(`volume ${name} is not pinned: "tsctl volume ls" lists those that are`);
+  }
+  const users = tiedUsers(tx, pin);
+  const running = users.find((task) => isReachable(tx, task.nodeId) && isWanted(task));
+  if (running && survey.found.has(running.nodeId)) {
+    const service = running.serviceAnnotations?.name;
+    throw failedPrecondition(
+      `volume ${name} is in use by task ${taskLabel(running)} on node ${nodeNameOf(tx, running.nodeId)}: to start empty, first run "tsctl service scale ${service}=0"`,
+    );
+  }
+  const known = pin.nodeId === "" ? pin.copies : [VolumeCopy.fromPartial(pin)];
+  const unconfirmed = known.filter(({ nodeId }) => survey.silent.has(nodeId) && !survey.found.has(nodeId));
+  const found = [...survey.found.keys()].map((nodeId) => ({ nodeId, nodeName: nodeNameOf(tx, nodeId) }));
+  const copies = [...found, ...unconfirmed].map(({ nodeId, nodeName }) => VolumeCopy.fromPartial({ nodeId, nodeName }));
+  const warnings = giveUpUnreachable(tx, users, change);
+  const removed = known.find(({ nodeId }) => !tx.get("node", nodeId));
+  if (removed) warnings.push(mayBeWriting(removed.nodeName, name));
+  if (copies.length > 0)
+    warnings.push(`the data stays on ${copiesText(copies)}, until you remove it with "tsctl volume rm"`);
+  PINS.put(tx, { ...pin, nodeId: "", nodeName: "", hasData: false, isReleased: true, copies });
+  return warnings;
+}
+
+/** Updates a pin after a node has said that its copy is gone. */
+export function forgetCopy(tx: RecordWriter, name: string, nodeId: string): void {
+  const pin = PINS.get(tx, name);
+  if (pin?.moveId !== "") return;
+  if (pin.nodeId === nodeId) {
+    if (liveUsers(tx, nodeId, [name]).length === 0) PINS.remove(tx, name);
+    else PINS.put(tx, { ...pin, hasData: false });
+  } else if (pin.copies.some((copy) => copy.nodeId === nodeId)) {
+    // Without its services, the pin is decided anew when the next task needs it.
+    PINS.put(tx, { ...pin, copies: pin.copies.filter((copy) => copy.nodeId !== nodeId), serviceIds: [] });
+  }
+}
+
+function unmoving(read: StoreReader, name: string): VolumePin | undefined {
+  const pin = PINS.get(read, name);
+  if (!pin?.moveId) return pin;
+  throw failedPrecondition(`volume ${name} is moving: wait for that, or run "tsctl volume move --cancel ${name}"`);
+}
+
+function isBeingPutAway(read: StoreReader, name: string, nodeId: string): boolean {
+  return MOVES.all(read).some(({ phase, volumes, fromNodeId, toNodeId }) => {
+    const isThere = phase === Phase.SWITCHED ? fromNodeId === nodeId : phase === Phase.FAILED && toNodeId === nodeId;
+    return isThere && volumes.some((volume) => volume.name === name);
+  });
+}
+
+/** Lists the live tasks that are on a copy of the volume because of its pin. */
+function tiedUsers(read: StoreReader, { name, nodeId, copies }: VolumePin): readonly Task[] {
+  const nodeIds = nodeId === "" ? copies.map((copy) => copy.nodeId) : [nodeId];
+  return nodeIds.flatMap((id) => liveUsers(read, id, [name])).filter((task) => followsVolumes(task, [name], read));
+}
+
+function isReachable(read: StoreReader, nodeId: string): boolean {
+  return read.get("node", nodeId)?.status?.state === NodeState.READY;
+}
+
+/** Declares the tasks on unreachable nodes ended, on the operator's word, so that their replacements can start. @returns warnings */
+function giveUpUnreachable(tx: Transaction, users: readonly Task[], { name, random, nowMs }: PinChange): string[] {
+  const lost = users.filter(({ nodeId }) => !isReachable(tx, nodeId));
+  const message = `its copy of volume ${name} was given up`;
+  for (const { id } of lost) {
+    restartElsewhere(tx, id, message, random, nowMs);
+    const task = tx.get("task", id)!;
+    tx.update("task", { ...task, status: statusAt(task.status, { state: TaskState.ORPHANED, message }, nowMs) });
+  }
+  return [...new Set(lost.map(({ nodeId }) => mayBeWriting(nodeNameOf(tx, nodeId), name)))];
+}
+
+function mayBeWriting(nodeName: string, name: string): string {
+  return `node ${nodeName} is unreachable, and a task there may still be writing to its copy of volume ${name}: make sure that the host is off`;
+}

@@ -1,0 +1,209 @@
+/**
+ * Keeps the pins true: it adopts the copies that running tasks use, and asks the nodes about volumes that a service names for the first time. It has
+ * a loop of its own, because it waits for nodes.
+ */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { namesVolumes, tasksAtOnce, volumeUses } from "../../model/volume-use.js";
+import type { StoreEvent } from "../../store/change.js";
+import type { Store } from "../../store/store.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
+import type { Selector } from "../../store/watch-hub.js";
+import type { Reconciler } from "../loop/control-loop.js";
+import { hasEnded, isWanted, stateOf } from "../task-life.js";
+import { adoptTask } from "./adoption.js";
+import { type Asker, planPin } from "./pin-plan.js";
+import { KEPT_START_FIRST, PINS } from "./records.js";
+import { keepsStartFirst } from "./slot-rules.js";
+import type { Surveyor } from "./survey.js";
+import { roleOf } from "./task-demand.js";
+
+/** How long a new volume waits for nodes that do not answer. Within this time a node that has failed is declared down, and an engine restarts. */
+const PATIENCE_MS = 15_000;
+/** The pause between surveys during that time. */
+const RETRY_MS = 1000;
+/** The pause between later surveys for a task that still waits, so that it notices copies that were added or removed by hand. */
+const RESURVEY_MS = 30_000;
+
+/** A volume about which the nodes are asked until it is settled. */
+interface Inquiry {
+  readonly sinceMs: number;
+  dueMs: number;
+  /** The services for which it has been asked. */
+  readonly serviceIds: Set<string>;
+}
+
+export class PinKeeper implements Reconciler {
+  readonly name = "volume pins";
+  readonly selectors: readonly Selector[] = [
+    { kind: "task" },
+    { kind: "service" },
+    { kind: "node" },
+    { kind: "resource", index: "kind", key: PINS.kind },
+  ];
+  readonly #store: Store;
+  readonly #surveyor: Pick<Surveyor, "survey">;
+  readonly #changedTasks = new Set<string>();
+  readonly #changedServices = new Set<string>();
+  /** The tasks that may need an answer from the nodes. */
+  readonly #asking = new Set<string>();
+  readonly #inquiries = new Map<string, Inquiry>();
+
+  constructor(store: Store, surveyor: Pick<Surveyor, "survey">) {
+    this.#store = store;
+    this.#surveyor = surveyor;
+  }
+
+  begin(read: StoreReader): void {
+    for (const { id, spec } of read.all("service")) if (namesVolumes(spec?.task)) this.#changedServices.add(id);
+    for (const id of KEPT_START_FIRST.all(read)) this.#changedServices.add(id);
+  }
+
+  noticed(events: readonly StoreEvent[]): boolean {
+    let isDue = false;
+    for (const event of events) {
+      if (event.kind === "task") this.#noticeTask(event.object, event.previous);
+      else if (event.kind === "service") {
+        const specs = [event.object.spec?.task, event.previous?.spec?.task];
+        if (specs.some(namesVolumes)) this.#changedServices.add(event.object.id);
+      } else if (event.kind === "node") {
+        if (event.action === "update" && event.object.status?.state === event.previous?.status?.state) continue;
+        for (const inquiry of this.#inquiries.values()) inquiry.dueMs = 0;
+        isDue ||= this.#inquiries.size > 0;
+      } else if (event.kind === "resource" && event.action === "remove") {
+        this.#inquiries.delete(PINS.of(event.object).name);
+        isDue = true;
+      }
+    }
+    return isDue || this.#changedTasks.size + this.#changedServices.size > 0;
+  }
+
+  #noticeTask(task: Task, previous: Task | undefined): void {
+    if (!namesVolumes(task.spec)) return;
+    const state = stateOf(task);
+    const isNews = !previous || (state !== stateOf(previous) && state >= TaskState.RUNNING);
+    if (isNews) this.#changedTasks.add(task.id);
+    if (!previous || !isWanted(previous) || isWanted(task)) return;
+    // When a service is scaled down to one replica, the task that stays is adopted.
+    const service = this.#store.view((read) => read.get("service", task.serviceId));
+    if (tasksAtOnce(service?.spec) === 1) this.#changedServices.add(task.serviceId);
+  }
+
+  async reconcile(): Promise<number | undefined> {
+    await this.#catchUp();
+    const questions = this.#store.view((read) => this.#questions(read));
+    const nowMs = this.#store.clock.now();
+    for (const name of this.#inquiries.keys()) if (!questions.has(name)) this.#inquiries.delete(name);
+    const due = [...questions].filter(([name, askers]) => this.#isDue(name, askers, nowMs));
+    if (due.length > 0) await this.#inquire(due, nowMs);
+    let nextMs: number | undefined;
+    for (const { dueMs } of this.#inquiries.values()) nextMs = Math.min(nextMs ?? dueMs, dueMs);
+    return nextMs;
+  }
+
+  async #catchUp(): Promise<void> {
+    const serviceIds = [...this.#changedServices];
+    this.#changedServices.clear();
+    const taskIds = new Set(this.#changedTasks);
+    this.#changedTasks.clear();
+    const isAnyRemoved = this.#store.view((read) => {
+      for (const id of serviceIds) for (const task of read.find("task", "service", id)) taskIds.add(task.id);
+      return serviceIds.some((id) => !read.get("service", id));
+    });
+    for (const id of taskIds) this.#asking.add(id);
+    try {
+      await this.#store.batch([...taskIds], adoptTask);
+      await this.#store.batch(serviceIds, (tx, id) => {
+        const service = tx.get("service", id);
+        if (!service || !keepsStartFirst(tx, service)) KEPT_START_FIRST.remove(tx, id);
+      });
+      if (isAnyRemoved) await this.#removeUseless();
+    } catch (error) {
+      for (const id of serviceIds) this.#changedServices.add(id);
+      for (const id of taskIds) this.#changedTasks.add(id);
+      throw error;
+    }
+  }
+
+  async #removeUseless(): Promise<void> {
+    const useless = this.#store.view((read) => PINS.all(read).filter((pin) => isUseless(pin, read)));
+    await this.#store.batch(useless, (tx, pin) => {
+      if (PINS.get(tx, pin.name) === pin) PINS.remove(tx, pin.name);
+    });
+  }
+
+  /** Lists the volumes that tasks need an answer about, and forgets the tasks that will need none. */
+  #questions(read: StoreReader): ReadonlyMap<string, readonly Asker[]> {
+    const questions = new Map<string, Asker[]>();
+    for (const id of this.#asking) {
+      const task = read.get("task", id);
+      const askers = task ? askersOf(task, read) : [];
+      // The pin of a task that waits may yet be removed.
+      if (askers.length === 0 && !(task && isWaiting(task))) this.#asking.delete(id);
+      for (const asker of askers) {
+        const known = questions.get(asker.use.name) ?? [];
+        const same = known.findIndex(({ service }) => service.id === asker.service.id);
+        if (same < 0) known.push(asker);
+        else if (asker.isWaiting) known[same] = asker;
+        questions.set(asker.use.name, known);
+      }
+    }
+    return questions;
+  }
+
+  #isDue(name: string, askers: readonly Asker[], nowMs: number): boolean {
+    const inquiry = this.#inquiries.get(name);
+    if (!inquiry || inquiry.dueMs <= nowMs) return true;
+    return askers.some(({ service, isWaiting: waits }) => waits && !inquiry.serviceIds.has(service.id));
+  }
+
+  async #inquire(due: readonly (readonly [string, readonly Asker[]])[], nowMs: number): Promise<void> {
+    const store = this.#store;
+    const seen = store.view((read) => new Map(due.map(([name]) => [name, PINS.get(read, name)])));
+    const survey = await this.#surveyor.survey([...seen.keys()], true);
+    const isPatient = (name: string) => nowMs < (this.#inquiries.get(name)?.sinceMs ?? nowMs) + PATIENCE_MS;
+    const overtaken = new Set<string>();
+    await store.batch(due, (tx, [name, askers]) => {
+      const pin = PINS.get(tx, name);
+      // A task or an operator has decided meanwhile, and what the nodes said may be out of date.
+      if (pin !== seen.get(name)) overtaken.add(name);
+      else PINS.put(tx, planPin({ name, pin, askers, survey: survey(name), isPatient: isPatient(name) }, tx));
+    });
+    for (const [name, askers] of due) {
+      const pauseMs = isPatient(name) && survey(name).silent.size > 0 ? RETRY_MS : RESURVEY_MS;
+      this.#inquiries.set(name, {
+        sinceMs: this.#inquiries.get(name)?.sinceMs ?? nowMs,
+        dueMs: overtaken.has(name) ? nowMs : store.clock.now() + pauseMs,
+        serviceIds: new Set(askers.flatMap(({ service, isWaiting: waits }) => (waits ? [service.id] : []))),
+      });
+    }
+  }
+}
+
+function isWaiting(task: Task): boolean {
+  return isWanted(task) && stateOf(task) < TaskState.ASSIGNED;
+}
+
+/** Lists the volumes of a task that are unknown, or whose pin may be what keeps it waiting. */
+function askersOf(task: Task, read: StoreReader): readonly Asker[] {
+  const service = read.get("service", task.serviceId);
+  if (!service || !isWanted(task) || hasEnded(task)) return [];
+  const waits = isWaiting(task);
+  return volumeUses(task).flatMap((use) => {
+    const pin = PINS.get(read, use.name);
+    const role = roleOf(use, pin, service);
+    const needsAnswer = waits
+      ? role === "unknown" || (role === "bound" && !pin?.hasData)
+      : role === "unknown" && Boolean(pin?.nodeId);
+    return needsAnswer ? [{ service, use, slot: task.slot, isWaiting: waits }] : [];
+  });
+}
+
+/** Whether a pin says nothing that the nodes could not tell again, and no service needs it. */
+function isUseless({ nodeId, isReleased, copies, serviceIds, spreadServices }: VolumePin, read: StoreReader): boolean {
+  if (nodeId !== "" || (isReleased && copies.length > 0)) return false;
+  if (copies.some(({ kind }) => kind === CopyKind.LOCAL)) return false;
+  const hasNamed = spreadServices.some((name) => read.find("service", "name", nameKey(name)).length > 0);
+  return !hasNamed && !serviceIds.some((id) => read.get("service", id));
+}

@@ -1,0 +1,146 @@
+/** Decides what a volume's pin is, from what the nodes have said about it. The functions are pure. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  VolumeCopy_Kind as CopyKind,
+  type VolumeCopy,
+  type VolumePin,
+} from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
+import { type VolumeUse, volumeBinding, volumeKind, volumeUses } from "../../model/volume-use.js";
+import { type StoreReader, slotKey } from "../../store/tables.js";
+import { isOnNode, isOver, stateOf } from "../task-life.js";
+import { heldBy, including, newPin, nodeNameOf } from "./records.js";
+import type { VolumeSurvey } from "./survey.js";
+import { pinnedFor, serviceName } from "./task-demand.js";
+
+/** A service for which the nodes were asked about a volume. */
+export interface Asker {
+  readonly service: Service;
+  readonly use: VolumeUse;
+  readonly slot: number;
+  /** Whether a task waits for the answer. One that runs already can wait until its own node has answered. */
+  readonly isWaiting: boolean;
+}
+
+export interface PinQuestion {
+  readonly name: string;
+  readonly pin: VolumePin | undefined;
+  readonly askers: readonly Asker[];
+  readonly survey: VolumeSurvey;
+  /** Whether nodes that do not answer, but are not down, are still waited for. Those that have run a task on the volume always are. */
+  readonly isPatient: boolean;
+}
+
+const KINDS = { local: CopyKind.LOCAL, remote: CopyKind.REMOTE, "per-node": CopyKind.PER_NODE } as const;
+
+export function copyKind(volume: NodeVolume): CopyKind {
+  return KINDS[volumeKind(volume)];
+}
+
+export function planPin(question: PinQuestion, read: StoreReader): VolumePin {
+  const { name, pin: before = newPin(name), askers, survey } = question;
+  const serviceIds = before.serviceIds.filter((id) => isAround(id, read));
+  let pin: VolumePin = { ...before, serviceIds };
+  if (!keepsHolder(pin, survey, read)) pin = located(pin, question, read);
+  // Services with several replicas come last, because they follow what is decided for the others.
+  for (const asker of askers.filter(isPinned)) {
+    if (asker.isWaiting || !survey.silent.has(pin.nodeId)) pin = admitted(pin, asker);
+  }
+  for (const asker of askers.filter((one) => !isPinned(one))) {
+    const spread = { ...pin, spreadServices: including(pin.spreadServices, serviceName(asker.service)) };
+    pin = follows(pin, asker, read) ? admitted(pin, asker) : spread;
+  }
+  return pin;
+}
+
+/** Whether a service exists, or still has tasks that may be writing. */
+function isAround(serviceId: string, read: StoreReader): boolean {
+  return read.get("service", serviceId) !== undefined || !read.find("task", "service", serviceId).every(isOver);
+}
+
+function isPinned({ use, service }: Asker): boolean {
+  return volumeBinding(use, service.spec) === "pinned";
+}
+
+function admitted(pin: VolumePin, { service }: Asker): VolumePin {
+  return { ...pin, serviceIds: including(pin.serviceIds, service.id) };
+}
+
+/**
+ * Whether the holder stays. It does even when the volume has vanished from it while a service named it: the node then refuses the task, instead of
+ * starting it empty. A volume that was removed after its services was removed on purpose.
+ */
+function keepsHolder(pin: VolumePin, { found, silent }: VolumeSurvey, read: StoreReader): boolean {
+  if (pin.nodeId === "") return false;
+  if (pin.moveId !== "") return true;
+  const copy = found.get(pin.nodeId);
+  if (copy) return copyKind(copy) === CopyKind.LOCAL;
+  if (silent.has(pin.nodeId) || !read.get("node", pin.nodeId)) return true;
+  if (pin.hasData && pin.serviceIds.length > 0) return true;
+  return read.find("task", "node", pin.nodeId).some((task) => isOnNode(task) && mounts(task, pin.name));
+}
+
+/** Decides on a volume that has no holder. */
+function located(pin: VolumePin, question: PinQuestion, read: StoreReader): VolumePin {
+  const free: VolumePin = { ...pin, nodeId: "", nodeName: "", hasData: false };
+  const copies = copiesOf(pin, question, read);
+  const wasGivenUp = ({ nodeId }: VolumeCopy) => pin.isReleased && pin.copies.some((copy) => copy.nodeId === nodeId);
+  // After a release, only a copy that has been made since counts, such as a restored backup.
+  const candidates = copies.filter((copy) => !wasGivenUp(copy) && !(pin.isReleased && copy.kind === CopyKind.UNKNOWN));
+  const [only, ...others] = candidates;
+  const owner = question.askers.find(isPinned);
+  if (only?.kind === CopyKind.LOCAL && others.length === 0) {
+    const held = { ...heldBy(free, read, only.nodeId), nodeName: only.nodeName, hasData: true };
+    if (owner) return pinnedFor(held, owner.use, owner.service);
+    if (question.askers.every((asker) => nodesThatRan(asker, read).length === 0)) return held;
+  }
+  if (pin.isReleased && !only) return { ...free, copies: copies.filter(wasGivenUp) };
+  // Replicas that spread have a copy on each node, which are not worth recording.
+  const isOfInterest =
+    question.askers.length === 0 || owner !== undefined || pin.serviceIds.length > 0 || pin.copies.length > 0;
+  return { ...free, isReleased: false, copies: isOfInterest ? copies : [] };
+}
+
+/** Lists the copies that were found, those known from before on nodes that did not answer, and the nodes that may have one. */
+function copiesOf(pin: VolumePin, { survey, askers, isPatient }: PinQuestion, read: StoreReader): VolumeCopy[] {
+  const before = new Map(pin.copies.map((copy) => [copy.nodeId, copy]));
+  const copy = (nodeId: string, kind: CopyKind, usage?: NodeVolume["usage"]): VolumeCopy => {
+    const { services = [], usage: earlier } = before.get(nodeId) ?? {};
+    return { nodeId, nodeName: nodeNameOf(read, nodeId), kind, usage: usage ?? earlier, services };
+  };
+  const copies = [...survey.found].map(([nodeId, volume]) => copy(nodeId, copyKind(volume), volume.usage));
+  const ran = new Set(survey.silent.size > 0 ? askers.flatMap((asker) => nodesThatRan(asker, read)) : []);
+  for (const nodeId of survey.silent) {
+    if (survey.found.has(nodeId)) continue;
+    const known = before.get(nodeId);
+    const isAwaited = isPatient && read.get("node", nodeId)?.status?.state !== NodeState.DOWN;
+    if (known && (known.kind !== CopyKind.UNKNOWN || pin.isReleased)) copies.push(known);
+    else if (ran.has(nodeId) || (isAwaited && askers.some(isPinned))) copies.push(copy(nodeId, CopyKind.UNKNOWN));
+  }
+  // A service whose own copy was on a node that has been removed must not take that of another service.
+  for (const known of before.values()) {
+    if (known.services.length > 0 && !read.get("node", known.nodeId)) copies.push(known);
+  }
+  return copies.sort((a, b) => a.nodeName.localeCompare(b.nodeName) || a.nodeId.localeCompare(b.nodeId));
+}
+
+/** Whether the replicas of a service go to the volume's holder. They do unless they have copies of their own, or nothing else is pinned to it. */
+function follows(pin: VolumePin, asker: Asker, read: StoreReader): boolean {
+  if (pin.nodeId !== "") return nodesThatRan(asker, read).every((nodeId) => nodeId === pin.nodeId);
+  return pin.serviceIds.length > 0 && (pin.isReleased || pin.copies.length === 0);
+}
+
+/** Lists the nodes on which the service has had a task with the volume, as far as the task history reaches. */
+function nodesThatRan({ service, use, slot }: Asker, read: StoreReader): readonly string[] {
+  const tasks = use.isPerSlot
+    ? read.find("task", "slot", slotKey(service.id, slot))
+    : read.find("task", "service", service.id);
+  return tasks
+    .filter((task) => task.nodeId !== "" && stateOf(task) >= TaskState.ASSIGNED && mounts(task, use.name))
+    .map(({ nodeId }) => nodeId);
+}
+
+export function mounts(task: Task, name: string): boolean {
+  return volumeUses(task).some((use) => use.name === name);
+}

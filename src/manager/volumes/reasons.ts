@@ -1,0 +1,82 @@
+/** Says why a task waits for its volume, and what helps. Each text is one line that begins with "volume NAME". */
+
+import { formatBytes } from "../../api/format.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  VolumeCopy_Kind as CopyKind,
+  type VolumeCopy,
+  type VolumePin,
+} from "../../api/generated/tswarm/v1/volume_pins.js";
+import { timestampMs } from "../../api/time.js";
+import { hostnameOf } from "./records.js";
+
+/** The limit on copies that a text lists, which keeps a task's status short. */
+const MAX_LISTED = 8;
+
+const releasing = (name: string) => `"tsctl volume release ${name}" starts empty`;
+const moving = (name: string) => `"tsctl volume move ${name} --to NODE"`;
+const choosing = (name: string) => `"tsctl volume pin ${name} --node NODE"`;
+
+/**
+ * Explains why a task cannot run on the node that has its volume.
+ * @param node undefined when it was removed
+ * @param refusal why a node that takes tasks does not take this one
+ */
+export function strandedReason(name: string, nodeName: string, node: Node | undefined, refusal: string): string {
+  const where = `volume ${name} is on node ${hostnameOf(node) || nodeName}`;
+  if (!node) {
+    return `${where}, which was removed: if its host has joined again, run ${choosing(name)}; ${releasing(name)}`;
+  }
+  const otherwise = `${moving(name)} moves it; ${releasing(name)}`;
+  if (node.status?.state !== NodeState.READY) {
+    const state = node.status?.state === NodeState.DOWN ? "is down" : "does not answer";
+    return `${where}, which ${state}: once the node is back, the task starts there, or ${otherwise}`;
+  }
+  if (node.spec?.availability === Availability.DRAIN) return `${where}, which is drained: ${otherwise}`;
+  if (node.spec?.availability === Availability.PAUSE) return `${where}, which is paused: ${otherwise}`;
+  return `${where}, which does not take the task (${refusal}): ${otherwise}`;
+}
+
+/** Lists the copies of a volume among which the operator has to choose. */
+export function undecidedReason({ name, copies }: VolumePin): string {
+  const known = copies.filter(({ kind }) => kind !== CopyKind.UNKNOWN);
+  const what = known.length > 1 ? "has several copies" : "may be on a node that does not answer";
+  const choice = known.length > 0 ? `choose one with ${choosing(name)}` : "the task starts once that is known";
+  return `volume ${name} ${what}: ${copiesText(copies)}; ${choice}; ${releasing(name)}`;
+}
+
+export function copiesText(copies: readonly VolumeCopy[]): string {
+  const more = copies.length > MAX_LISTED ? [`${copies.length - MAX_LISTED} more`] : [];
+  return [...copies.slice(0, MAX_LISTED).map(copyText), ...more].join(", ");
+}
+
+function copyText({ nodeName, kind, usage }: VolumeCopy): string {
+  if (kind === CopyKind.UNKNOWN) return `${nodeName} (no answer)`;
+  if (!usage) return nodeName;
+  const changed = new Date(timestampMs(usage.changedAt)).toISOString().replace(/\.\d+Z$/, "Z");
+  return `${nodeName} (${formatBytes(usage.sizeBytes)}, last changed ${changed})`;
+}
+
+export function remoteReason({ name, copies }: VolumePin): string {
+  const nodes = copiesText(copies.filter(({ kind }) => kind === CopyKind.REMOTE));
+  return `volume ${name} is defined only on ${nodes}, where the task cannot run: create it on another node, or give the mount its driver options`;
+}
+
+export function releasedReason({ name, copies }: VolumePin): string {
+  const removing = `"tsctl volume rm --force --node NODE ${name}"`;
+  return `volume ${name} is to start empty, but no node without an old copy takes the task: remove one with ${removing}, or use one with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
+}
+
+export function splitReason(one: string, other: string): string {
+  return `volume ${one} and volume ${other} are on different nodes: bring them together with ${moving(other)}`;
+}
+
+export function frozenReason(name: string, target: string): string {
+  return `volume ${name} is moving to node ${target}: the task starts when the last changes are copied`;
+}
+
+export function writerReason(name: string, taskId: string, nodeName: string): string {
+  return `volume ${name} is still in use on node ${nodeName}: waits for task ${taskId} to stop; if that node is lost, ${releasing(name)}`;
+}

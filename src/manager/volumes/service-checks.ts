@@ -1,0 +1,93 @@
+/** Checks a service's specification against the volumes that the nodes have. Only what differs from the stored service can be refused. */
+import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
+import {
+  AT_MOST_ONE_LABEL,
+  atMostOneSetting,
+  namesVolumes,
+  PER_NODE,
+  PINNED,
+  VOLUME_SCOPE_LABEL,
+} from "../../model/volume-use.js";
+import { readWorkload } from "../../model/workload.js";
+import type { Store } from "../../store/store.js";
+import { changedDefinitions, definitionProblem } from "./definition-check.js";
+import { checkManagers } from "./manager-support.js";
+import { serviceWarnings } from "./service-warnings.js";
+import type { Surveyor } from "./survey.js";
+import { slotsOf } from "./users.js";
+
+/** The id of a service that does not exist yet. It has a space in it, which no object's id has. */
+const PLANNED_ID = "planned service";
+
+export class ServiceChecks {
+  readonly #store: Store;
+  readonly #surveyor: Pick<Surveyor, "survey">;
+  readonly #selfId: string;
+
+  /** @param selfId the id of this manager's node */
+  constructor(store: Store, surveyor: Pick<Surveyor, "survey">, selfId: string) {
+    this.#store = store;
+    this.#surveyor = surveyor;
+    this.#selfId = selfId;
+  }
+
+  /**
+   * Refuses what would not take effect.
+   * @param serviceId empty for a new service
+   * @returns undefined when no node has to be asked, as for most services
+   * @throws StatusError
+   */
+  refuse(serviceId: string, spec: ServiceSpec): Promise<void> | undefined {
+    const store = this.#store;
+    const stored = store.view((read) => read.get("service", serviceId));
+    checkLabels(spec, stored?.spec);
+    if (atMostOneSetting(spec) === true && atMostOneSetting(stored?.spec) !== true) {
+      store.view((read) => checkManagers(read, this.#selfId, `the label ${AT_MOST_ONE_LABEL}=true`));
+    }
+    if (!namesVolumes(spec.task)) return undefined;
+    const changed = store.view((read) => changedDefinitions(proposed(stored, spec), stored, read));
+    if (changed.length === 0) return undefined;
+    return this.#surveyor.survey([...new Set(changed.map(({ use }) => use.name))]).then((survey) => {
+      for (const one of changed) {
+        const problem = store.view((read) => definitionProblem(one, serviceId, survey(one.use.name), read));
+        if (problem !== undefined) throw failedPrecondition(problem);
+      }
+    });
+  }
+
+  /** Refuses the same, and lists what the user should know beforehand. @throws StatusError */
+  async warnings(serviceId: string, spec: ServiceSpec): Promise<readonly string[]> {
+    const store = this.#store;
+    const stored = store.view((read) => read.get("service", serviceId));
+    if (serviceId !== "" && !stored) throw notFound(`service ${serviceId} not found`);
+    await this.refuse(serviceId, spec);
+    const service = proposed(stored, spec);
+    const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
+    const survey = await this.#surveyor.survey([...new Set(names)], !stored);
+    return store.view((read) => serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read));
+  }
+}
+
+function proposed(stored: Service | undefined, spec: ServiceSpec): Service {
+  return { ...(stored ?? Service.fromPartial({ id: PLANNED_ID })), spec, specVersion: undefined };
+}
+
+function checkLabels(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  const check = (
+    label: string,
+    values: readonly string[],
+    read: (spec: ServiceSpec | undefined) => readonly string[],
+  ) => {
+    const wrong = read(spec).find((text) => !values.includes(text) && !read(stored).includes(text));
+    if (wrong !== undefined)
+      throw invalidArgument(`label ${label}: ${JSON.stringify(wrong)} is not ${values.join(" or ")}`);
+  };
+  const ofService = (one: ServiceSpec | undefined) => one?.annotations?.labels ?? {};
+  check(AT_MOST_ONE_LABEL, ["true", "false"], (one) => [ofService(one)[AT_MOST_ONE_LABEL] ?? []].flat());
+  check(VOLUME_SCOPE_LABEL, [PINNED, PER_NODE], (one) => {
+    const ofVolumes = readWorkload(one?.task).settings.mounts.map(({ volumeOptions }) => volumeOptions?.labels ?? {});
+    return [ofService(one), ...ofVolumes].flatMap((labels) => labels[VOLUME_SCOPE_LABEL] ?? []);
+  });
+}

@@ -1,0 +1,86 @@
+/** Finds the services and tasks that use volumes, and stops such tasks. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { newObjectId, type RandomBytes } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
+import { evict } from "../scheduler/eviction.js";
+import { isOnNode, isWanted } from "../task-life.js";
+import { PINS } from "./records.js";
+import { isUnpinned } from "./slot-rules.js";
+import { roleOf } from "./task-demand.js";
+
+/** A slot of a service with its named volumes. It stands for all slots where their volumes are the same. */
+export interface SlotUses {
+  readonly service: Service;
+  readonly slot: number;
+  readonly uses: readonly VolumeUse[];
+}
+
+/** The limit on slots whose volumes are listed for one service. Larger services have their further volumes listed once those have pins. */
+const MAX_SLOTS = 20_000;
+
+export function slotsOf(service: Service, read: StoreReader): readonly SlotUses[] {
+  const { id, spec } = service;
+  if (!namesVolumes(spec?.task)) return [];
+  const inSlot = (slot: number): SlotUses => ({ service, slot, uses: volumeUses(slotUser(id, spec, slot)) });
+  const first = inSlot(1);
+  const mode = spec?.mode;
+  if (!first.uses.some(({ isPerSlot }) => isPerSlot)) return [first];
+  if (mode?.$case !== "replicated" && mode?.$case !== "replicatedJob") {
+    return [{ ...first, uses: first.uses.filter(({ isPerSlot }) => !isPerSlot) }];
+  }
+  const count = mode.$case === "replicated" ? mode.value.replicas : mode.value.totalCompletions;
+  const slots = new Set(Array.from({ length: Math.min(count, MAX_SLOTS) }, (_, at) => at + 1));
+  for (const task of read.find("task", "service", id)) if (isWanted(task)) slots.add(task.slot);
+  // Slots that were scaled away keep their volumes for their return.
+  const hasPin = (slot: number) => inSlot(slot).uses.some(({ name, isPerSlot }) => isPerSlot && PINS.get(read, name));
+  for (let slot = slots.size > 0 ? count + 1 : 1; slot <= MAX_SLOTS && hasPin(slot); slot++) slots.add(slot);
+  return [...slots].map(inSlot);
+}
+
+export function allSlots(read: StoreReader): readonly SlotUses[] {
+  return read.all("service").flatMap((service) => slotsOf(service, read));
+}
+
+/** Whether the service's tasks run only where this volume is. */
+export function isTiedTo(use: VolumeUse, service: Service, read: StoreReader): boolean {
+  const pin = PINS.get(read, use.name);
+  const role = roleOf(use, pin, service);
+  if (role === "free" || isUnpinned(pin)) return false;
+  return role === "bound" || volumeBinding(use, service.spec) === "pinned";
+}
+
+/** Lists the tasks on a node that mount one of the volumes and have not ended. */
+export function liveUsers(read: StoreReader, nodeId: string, names: readonly string[]): readonly Task[] {
+  const uses = (task: Task) => volumeUses(task).some(({ name }) => names.includes(name));
+  return read.find("task", "node", nodeId).filter((task) => isOnNode(task) && uses(task));
+}
+
+/** Whether a task would follow the volumes to another node. That of a removed service is on its way out, and needs no node. */
+export function followsVolumes(task: Task, names: readonly string[], read: StoreReader): boolean {
+  const service = read.get("service", task.serviceId);
+  if (!service || !isWanted(task)) return true;
+  return volumeUses(task).every((use) => !names.includes(use.name) || isTiedTo(use, service, read));
+}
+
+/** Stops a task, and gives its slot another one whatever its restart policy says. The new task starts when this one has ended. */
+export function restartElsewhere(
+  tx: Transaction,
+  taskId: string,
+  reason: string,
+  random: RandomBytes,
+  nowMs: number,
+): void {
+  const task = tx.get("task", taskId);
+  const service = task && tx.get("service", task.serviceId);
+  if (!task || !isWanted(task)) return;
+  evict(tx, task, reason);
+  if (!service || tx.find("task", "service", service.id).some((other) => other.slot === task.slot && isWanted(other))) {
+    return;
+  }
+  const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
+  tx.create("task", newTask(service, { ...place, logDriver: defaultLogDriver(tx) }, nowMs));
+}

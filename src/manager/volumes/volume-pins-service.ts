@@ -1,0 +1,198 @@
+/** Serves tswarm.v1.VolumePins and tswarm.v1.VolumeNeeds while this manager leads. */
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import {
+  type ForgetCopiesRequest,
+  type ListNeededRequest,
+  VolumeNeedsService,
+} from "../../api/generated/tswarm/v1/volume_needs.js";
+import {
+  type CancelMoveRequest,
+  type CancelMoveResponse,
+  type CheckServiceRequest,
+  type ForgetCopyRequest,
+  type GetMoveRequest,
+  type GetMoveResponse,
+  type ListPinsResponse,
+  type PinRequest,
+  type ReleaseRequest,
+  type StartMoveRequest,
+  type StartMoveResponse,
+  VolumePinsService,
+} from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { Log } from "../../api/log/log.js";
+import { partialService } from "../../api/partial-service.js";
+import { type CallContext, unary } from "../../api/server-call.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
+import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNeeds } from "../../model/volume-needs.js";
+import type { CallerIdentity } from "../../security/identity.js";
+import { newObjectId, type RandomBytes } from "../../store/object-id.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import { writing } from "../write-error.js";
+import { checkManagers, outdatedManagers } from "./manager-support.js";
+import { startMove, volumeGroup } from "./move-start.js";
+import { failed } from "./move-steps.js";
+import { writeMove } from "./move-writes.js";
+import { forgetCopy, type PinChange, pinTo, release } from "./pin-changes.js";
+import { planPin } from "./pin-plan.js";
+import { MOVES, nodeNameOf, PINS } from "./records.js";
+import type { ServiceChecks } from "./service-checks.js";
+import { keepsStartFirst, writtenPins } from "./slot-rules.js";
+import type { Surveyor } from "./survey.js";
+import { serviceName } from "./task-demand.js";
+import { allSlots, isTiedTo } from "./users.js";
+import type { VolumeMover } from "./volume-mover.js";
+
+export interface VolumePinsOptions {
+  readonly store: Store;
+  readonly random: RandomBytes;
+  readonly identity: CallerIdentity;
+  /** The id of this manager's node. */
+  readonly nodeId: string;
+  readonly surveyor: Pick<Surveyor, "survey">;
+  readonly checks: ServiceChecks;
+  readonly mover: Pick<VolumeMover, "sentBytes">;
+  readonly log: Log;
+}
+
+export class VolumePins {
+  readonly #options: VolumePinsOptions;
+
+  constructor(options: VolumePinsOptions) {
+    this.#options = options;
+  }
+
+  /** Creates the handlers of tswarm.v1.VolumePins. */
+  service(): UntypedServiceImplementation {
+    const handlers = {
+      listPins: this.#unary(() => this.listPins()),
+      checkService: this.#unary(async ({ serviceId, spec }: CheckServiceRequest) => {
+        if (!spec?.task) throw invalidArgument("invalid argument: the specification of the service is missing");
+        return { warnings: await this.#options.checks.warnings(serviceId, spec) };
+      }),
+      pin: this.#unary(async ({ name, nodeId }: PinRequest) => ({ warnings: await this.pin(name, nodeId) })),
+      release: this.#unary(async ({ name }: ReleaseRequest) => ({ warnings: await this.release(name) })),
+      forgetCopy: this.#unary(({ name, nodeId }: ForgetCopyRequest) => this.forgetCopies([name], nodeId)),
+      startMove: this.#unary((request: StartMoveRequest) => this.startMove(request)),
+      getMove: this.#unary((request: GetMoveRequest) => this.getMove(request)),
+      cancelMove: this.#unary((request: CancelMoveRequest) => this.cancelMove(request)),
+    };
+    return partialService(VolumePinsService, handlers, this.#options.log);
+  }
+
+  /** Creates the handlers of tswarm.v1.VolumeNeeds, whose callers are nodes. */
+  needs(): UntypedServiceImplementation {
+    const { identity, log } = this.#options;
+    const handlers = {
+      listNeeded: this.#unary(({ names }: ListNeededRequest, context) => {
+        const { nodeId } = identity.identify(context);
+        const reasonFor = volumeNeeds(this.listPins());
+        return { reasons: Object.fromEntries(names.flatMap((name) => entryOf(name, reasonFor(name, nodeId)))) };
+      }),
+      forgetCopies: this.#unary(({ names }: ForgetCopiesRequest, context) =>
+        this.forgetCopies(names, identity.identify(context).nodeId),
+      ),
+    };
+    return partialService(VolumeNeedsService, handlers, log);
+  }
+
+  listPins(): ListPinsResponse {
+    const { store, nodeId } = this.#options;
+    return store.view((read) => ({
+      pins: PINS.all(read).map((pin) => ({ ...pin, nodeName: nodeNameOf(read, pin.nodeId, pin.nodeName) })),
+      uses: allSlots(read).flatMap(({ service, uses }) =>
+        uses.map((use) => ({
+          volume: use.name,
+          serviceId: service.id,
+          serviceName: serviceName(service),
+          isPinned: isTiedTo(use, service, read),
+        })),
+      ),
+      moves: MOVES.all(read),
+      startFirstServices: overlappingServices(read),
+      outdatedManagers: outdatedManagers(read, nodeId),
+    }));
+  }
+
+  pin(name: string, nodeId: string): Promise<readonly string[]> {
+    return this.#change(name, (tx, change) => pinTo(tx, nodeId, change));
+  }
+
+  release(name: string): Promise<readonly string[]> {
+    return this.#change(name, release);
+  }
+
+  async forgetCopies(names: readonly string[], nodeId: string): Promise<object> {
+    const { store, surveyor } = this.#options;
+    const known = store.view((read) =>
+      names.filter((name) => {
+        const pin = PINS.get(read, name);
+        return pin && (pin.nodeId === nodeId || pin.copies.some((copy) => copy.nodeId === nodeId));
+      }),
+    );
+    const survey = await surveyor.survey(known);
+    const gone = known.filter((name) => !survey(name).found.has(nodeId) && !survey(name).silent.has(nodeId));
+    await store.batch(gone, (tx, name) => forgetCopy(tx, name, nodeId));
+    return {};
+  }
+
+  async startMove({ name, toNodeId }: StartMoveRequest): Promise<StartMoveResponse> {
+    const { store, random, surveyor, nodeId } = this.#options;
+    checkName(name);
+    store.view((read) => checkManagers(read, nodeId, "moving a volume"));
+    const survey = await surveyor.survey(store.view((read) => volumeGroup(read, name).names));
+    const id = newObjectId(random);
+    const move = await store.update((tx) => {
+      const pin = PINS.get(tx, name);
+      // A volume that no service has used yet, or that has one copy left, gets its holder now.
+      if (!pin?.nodeId) PINS.put(tx, planPin({ name, pin, askers: [], survey: survey(name), isPatient: false }, tx));
+      return startMove(tx, { id, name, toNodeId, survey, nowMs: store.clock.now() });
+    });
+    return { move };
+  }
+
+  getMove({ id }: GetMoveRequest): GetMoveResponse {
+    const { store, mover } = this.#options;
+    const move = store.view((read) => MOVES.get(read, id));
+    if (!move) throw notFound(`move ${id} not found`);
+    return { move, sentBytes: mover.sentBytes(move) };
+  }
+
+  async cancelMove({ name }: CancelMoveRequest): Promise<CancelMoveResponse> {
+    const { store, random } = this.#options;
+    return store.update((tx) => {
+      const move = MOVES.get(tx, PINS.get(tx, name)?.moveId ?? "");
+      if (!move) throw failedPrecondition(`volume ${name} is not moving`);
+      const cancelled = failed(move, "the move was cancelled", store.clock.now());
+      writeMove(tx, move, cancelled, random, store.clock.now());
+      return { move: cancelled };
+    });
+  }
+
+  async #change(name: string, body: (tx: Transaction, change: PinChange) => readonly string[]) {
+    const { store, surveyor, random } = this.#options;
+    checkName(name);
+    const survey = (await surveyor.survey([name]))(name);
+    return store.update((tx) => body(tx, { name, survey, random, nowMs: store.clock.now() }));
+  }
+
+  #unary<Request, Response>(handler: (request: Request, context: CallContext) => Response | Promise<Response>) {
+    return unary((request: Request, context) => writing(() => handler(request, context)), this.#options.log);
+  }
+}
+
+function checkName(name: string): void {
+  const problem = volumeNameProblem(name);
+  if (problem !== undefined) throw invalidArgument(problem);
+}
+
+function entryOf(name: string, reason: string | undefined): readonly (readonly [string, string])[] {
+  return reason === undefined ? [] : [[name, reason]];
+}
+
+function overlappingServices(read: StoreReader): readonly string[] {
+  const kept = read.all("service").filter((one) => keepsStartFirst(read, one) && writtenPins(read, one, 1).length > 0);
+  return kept.map(serviceName).sort();
+}
