@@ -45,6 +45,7 @@ setpriv util-linux
 iptables-restore iptables
 nft nftables
 ps procps
+rsync rsync
 openssl openssl'
 packages_of_engine='
 dockerd docker.io
@@ -68,6 +69,8 @@ docker-registry docker-registry
 cfssl golang-cfssl
 man man-db
 fish fish
+setfacl acl
+setfattr attr
 zsh zsh'
 
 packages_of_systems='

@@ -13,6 +13,7 @@ import { taskAccess } from "../agent/access/task-access.js";
 import { attachmentCalls } from "../agent/attachments/attachment-calls.js";
 import { ContainerAttachments } from "../agent/attachments/container-attachments.js";
 import { ContainerRecords } from "../agent/attachments/container-records.js";
+import { isUnitProcess } from "../agent/daemon-unit.js";
 import { NameServer } from "../agent/dns/name-server.js";
 import { Ipv6Clients } from "../agent/ipv6-clients/ipv6-clients.js";
 import { LinkClient } from "../agent/link/link-client.js";
@@ -24,7 +25,7 @@ import { AgentNetwork } from "../agent/network/agent-network.js";
 import { DataPlaneClient } from "../agent/network/data-plane-client.js";
 import type { DataPlaneFacts, LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../agent/network/dns-items.js";
-import { ipv6Blocker, ipv6Support } from "../agent/network/ipv6-support.js";
+import { ipv6Blocker } from "../agent/network/ipv6-support.js";
 import { hostListeningPorts, hostServicePorts, isServing, silentPorts } from "../agent/network/listening-ports.js";
 import type { PublishedPort } from "../agent/network/local-task.js";
 import { encryptionsOf } from "../agent/network/network-facts.js";
@@ -39,6 +40,9 @@ import type { ManagerList } from "../agent/session/manager-picker.js";
 import { Managers } from "../agent/session/managers.js";
 import { describeNode } from "../agent/session/node-description.js";
 import { NodeVolumes } from "../agent/volumes/node-volumes.js";
+import { nodeIngress } from "../agent/volumes/transfer/node-ingress.js";
+import type { PeerNetwork } from "../agent/volumes/transfer/peer-connections.js";
+import { VolumeTransfers } from "../agent/volumes/transfer/volume-transfers.js";
 import { volumeAccess } from "../agent/volumes/volume-calls.js";
 import { systemClock } from "../agent/worker/clock.js";
 import { Worker } from "../agent/worker/worker.js";
@@ -46,30 +50,16 @@ import type { Node, Task } from "../api/generated/docker/swarmkit/v1/objects.js"
 import type { NodeDescription, NodeTLSInfo, WeightedPeer } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { ObserveRequest } from "../api/generated/tswarm/v1/link.js";
 import type { Log } from "../api/log/log.js";
-import {
-  DISK_PRESSURE_LABEL,
-  ENCRYPTION_LABEL,
-  ENCRYPTION_PROBLEM_LABEL,
-  FEATURES,
-  FEATURES_LABEL,
-  IPV6_LABEL,
-  LISTENERS_LABEL,
-  LOAD_BALANCER_LABEL,
-  PACKET_FILTER_LABEL,
-  ROUTES_LABEL,
-  SSH_PORTS_LABEL,
-  TUNNEL_ADDRESS_LABEL,
-} from "../api/node-labels.js";
 import { formatListeners } from "../model/host-listeners.js";
 import type { Encryption } from "../model/network-encryption.js";
 import { describeClash, formatRoutes, subnetClashes } from "../model/subnet-clash.js";
 import { expandTask, type TemplateNode } from "../model/task-template.js";
 import { runtimeName } from "../model/workload.js";
 import type { TlsIdentity } from "../security/tls/tls-identity.js";
+import { describeAgent } from "./agent-description.js";
 import { DiskPressure } from "./disk-pressure.js";
 import type { Underlay } from "./host-addresses.js";
 import type { ContainerSettings } from "./options.js";
-import { sshPorts } from "./ssh-ports.js";
 import { startThread } from "./v8-settings.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
@@ -128,6 +118,7 @@ export class Agent {
   readonly #processes: ProcessExecutor;
   readonly #containers: DockerExecutor | undefined;
   readonly #volumes: NodeVolumes;
+  readonly #transfers: VolumeTransfers;
   readonly #worker: Worker;
   readonly #session: DispatcherSession;
   readonly #calls: CallServer;
@@ -242,12 +233,21 @@ export class Agent {
       now: systemClock.steady,
       onSilent: (address) => this.#link.leave(address),
     });
+    let ingress: PeerNetwork["ingress"];
+    this.#transfers = new VolumeTransfers({
+      ...{ nodeId, stateDir, runDir, volumes, log, identity: options.identity, isUnit: isUnitProcess() },
+      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#publishedPorts }),
+      tasks: () => this.#worker.tasks(),
+      fetchImages: async (task, signal) =>
+        isContainer(task) ? this.#containers?.fetchImages(task, signal) : undefined,
+    });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),
       describe: () => this.#describe(facts),
       assignments: this.#worker,
       onNode: (node) => {
         this.#network.onNode(node);
+        ingress = nodeIngress(node);
         options.onNode(node);
       },
       onManagers: options.onManagers,
@@ -264,7 +264,10 @@ export class Agent {
       log,
     });
     const tasks = taskAccess((taskId) => this.#worker.controller(taskId));
-    this.#calls = new CallServer([...tasks, ...volumeAccess(volumes), ...probeAccess(nodeId)], log);
+    this.#calls = new CallServer(
+      [...tasks, ...volumeAccess(volumes), ...this.#transfers.handlers, ...probeAccess(nodeId)],
+      log,
+    );
     this.#link = new LinkClient({
       directory: this.#directory,
       calls: this.#calls,
@@ -346,6 +349,7 @@ export class Agent {
     this.#link.stop();
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
+    await this.#transfers.stop();
     await this.#logs.stop();
     await this.#worker.stop();
     await this.#network.stop();
@@ -361,6 +365,7 @@ export class Agent {
 
   async #begin(): Promise<void> {
     await this.#network.start();
+    this.#transfers.start();
     this.#processes.start();
     this.#containers?.start();
     await this.#outputs.start();
@@ -432,31 +437,10 @@ export class Agent {
   }
 
   #describe(facts: DataPlaneFacts): NodeDescription {
-    const ports = sshPorts();
-    const diskPressure = this.#disk.check();
-    const runtimes = this.#executors.map((executor) => ({ name: executor.runtime, ...executor.describe() }));
-    return describeNode({
-      hostname: this.#options.settings.hostname,
-      engineVersion: this.#options.version,
-      engineLabels: {
-        [LOAD_BALANCER_LABEL]: facts.loadBalancer,
-        [PACKET_FILTER_LABEL]: facts.packetFilter,
-        [FEATURES_LABEL]: FEATURES.join(),
-        [IPV6_LABEL]: ipv6Support(facts),
-        [ENCRYPTION_LABEL]: facts.encryption.join() || "none",
-        ...(facts.encryptionReasons.length === 0
-          ? {}
-          : { [ENCRYPTION_PROBLEM_LABEL]: facts.encryptionReasons.join("; ") }),
-        [TUNNEL_ADDRESS_LABEL]: this.#options.underlay.address,
-        [LISTENERS_LABEL]: this.#hostListeners,
-        [ROUTES_LABEL]: formatRoutes(hostRoutes(GATEWAY_BRIDGE)),
-        ...(diskPressure === undefined ? {} : { [DISK_PRESSURE_LABEL]: diskPressure }),
-        ...(ports.length === 0 ? {} : { [SSH_PORTS_LABEL]: ports.join() }),
-        ...Object.assign({}, ...runtimes.map(({ labels }) => labels)),
-      },
-      runtimes: runtimes.flatMap(({ name, problem }) => (problem === undefined ? [name] : [])),
-      plugins: [{ type: "Network", name: "overlay" }, ...runtimes.flatMap(({ plugins }) => plugins)],
-      tlsInfo: this.#options.tlsInfo(),
+    const { settings, version, underlay, tlsInfo } = this.#options;
+    return describeAgent({
+      ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
+      ...{ executors: this.#executors, listeners: this.#hostListeners, diskPressure: this.#disk.check() },
     });
   }
 

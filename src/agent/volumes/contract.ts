@@ -1,6 +1,7 @@
 /**
  * The stores of a node's volumes: its Docker Engine, or the node's own folder. Both pass the compliance suite in test/agent/volumes.
  */
+import { join } from "node:path";
 import { TaskError } from "../runtime/contract.js";
 
 export interface VolumeDraft {
@@ -28,6 +29,18 @@ export interface VolumeUser {
   /** The name that is shown to people, such as "web.1.k3…". */
   readonly name: string;
 }
+
+/** A container or a task that refers to a volume, whether it runs or not. */
+export interface VolumeReference {
+  readonly name: string;
+  /** Undefined for a container that belongs to no task of this node. */
+  readonly taskId: string | undefined;
+  /** Whether it is a running container, other than one that only holds the volume for a process. */
+  readonly isRunning: boolean;
+}
+
+/** Renames a folder durably, in place of an empty one. */
+export type MoveFolder = (from: string, to: string) => Promise<void>;
 
 export interface VolumeStore {
   /** Creates a volume, unless it exists: then it stays as it is. @throws VolumeError */
@@ -78,6 +91,9 @@ export async function forTask<Result>(label: string, work: Promise<Result>): Pro
 }
 
 export const LOCAL_DRIVER = "local";
+
+/** Returns the folder in which a plain volume's name is an entry. Both stores keep the data in NAME/_data. */
+export const storeFolderOf = (mountpoint: string) => join(mountpoint, "../..");
 
 /** Returns the error for a missing volume. The text is Docker's, because clients match on it. */
 export const noSuchVolume = (name: string) => new VolumeError(`get ${name}: no such volume`, "missing");

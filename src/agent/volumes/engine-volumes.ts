@@ -1,20 +1,26 @@
 /** Stores volumes in the node's Docker Engine. */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, opendirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { TASK_NAME_LABEL } from "../../api/spec-labels.js";
+import { isDeepStrictEqual } from "node:util";
+import { NODE_LABEL, TASK_NAME_LABEL } from "../../api/spec-labels.js";
+import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
+import { TASK_LABEL } from "../runtime/docker/container-task.js";
 import type { EngineClient } from "../runtime/docker/engine-client.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
 import {
+  type MoveFolder,
   noSuchVolume,
+  storeFolderOf,
   type Volume,
   type VolumeDraft,
   VolumeError,
+  type VolumeReference,
   type VolumeStore,
   type VolumeUser,
   volumeInUse,
 } from "./contract.js";
-import { holdVolumes, releaseVolumes } from "./volume-holder.js";
+import { heldTaskId, holdVolumes, releaseVolumes } from "./volume-holder.js";
 
 interface EngineVolume {
   readonly Name: string;
@@ -27,6 +33,7 @@ interface EngineVolume {
 
 interface ContainerUse {
   readonly Id: string;
+  readonly State?: string;
   readonly Names?: readonly string[] | null;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Mounts?: readonly { readonly Type: string; readonly Name?: string }[] | null;
@@ -34,6 +41,8 @@ interface ContainerUse {
 
 /** The limit on concurrent mounts for tasks: each creates a container, and more at once do not make an engine faster. */
 const MAX_CONCURRENT_HOLDS = 8;
+/** The states in which a container has no processes. */
+const STOPPED_STATES = ["created", "exited", "dead", "removing"];
 
 export class EngineVolumes implements VolumeStore {
   readonly #client: EngineClient;
@@ -97,6 +106,59 @@ export class EngineVolumes implements VolumeStore {
     for (const taskId of taskIds) await this.release(taskId);
   }
 
+  /** Lists the containers that refer to a volume. @throws VolumeError */
+  async references(name: string): Promise<readonly VolumeReference[]> {
+    return (await this.#containersOf(name)).map((container) => this.#referenceOf(container));
+  }
+
+  /** Removes the containers that refer to a volume, if they belong to tasks and do not run. The caller knows that those tasks have ended. */
+  async dropEndedUsers(name: string): Promise<void> {
+    for (const container of await this.#containersOf(name)) {
+      const { taskId, isRunning } = this.#referenceOf(container);
+      if (taskId === undefined || isRunning) continue;
+      const request = { method: "DELETE", path: `/containers/${container.Id}`, query: { v: "1", force: "1" } } as const;
+      await this.#client.json(request).catch((error: unknown) => {
+        if (!isStatus(error, 404)) throw volumeError(error);
+      });
+    }
+  }
+
+  /**
+   * Renames a volume, which the engine cannot do: a new volume gets the folder of the old one. A call that was interrupted can be repeated.
+   * @throws VolumeError: "refused" when `to` exists with other labels; "missing" when somebody removes `from` meanwhile, so that data may be lost
+   */
+  async rename(from: string, to: string, labels: Volume["labels"], moveFolder: MoveFolder): Promise<void> {
+    const [source] = await withVolumeErrors(this.#one(from));
+    if (!source) throw noSuchVolume(from);
+    const body = { Name: to, Labels: labels };
+    const request = { method: "POST", path: "/volumes/create", body } as const;
+    const target = await withVolumeErrors(this.#client.json<EngineVolume>(request));
+    if (!isDeepStrictEqual(target.Labels ?? {}, { ...labels })) {
+      throw new VolumeError(`volume ${to} exists on this node already`, "refused");
+    }
+    if (existsSync(source.Mountpoint) && (hasEntries(source.Mountpoint) || !hasEntries(target.Mountpoint))) {
+      await moveFolder(source.Mountpoint, target.Mountpoint);
+    }
+    await this.remove(from);
+    await syncFolder(storeFolderOf(source.Mountpoint));
+  }
+
+  async #containersOf(name: string): Promise<readonly ContainerUse[]> {
+    const query = { all: "1", filters: JSON.stringify({ volume: [name] }) };
+    return withVolumeErrors(this.#client.json<readonly ContainerUse[]>({ path: "/containers/json", query }));
+  }
+
+  #referenceOf(container: ContainerUse): VolumeReference {
+    const labels = container.Labels ?? {};
+    const isOfNode = labels[NODE_LABEL] === this.#nodeId;
+    const heldFor = isOfNode ? heldTaskId(labels) : undefined;
+    return {
+      name: userName(container),
+      taskId: heldFor ?? (isOfNode ? labels[TASK_LABEL] : undefined),
+      isRunning: heldFor === undefined && !STOPPED_STATES.includes(container.State ?? ""),
+    };
+  }
+
   async #all(): Promise<readonly EngineVolume[]> {
     const { Volumes: found } = await this.#client.json<{ readonly Volumes: readonly EngineVolume[] | null }>({
       path: "/volumes",
@@ -119,12 +181,27 @@ export class EngineVolumes implements VolumeStore {
       this.#client.json<readonly ContainerUse[]>({ path: "/containers/json", query: { all: "1" } }),
     );
     const users = new Map<string, readonly string[]>();
-    for (const { Id, Names, Labels, Mounts } of containers) {
-      const user = Labels?.[TASK_NAME_LABEL] || Names?.[0]?.replace(/^\//, "") || Id.slice(0, 12);
-      const names = (Mounts ?? []).flatMap(({ Type, Name }) => (Type === "volume" && Name ? [Name] : []));
+    for (const container of containers) {
+      const user = userName(container);
+      const names = (container.Mounts ?? []).flatMap(({ Type, Name }) => (Type === "volume" && Name ? [Name] : []));
       for (const name of new Set(names)) users.set(name, [...(users.get(name) ?? []), user]);
     }
     return users;
+  }
+}
+
+function userName({ Id, Names, Labels }: ContainerUse): string {
+  return Labels?.[TASK_NAME_LABEL] || Names?.[0]?.replace(/^\//, "") || Id.slice(0, 12);
+}
+
+/** Returns whether a folder exists and is not empty. */
+export function hasEntries(path: string): boolean {
+  if (!existsSync(path)) return false;
+  const folder = opendirSync(path);
+  try {
+    return folder.readSync() !== null;
+  } finally {
+    folder.closeSync();
   }
 }
 

@@ -10,6 +10,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { volumeNameProblem } from "../../model/volume-name.js";
+import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { replaceStateFileSync } from "../state-file.js";
 import {
@@ -18,6 +19,7 @@ import {
   type Volume,
   type VolumeDraft,
   VolumeError,
+  type VolumeReference,
   type VolumeStore,
   type VolumeUser,
   volumeInUse,
@@ -101,6 +103,24 @@ export class FolderVolumes implements VolumeStore {
 
   async release(taskId: string): Promise<void> {
     await rm(join(this.#tasks, taskId), { recursive: true, force: true });
+  }
+
+  /** Lists the tasks that hold a volume. */
+  references(name: string): readonly VolumeReference[] {
+    return namesIn(this.#tasks).flatMap((taskId) => {
+      const uses = readJson<TaskUses>(join(this.#tasks, taskId, USES));
+      return uses?.volumes.includes(name) ? [{ name: uses.user, taskId, isRunning: false }] : [];
+    });
+  }
+
+  /** Renames a volume atomically and durably, after it has got new labels. @throws VolumeError */
+  async rename(from: string, to: string, labels: Volume["labels"]): Promise<void> {
+    if (!this.has(from)) throw noSuchVolume(from);
+    if (this.has(to)) throw new VolumeError(`volume ${to} exists on this node already`, "refused");
+    const facts: VolumeFacts = { createdMs: this.#read(from, new Map()).createdMs, labels };
+    replaceFileSync(join(this.#folder, from, FACTS), JSON.stringify(facts));
+    renameSync(join(this.#folder, from), join(this.#folder, to));
+    await syncFolder(this.#folder);
   }
 
   #make(name: string, facts: VolumeFacts): void {

@@ -4,8 +4,16 @@ import { join } from "node:path";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EngineClient } from "../runtime/docker/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
-import { noSuchVolume, type Volume, type VolumeDraft, VolumeError, type VolumeUser } from "./contract.js";
-import { EngineVolumes } from "./engine-volumes.js";
+import {
+  type MoveFolder,
+  noSuchVolume,
+  type Volume,
+  type VolumeDraft,
+  VolumeError,
+  type VolumeReference,
+  type VolumeUser,
+} from "./contract.js";
+import { EngineVolumes, hasEntries } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
 import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
 
@@ -132,6 +140,34 @@ export class NodeVolumes {
   /** Releases the volumes of all tasks, because the node leaves its cluster. @throws VolumeError */
   async releaseAll(): Promise<void> {
     await this.#engine?.releaseAll();
+  }
+
+  /** Lists the containers and tasks that refer to a volume, running or not. @throws VolumeError */
+  async references(name: string): Promise<readonly VolumeReference[]> {
+    if (this.#folder.has(name) || !this.#hasEngine()) return this.#folder.references(name);
+    return this.#withEngine((engine) => engine.references(name));
+  }
+
+  /** Removes what tasks have left that refers to a volume. The caller knows that all of them have ended. @throws VolumeError */
+  async dropEndedUsers(name: string): Promise<void> {
+    if (!this.#folder.has(name) && this.#hasEngine()) return this.#withEngine((engine) => engine.dropEndedUsers(name));
+    for (const { taskId } of this.#folder.references(name)) await this.#folder.release(taskId!);
+  }
+
+  /**
+   * Gives a volume that nothing uses another name and other labels, within its store. In the engine this takes several steps, and a crash may leave
+   * both volumes: see {@link isRenameUnfinished}.
+   * @throws VolumeError
+   */
+  async rename(from: string, to: string, labels: Volume["labels"], moveFolder: MoveFolder): Promise<void> {
+    if (this.#folder.has(from) || !this.#hasEngine()) return this.#folder.rename(from, to, labels);
+    await this.#withEngine((engine) => engine.rename(from, to, labels, moveFolder));
+  }
+
+  /** Returns whether two volumes are what an interrupted {@link rename} leaves: both in the engine, and at most one with data. */
+  isRenameUnfinished(from: Volume, to: Volume): boolean {
+    const isInEngine = [from, to].every(({ name }) => !this.#folder.has(name));
+    return isInEngine && !(hasEntries(from.mountpoint) && hasEntries(to.mountpoint));
   }
 
   close(): void {

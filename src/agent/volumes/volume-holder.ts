@@ -22,6 +22,11 @@ interface HolderDetails {
   readonly Mounts: readonly { readonly Destination: string; readonly Source: string }[];
 }
 
+/** Returns the id of the task whose volumes a container holds; undefined for any other container. */
+export function heldTaskId(labels: Readonly<Record<string, string>>): string | undefined {
+  return labels[TASK_LABEL];
+}
+
 /** Mounts the volumes. @returns where they are on the host, in the same order. @throws EngineError */
 export async function holdVolumes(
   client: EngineClient,

@@ -116,6 +116,12 @@ export class DockerExecutor implements Executor {
     return new ContainerController(facts, this.#files(task.id), this.#deps, payloads);
   }
 
+  /** Resolves when the engine has the images of a task that will run here. @throws EngineError, TaskError */
+  async fetchImages(task: Task, signal: AbortSignal): Promise<void> {
+    const { images } = readContainerTask(task, this.#options.nodeId);
+    for (const image of images) await this.#deps.images.ensure(image, signal, () => {});
+  }
+
   async list(): Promise<readonly string[]> {
     const files = await ContainerFiles.list(this.#options.runDir);
     await this.#watch.available();

@@ -1,0 +1,17 @@
+/** Reads from a node's object where its ingress sandbox can be reached. Pure. */
+import { namespacePath } from "../../../../netns/index.js";
+import { sandboxNamespace } from "../../../../overlay/names.js";
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { withPrefixLength } from "../../../model/address.js";
+import { readNetwork } from "../../network/network-facts.js";
+import { INGRESS_SANDBOX } from "../../network/node-wanted.js";
+import type { PeerNetwork } from "./peer-connections.js";
+
+export function nodeIngress({ id, attachments }: Node): PeerNetwork["ingress"] {
+  const { network, addresses } = attachments.find((one) => one.network?.spec?.ingress) ?? {};
+  if (!network || !addresses?.[0]) return undefined;
+  return {
+    namespacePath: namespacePath(sandboxNamespace(id, INGRESS_SANDBOX)),
+    addressPrefix: withPrefixLength(addresses[0], readNetwork(network).subnet),
+  };
+}

@@ -1,0 +1,87 @@
+/**
+ * What the agents of a transfer say to each other. The source opens a connection for each run of rsync, and begins it with a header:
+ *
+ *   the transfer's key (16 letters) | the purpose (1 letter) | rsync's own protocol
+ *
+ * The receiving rsync does not tell the sender of its errors: the sender may even succeed. So after each run the source asks for a report.
+ */
+import type { Readable, Writable } from "node:stream";
+import type { TLSSocket } from "node:tls";
+import { KEY_LENGTH } from "./move-marks.js";
+
+export const PURPOSES = {
+  /** A run that completes the copy: the last one of the final pass. */
+  lastRun: "L",
+  otherRun: "O",
+  report: "R",
+} as const;
+export type Purpose = (typeof PURPOSES)[keyof typeof PURPOSES];
+
+/** How long the peer may take for a header or a report, and to close a connection after its run. */
+export const PEER_TIMEOUT_MS = 15_000;
+/** A report is padded to this length. */
+const REPORT_BYTES = 2048;
+
+export function writeHeader(socket: TLSSocket, key: string, purpose: Purpose): void {
+  socket.write(key + purpose);
+}
+
+/** Reads the header. @returns undefined when the connection is not for this transfer */
+export async function readHeader(socket: TLSSocket, key: string): Promise<Purpose | undefined> {
+  const header = (await readBytes(socket, KEY_LENGTH + 1))?.toString("latin1");
+  return Object.values(PURPOSES).find((purpose) => header === key + purpose);
+}
+
+/** How the receiving rsync has ended. */
+export interface RunReport {
+  readonly status: number;
+  /** The message that says most; empty when there was none. */
+  readonly message: string;
+}
+
+export function writeReport(socket: TLSSocket, { status, message }: RunReport): void {
+  const report = Buffer.alloc(REPORT_BYTES, " ");
+  report.write(`${status} ${message}`);
+  socket.resume().end(report);
+}
+
+/** Reads a report. @returns undefined when none arrives */
+export async function readReport(socket: TLSSocket): Promise<RunReport | undefined> {
+  const text = (await readBytes(socket, REPORT_BYTES))?.toString().replace(/\p{Cc}/gu, " ") ?? "";
+  const found = /^(\d+) (.*)$/s.exec(text);
+  return found ? { status: Number(found[1]), message: found[2]!.trim() } : undefined;
+}
+
+/**
+ * Connects a script's standard streams to the peer. When one side ends, what the other still sends is dropped rather than refused, because a reset
+ * would lose the last message, which says why.
+ */
+export function relay(socket: TLSSocket, input: Writable, output: Readable): void {
+  socket.pipe(input);
+  output.pipe(socket);
+  input.once("close", () => socket.unpipe(input).resume());
+  output.once("close", () => socket.end());
+  const drop = () => {
+    input.end();
+    output.unpipe(socket).resume();
+  };
+  if (socket.destroyed) drop();
+  else socket.once("close", drop);
+}
+
+async function readBytes(socket: TLSSocket, count: number): Promise<Buffer | undefined> {
+  const timer = setTimeout(() => socket.destroy(), PEER_TIMEOUT_MS);
+  let bytes: Buffer | null = socket.read(count);
+  while (bytes === null && !socket.destroyed) {
+    await new Promise<void>((resolve) => {
+      const wake = () => {
+        socket.off("readable", wake).off("close", wake);
+        resolve();
+      };
+      socket.on("readable", wake).on("close", wake);
+    });
+    bytes = socket.read(count);
+  }
+  clearTimeout(timer);
+  return bytes?.length === count ? bytes : undefined;
+}

@@ -1,0 +1,168 @@
+/**
+ * Runs the shell scripts of one transfer, so that they can be stopped and awaited. Scripts that need all of root's rights cannot be children of an
+ * agent in a sandboxed systemd unit: there each is a transient unit.
+ */
+import { execFile, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type Server, type Socket } from "node:net";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { type Duplex, PassThrough, type Readable, type Writable } from "node:stream";
+import { promisify } from "node:util";
+import { SETUP_PATH } from "../../runtime/process/fork-server.js";
+import { quote } from "../../runtime/process/launch-scripts.js";
+import { VolumeError } from "../contract.js";
+
+export interface Script {
+  readonly text: string;
+  /** Whether the script needs more than to read any file and to write below the state folder. */
+  readonly isPrivileged?: boolean;
+  /** Connects the script's standard input and output; by default it reads nothing, and its output is dropped. */
+  readonly connect?: (input: Writable, output: Readable) => void;
+  /** Called with each line of the script's standard error. */
+  readonly onLine?: (line: string) => void;
+}
+
+export interface ScriptRunnerOptions {
+  /** Identifies the transfer on this host; part of the names of units. */
+  readonly name: string;
+  /** A folder with a short path, for the files of units; undefined when the agent is not a unit. */
+  readonly unitFolder: string | undefined;
+}
+
+const ENVIRONMENT = { PATH: SETUP_PATH, LC_ALL: "C" };
+/** The status of a script that was killed, as a shell reports SIGKILL. */
+const KILLED = 137;
+/** The last line that a unit writes; systemd-run(1) passes on a status only with --wait, which needs a D-Bus daemon. */
+const STATUS_LINE = /^tswarm: status (\d+)$/;
+const SYSTEMCTL_TIMEOUT_MS = 60_000;
+
+export class ScriptRunner {
+  readonly #options: ScriptRunnerOptions;
+
+  constructor(options: ScriptRunnerOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Runs a script, and resolves when none of its processes is left.
+   * @param signal kills the script
+   * @returns its exit status
+   * @throws the reason of the signal; VolumeError when systemd does not run the script
+   */
+  async run(script: Script, signal: AbortSignal): Promise<number> {
+    signal.throwIfAborted();
+    const { unitFolder } = this.#options;
+    const status =
+      script.isPrivileged && unitFolder !== undefined
+        ? await this.#runAsUnit(script, unitFolder, signal)
+        : await runAsChild(script, signal);
+    signal.throwIfAborted();
+    return status;
+  }
+
+  /** Runs a script that has to succeed. @returns the last line of its standard error @throws VolumeError with `what` and its first line */
+  async check(what: string, script: Script, signal: AbortSignal): Promise<string> {
+    let first: string | undefined;
+    let last = "";
+    const onLine = (line: string) => {
+      first ??= line;
+      last = line;
+    };
+    const status = await this.run({ ...script, onLine }, signal);
+    if (status !== 0) throw new VolumeError(`cannot ${what}: ${first ?? `status ${status}`}`, "refused");
+    return last;
+  }
+
+  /** Stops the units of this transfer, also those of an earlier agent process, and waits for their end. */
+  async stopUnits(): Promise<void> {
+    if (this.#options.unitFolder === undefined) return;
+    await promisify(execFile)("systemctl", ["--quiet", "stop", "--", this.#unitName("*")], {
+      env: ENVIRONMENT,
+      timeout: SYSTEMCTL_TIMEOUT_MS,
+    });
+  }
+
+  #unitName(run: string): string {
+    return `tswarm-move-${this.#options.name}-${run}.service`;
+  }
+
+  /** Systemd connects the unit's standard streams to two sockets of the agent; see StandardInput=file: in systemd.exec(5). */
+  async #runAsUnit({ text, connect, onLine }: Script, unitFolder: string, signal: AbortSignal): Promise<number> {
+    const run = randomBytes(4).toString("hex");
+    const folder = join(unitFolder, run);
+    const [scriptFile, dataPath, errorsPath] = ["script", "data", "errors"].map((name) => join(folder, name));
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const sockets: Socket[] = [];
+    const servers: Server[] = [];
+    const listen = async (path: string, serve: (socket: Duplex) => void) => {
+      const server = createServer({ allowHalfOpen: true }, (socket) => {
+        sockets.push(socket.on("error", () => socket.destroy()));
+        serve(socket);
+      });
+      servers.push(server.listen(path));
+      await once(server, "listening");
+    };
+    let status: number | undefined;
+    const errors = new PassThrough();
+    const lines = readLines(errors, (line) => {
+      const found = STATUS_LINE.exec(line);
+      if (found) status = Number(found[1]);
+      else onLine?.(line);
+    });
+    try {
+      const environment = `PATH=${ENVIRONMENT.PATH} LC_ALL=${ENVIRONMENT.LC_ALL}`;
+      writeFileSync(scriptFile!, `env -i ${environment} sh -ec ${quote(text)}\necho "tswarm: status $?" >&2\n`);
+      await listen(dataPath!, (socket) => (connect ?? connectNothing)(socket, socket));
+      await listen(errorsPath!, (socket) => socket.pipe(errors));
+      const properties = [
+        ...["Type=oneshot", "KillSignal=SIGKILL", `StandardInput=file:${dataPath}`],
+        ...[`StandardOutput=file:${dataPath}`, `StandardError=file:${errorsPath}`],
+      ];
+      const command = [
+        ...["systemd-run", "--quiet", "--collect", `--unit=${this.#unitName(run)}`],
+        ...["--description=tswarm: a volume is being moved", ...properties.map((one) => `--property=${one}`)],
+        ...["--", "/bin/sh", scriptFile!],
+      ];
+      await this.check("run a unit", { text: `exec ${command.map(quote).join(" ")}` }, signal);
+      await lines;
+      return status ?? KILLED;
+    } catch (error) {
+      for (const socket of sockets) socket.destroy();
+      await this.stopUnits();
+      throw error;
+    } finally {
+      for (const server of servers) server.close();
+      rmSync(folder, { recursive: true, force: true });
+    }
+  }
+}
+
+/** The script is killed when the agent dies. Its standard error ends only when all of its processes have. */
+async function runAsChild({ text, connect = connectNothing, onLine }: Script, signal: AbortSignal): Promise<number> {
+  const child = spawn("setpriv", ["--pdeathsig=KILL", "--", "sh", "-ec", text], { env: ENVIRONMENT, detached: true });
+  await once(child, "spawn");
+  const exit = once(child, "exit");
+  const kill = () => {
+    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, "SIGKILL");
+  };
+  // Input for a script that has ended is dropped; its status says what happened.
+  child.stdin.on("error", () => undefined);
+  connect(child.stdin, child.stdout);
+  signal.addEventListener("abort", kill);
+  if (signal.aborted) kill();
+  await Promise.all([exit, readLines(child.stderr, (line) => onLine?.(line))]);
+  signal.removeEventListener("abort", kill);
+  return child.exitCode ?? KILLED;
+}
+
+function connectNothing(input: Writable, output: Readable): void {
+  input.end();
+  output.resume();
+}
+
+async function readLines(input: Readable, onLine: (line: string) => void): Promise<void> {
+  await once(createInterface({ input }).on("line", onLine), "close");
+}

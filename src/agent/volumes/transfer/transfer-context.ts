@@ -1,0 +1,100 @@
+/** What the source and the target of a transfer have in common: the node, a folder to work in, and the scripts that they run. */
+import { existsSync, mkdirSync, mkdtempSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Log } from "../../../api/log/log.js";
+import type { TlsIdentity } from "../../../security/tls/tls-identity.js";
+import { SETUP_PATH } from "../../runtime/process/fork-server.js";
+import { quote } from "../../runtime/process/launch-scripts.js";
+import { type Volume, VolumeError } from "../contract.js";
+import { type NodeVolumes, TASK_VOLUMES } from "../node-volumes.js";
+import { type TransferId, transferKey } from "./move-marks.js";
+import type { PeerNetwork } from "./peer-connections.js";
+import { type RsyncPlace, trialScript } from "./rsync-scripts.js";
+import { ScriptRunner } from "./script-runner.js";
+
+export interface TransferNode {
+  readonly nodeId: string;
+  readonly stateDir: string;
+  /** A folder in memory, with a short path. */
+  readonly runDir: string;
+  /** Whether the agent is a systemd unit. */
+  readonly isUnit: boolean;
+  readonly identity: TlsIdentity;
+  readonly volumes: NodeVolumes;
+  readonly network: () => PeerNetwork;
+  /** Returns the node's tasks, with their states. */
+  readonly tasks: () => readonly Task[];
+  /** Resolves when the node has the images of a task. */
+  readonly fetchImages: (task: Task, signal: AbortSignal) => Promise<void>;
+  readonly log: Log;
+}
+
+/** Returns the folder in which all transfers of a node work. */
+export function transfersFolder(stateDir: string): string {
+  return join(stateDir, TASK_VOLUMES, "moves");
+}
+
+export class TransferContext {
+  readonly key: string;
+  readonly scripts: ScriptRunner;
+  #folder: string | undefined;
+
+  constructor(
+    readonly node: TransferNode,
+    readonly id: TransferId,
+  ) {
+    this.key = transferKey(id);
+    const unitFolder = node.isUnit ? join(node.runDir, "moves") : undefined;
+    this.scripts = new ScriptRunner({ name: `${node.nodeId.slice(0, 8)}-${this.key}`, unitFolder });
+  }
+
+  /** The folder of this transfer, which is created on first use. No other agent process has used it. */
+  get folder(): string {
+    if (this.#folder === undefined) {
+      const parent = transfersFolder(this.node.stateDir);
+      mkdirSync(parent, { recursive: true, mode: 0o700 });
+      this.#folder = mkdtempSync(join(parent, `${this.key}-`));
+      mkdirSync(join(this.#folder, "root"));
+    }
+    return this.#folder;
+  }
+
+  async removeFolder(): Promise<void> {
+    if (this.#folder !== undefined) await rm(this.#folder, { recursive: true, force: true });
+    this.#folder = undefined;
+  }
+
+  placeOf({ mountpoint }: Volume): RsyncPlace {
+    return { data: mountpoint, root: join(this.folder, "root") };
+  }
+
+  /** Looks up a volume. @returns undefined when there is none @throws VolumeError when that is not known */
+  async find(name: string): Promise<Volume | undefined> {
+    const { volumes, problem } = await this.node.volumes.list(name);
+    if (problem !== undefined) throw new VolumeError(problem, "away");
+    return volumes[0];
+  }
+
+  /** Checks that rsync is installed, and can be confined to a volume. @throws VolumeError */
+  async checkRsync(volume: Volume, signal: AbortSignal): Promise<void> {
+    if (!SETUP_PATH.split(":").some((folder) => existsSync(join(folder, "rsync")))) {
+      throw new VolumeError("rsync is not installed: install the package rsync on this node", "refused");
+    }
+    await this.scripts.check("run rsync", { text: trialScript(this.placeOf(volume)), isPrivileged: true }, signal);
+  }
+
+  /** Writes the file system of a path to its disk. @throws VolumeError */
+  async sync(path: string, signal: AbortSignal): Promise<void> {
+    await this.scripts.check(`write volume ${this.id.volume} to the disk`, { text: `sync -f ${quote(path)}` }, signal);
+  }
+
+  /** Renames a volume within its store; see {@link NodeVolumes.rename}. */
+  async rename(from: string, to: string, labels: Record<string, string>, signal: AbortSignal): Promise<void> {
+    await this.node.volumes.rename(from, to, labels, async (source, target) => {
+      const text = `mv -T -- ${quote(source)} ${quote(target)}\nsync -- ${quote(join(source, ".."))} ${quote(join(target, ".."))}`;
+      await this.scripts.check(`rename volume ${from} to ${to}`, { text, isPrivileged: true }, signal);
+    });
+  }
+}

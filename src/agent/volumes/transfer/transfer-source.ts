@@ -1,0 +1,181 @@
+/** The steps of a transfer on the node that has the volume. */
+import { existsSync, lstatSync, readFileSync, realpathSync, renameSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { TLSSocket } from "node:tls";
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
+import { taskName } from "../../../api/task-label.js";
+import { volumeUses } from "../../../model/volume-use.js";
+import { quote } from "../../runtime/process/launch-scripts.js";
+import { LOCAL_DRIVER, type Volume, VolumeError } from "../contract.js";
+import {
+  CHANGED,
+  finalManifestScript,
+  liveManifestScript,
+  SENT,
+  SETTLED,
+  unchangedScript,
+} from "./manifest-scripts.js";
+import { MOVED_OUT_LABEL, ownLabels } from "./move-marks.js";
+import { connectToPeer } from "./peer-connections.js";
+import { RsyncMessages } from "./rsync-messages.js";
+import { type Selection, senderScript } from "./rsync-scripts.js";
+import { PURPOSES, type Purpose, type RunReport, readReport, relay, writeHeader } from "./run-protocol.js";
+import type { Script } from "./script-runner.js";
+import type { TransferContext } from "./transfer-context.js";
+
+export class TransferSource {
+  readonly #context: TransferContext;
+  readonly #name: string;
+  #socket: TLSSocket | undefined;
+  #earlierBytes = 0;
+
+  constructor(context: TransferContext) {
+    this.#context = context;
+    this.#name = context.id.volume;
+  }
+
+  /** The bytes that the latest pass has sent so far. */
+  get sentBytes(): number {
+    return this.#earlierBytes + (this.#socket?.bytesWritten ?? 0);
+  }
+
+  /** Checks that the volume can be moved, and measures it. @throws VolumeError */
+  async inspect(signal: AbortSignal): Promise<{ readonly bytes: number; readonly labels: Record<string, string> }> {
+    const volume = await this.#movable();
+    await this.#checkUsers("tasks may run");
+    await this.#context.checkRsync(volume, signal);
+    // du fails when files vanish under it, and still prints their sum.
+    const text = `du -sx -B1 ${quote(volume.mountpoint)} 2>/dev/null | cut -f1 >&2`;
+    const bytes = Number(await this.#context.scripts.check(`measure volume ${this.#name}`, { text }, signal));
+    return { bytes, labels: ownLabels(volume) };
+  }
+
+  /** Makes the target's copy equal to the volume: exactly in the final pass, otherwise as far as the volume holds still. @throws VolumeError */
+  async copy(request: Copy, signal: AbortSignal): Promise<void> {
+    const { isFinal } = request;
+    const { scripts, folder } = this.#context;
+    this.#earlierBytes = 0;
+    const volume = await this.#movable();
+    await this.#checkUsers(isFinal ? "nothing may run" : "tasks may run");
+    const place = { data: volume.mountpoint, folder };
+    const text = isFinal ? finalManifestScript(place) : liveManifestScript(place);
+    await scripts.check(`list the files of volume ${this.#name}`, { text }, signal);
+    if (existsSync(join(folder, SENT))) {
+      const list = join(folder, CHANGED);
+      if (statSync(list).size > 0) await this.#send(volume, { list }, request, signal);
+      await this.#send(volume, "differing", request, signal);
+    } else {
+      // Nothing is known about what the target has.
+      await this.#send(volume, "all", request, signal);
+    }
+    if (!isFinal) return renameSync(join(folder, SETTLED), join(folder, SENT));
+    await scripts.check(`copy volume ${this.#name} exactly`, { text: unchangedScript(place) }, signal);
+    await this.#movable();
+    await this.#checkUsers("nothing may run");
+  }
+
+  /** Gives the volume the name of the old copy. It succeeds when that was done before, in whole or in part. @throws VolumeError */
+  async retire(oldCopyName: string, signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const { moveId } = context.id;
+    await context.scripts.stopUnits();
+    const volume = await context.find(this.#name);
+    if (!volume) return;
+    const old = await context.find(oldCopyName);
+    if (old && old.labels[MOVED_OUT_LABEL] !== moveId) {
+      throw new VolumeError(`volume ${oldCopyName} exists already: remove it to make room for the old copy`, "refused");
+    }
+    // The volume was renamed before, and somebody has created another of its name since.
+    if (old && !context.node.volumes.isRenameUnfinished(volume, old)) return;
+    await this.#checkUsers("nothing may run");
+    await context.node.volumes.dropEndedUsers(this.#name);
+    await context.rename(this.#name, oldCopyName, { ...ownLabels(volume), [MOVED_OUT_LABEL]: moveId }, signal);
+  }
+
+  async #send(volume: Volume, selection: Selection, request: Copy, signal: AbortSignal): Promise<void> {
+    const isLast = request.isFinal && typeof selection === "string";
+    const messages = new RsyncMessages();
+    const socket = await this.#connect(request, isLast ? PURPOSES.lastRun : PURPOSES.otherRun, signal);
+    this.#socket = socket;
+    const script: Script = {
+      text: senderScript(this.#context.placeOf(volume), selection),
+      isPrivileged: true,
+      connect: (input, output) => relay(socket, input, output),
+      onLine: (line) => messages.add(line),
+    };
+    const status = await this.#context.scripts.run(script, signal).finally(() => {
+      this.#earlierBytes = this.sentBytes;
+      this.#socket = undefined;
+      socket.destroy();
+    });
+    const report = await this.#askForReport(request, signal);
+    messages.add(report?.message ?? "");
+    const failure =
+      report === undefined
+        ? "the connection to the target broke off"
+        : messages.failure([status, report.status], !request.isFinal);
+    if (failure !== undefined) throw new VolumeError(`cannot copy volume ${this.#name}: ${failure}`, "refused");
+  }
+
+  /** Asks what the target's rsync has reported about the last run. @returns undefined when the target does not answer */
+  async #askForReport(request: Copy, signal: AbortSignal): Promise<RunReport | undefined> {
+    const socket = await this.#connect(request, PURPOSES.report, signal).catch(() => signal.throwIfAborted());
+    if (!socket) return undefined;
+    return readReport(socket).finally(() => socket.destroy());
+  }
+
+  async #connect(request: Copy, purpose: Purpose, signal: AbortSignal): Promise<TLSSocket> {
+    const { node, key } = this.#context;
+    const socket = await connectToPeer(node.identity, node.network(), request.toNodeId, request, signal);
+    writeHeader(socket, key, purpose);
+    return socket;
+  }
+
+  /** Returns the volume, if it is a plain folder. @throws VolumeError */
+  async #movable(): Promise<Volume> {
+    const volume = await this.#context.find(this.#name);
+    if (!volume) throw new VolumeError(`volume ${this.#name} is missing on this node`, "missing");
+    const why = immovableReason(volume);
+    if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be moved: ${why}`, "refused");
+    return volume;
+  }
+
+  /** Containers that the cluster does not manage are always refused, because nothing keeps them from starting. @throws VolumeError */
+  async #checkUsers(rule: "tasks may run" | "nothing may run"): Promise<void> {
+    const { volumes, tasks } = this.#context.node;
+    const references = await volumes.references(this.#name);
+    const foreign = references.filter(({ taskId }) => taskId === undefined).map(({ name }) => name);
+    if (foreign.length > 0) {
+      const what = `containers that are not tasks of the cluster (${foreign.join(", ")})`;
+      throw new VolumeError(`volume ${this.#name} is used by ${what}: remove them with "docker rm"`, "used");
+    }
+    if (rule === "tasks may run") return;
+    const live = tasks()
+      .filter(({ status }) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING)
+      .filter(
+        (task) =>
+          references.some(({ taskId }) => taskId === task.id) ||
+          volumeUses(task).some(({ name }) => name === this.#name),
+      );
+    const users = new Set([...live.map(taskName), ...references.filter((one) => one.isRunning).map((one) => one.name)]);
+    if (users.size > 0) throw new VolumeError(`volume ${this.#name} is still used by ${[...users].join(", ")}`, "used");
+  }
+}
+
+function immovableReason({ driver, options, mountpoint }: Volume): string | undefined {
+  if (driver !== LOCAL_DRIVER) return `its data is kept by the driver ${driver}`;
+  const names = Object.keys(options);
+  if (names.length > 0) return `its driver options (${names.join(", ")}) say where its data is`;
+  if (!lstatSync(mountpoint, { throwIfNoEntry: false })?.isDirectory()) return `${mountpoint} is not a folder`;
+  const home = dirname(realpathSync(mountpoint));
+  const mounted = mountPoints().find((path) => path === home || path.startsWith(`${home}/`));
+  return mounted === undefined ? undefined : `a file system is mounted in it, at ${JSON.stringify(mounted)}`;
+}
+
+/** The kernel writes blanks and backslashes in octal; see proc_pid_mountinfo(5). */
+function mountPoints(): readonly string[] {
+  const decode = (_text: string, octal: string) => String.fromCharCode(Number.parseInt(octal, 8));
+  const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
+  return lines.map((line) => (line.split(" ")[4] ?? "").replace(/\\([0-7]{3})/g, decode));
+}
