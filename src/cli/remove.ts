@@ -14,13 +14,13 @@ interface Removed {
  * @param remove finds one object by the argument, and removes it
  */
 export function removeAction(
-  remove: (connection: Connection, argument: string, flags: Invocation["flags"]) => Promise<Removed>,
+  remove: (connection: Connection, argument: string, invocation: Invocation) => Promise<Removed>,
 ): Action {
   return async (invocation) => {
     const connection = await invocation.connect();
     const removed: Removed[] = [];
     const failed = await forEachArgument(invocation, async (argument) => {
-      removed.push(await remove(connection, argument, invocation.flags));
+      removed.push(await remove(connection, argument, invocation));
     });
     printChanged(invocation, removed, "name");
     return failed ? ExitCode.failure : ExitCode.success;

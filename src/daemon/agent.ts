@@ -337,6 +337,11 @@ export class Agent {
     this.#session.describeAnew();
   }
 
+  /** Connects to the manager of the session. @throws Error before the first session */
+  connectManager(): ReturnType<Managers["ofSession"]> {
+    return this.#managers.ofSession();
+  }
+
   /** Takes all tasks of this node out of DNS and load balancing. */
   async drain(): Promise<void> {
     await this.#network.drainAll();

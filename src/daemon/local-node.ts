@@ -82,6 +82,10 @@ export class LocalNode implements LocalNodeHost {
     return this.#node?.attachments;
   }
 
+  connectManager(): ReturnType<ClusterNode["connectManager"]> {
+    return this.#node?.connectManager();
+  }
+
   get tasks(): LocalTasks | undefined {
     return this.#node?.tasks;
   }

@@ -1,5 +1,4 @@
 #!/usr/bin/env -S node --max-semi-space-size=1 --optimize-for-size --
-/** `tswarmd`, the daemon of a node. Node's options in the first line keep its memory small. */
 import { notifier } from "../../native-bindings/service-notifier.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../api/local-sockets.js";
 import { isJournal, logTo } from "../api/log/log.js";
@@ -10,6 +9,8 @@ import { LocalNode } from "./local-node.js";
 import { localInfoService, localNodeService } from "./local-node-service.js";
 import { type LocalServer, serveGroup, serveLocally } from "./local-server.js";
 import { localTasksServices } from "./local-tasks-service.js";
+/** `tswarmd`, the daemon of a node. Node's options in the first line keep its memory small. */
+import { localVolumeNeedsService } from "./local-volume-needs-service.js";
 import { ManagerClient } from "./manager-client.js";
 import { findManagerUser } from "./manager-user.js";
 import { readMembership } from "./membership.js";
@@ -78,6 +79,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
     const services = [
       localNodeService(node, log),
       localContainersService(() => node.attachments, log),
+      localVolumeNeedsService(node, log),
       ...localTasksServices(() => node.tasks, log),
     ];
     servers.push(await serveLocally(sockets.node, services, undefined, log));

@@ -19,6 +19,8 @@ export interface Stack {
     readonly secrets: readonly string[];
     readonly configs: readonly string[];
   };
+  /** The names of the volumes that the files declare as external. */
+  readonly externalVolumes?: readonly string[];
   /** What has no effect, or not the expected one; one line each. */
   readonly warnings: readonly string[];
 }

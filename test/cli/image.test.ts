@@ -91,6 +91,29 @@ test("docker login credentials go to the registry, and to nodes only with --with
   t.regex(stranger.stderr, /\(127\.0\.0\.1:\d+: authentication required\)\n$/);
 });
 
+test("an image's VOLUME that no mount covers is warned of when the image is new, or loses its mount", async (t) => {
+  const registry = await RegistryBed.start();
+  t.teardown(() => registry.stop());
+  const image = `${registry.address}/db`;
+  await registry.push("db", "1", [AMD64, ARM64], { Volumes: { "/var/lib/db/data/": {} } });
+  await registry.push("db", "2", [AMD64], { Volumes: { "/var/lib/db/data": {}, "/logs": {} } });
+  const warnings = async (line: string) => {
+    const { status, stderr } = await run(t, {}, ...line.split(" "));
+    t.is(status, 0, stderr);
+    return [...stderr.matchAll(/declares VOLUME (.*?): /g)].map(([, text]) => text);
+  };
+  t.deepEqual(await warnings(`create -d --name db --mount source=db,target=/var/lib/db --image ${image}:1`), [
+    "/var/lib/db/data, which the mount at /var/lib/db does not cover",
+  ]);
+  t.deepEqual(await warnings(`update -d db --mount-add source=rows,target=/var/lib/db/data --image ${image}:2`), [
+    "/logs, which no mount covers",
+  ]);
+  t.deepEqual(await warnings("update -d db --mount-rm /var/lib/db"), []);
+  t.deepEqual(await warnings("update -d db --mount-rm /var/lib/db/data"), ["/var/lib/db/data, which no mount covers"]);
+  const misplaced = await run(t, {}, "update", "-d", "db", "--container-label-add", "tswarm.at-most-one=true");
+  t.regex(misplaced.stderr, /tswarm.at-most-one has no effect as a label of containers/);
+});
+
 test("an unreachable registry causes Docker's warning", async (t) => {
   const { status, stderr } = await run(t, {}, "create", "-d", "--name", "a", "--image", "127.0.0.1:1/app");
   t.is(status, 0);

@@ -1,6 +1,9 @@
 /** Tests volumes on real nodes: a node's tasks share them, and any manager can reach them. */
-import test from "ava";
+import test, { type ExecutionContext } from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { localSockets } from "../../src/api/local-sockets.js";
+import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { withCluster } from "./with-cluster.js";
 
 const IMAGE = "volumes:1";
@@ -9,7 +12,7 @@ const TARGET = "/mnt";
 
 test("what a process writes to a volume a container of another service reads, on the same node", async (t) => {
   await withCluster(t, "v", { hosts: ["host1", "host2"], engines: {}, timeoutMs: 120_000 }, async (cluster) => {
-    await cluster.engines.load(makeImage({ tags: [IMAGE] }));
+    await cluster.engines.load(makeImage({ tags: [IMAGE], config: { Volumes: { "/data": {} } } }));
     const onHost2 = ["--constraint", "node.hostname==host2"];
     const volumes = (...args: string[]) => cluster.control(["volume", ...args]);
     t.is(volumes("create", "--node", "host2", "--label", "tier=db", "data"), "data\n");
@@ -27,7 +30,10 @@ test("what a process writes to a volume a container of another service reads, on
       return said.includes("from a process") && said.includes("Read-only file system");
     });
 
-    t.regex(volumes("ls"), /^DRIVER +VOLUME NAME +NODE +SIZE +SERVICES +STATE\nlocal +data +host2\b.*\n$/);
+    t.regex(
+      volumes("ls"),
+      /^DRIVER +VOLUME NAME +NODE +SIZE +SERVICES +STATE\nlocal +data +host2 +\S+B +reader,writer +pinned\n$/,
+    );
     const [found] = JSON.parse(volumes("inspect", "data", "--format", "json"));
     t.like(found, { node: "host2", driver: "local", labels: { tier: "db" } });
     t.deepEqual(found.users.map((name: string) => name.split(".")[0]).sort(), ["reader", "writer"]);
@@ -35,6 +41,8 @@ test("what a process writes to a volume a container of another service reads, on
 
     volumes("create", "--node", "host1", "other");
     t.is(volumes("rm", "other"), "other\n");
+
+    await sparesNamedVolumes(t, cluster);
 
     // When a node leaves, its tasks and whatever held their volumes are removed, but the data stays.
     cluster.control(["leave"], "host2");
@@ -44,3 +52,28 @@ test("what a process writes to a volume a container of another service reads, on
     t.is(docker("volume", "ls", "--quiet"), "data\n");
   });
 });
+
+/** Removes and prunes volumes with the real docker command, through the socket of the worker host2. */
+async function sparesNamedVolumes(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const [manager, worker] = ["host1", "host2"].map((host) => {
+    const address = `unix://${localSockets(cluster.socketOf(host)).docker}`;
+    return new DockerCliUser(t, { PATH: process.env.PATH, DOCKER_CONFIG: cluster.directory, DOCKER_HOST: address });
+  }) as [DockerCliUser, DockerCliUser];
+  for (const name of ["rows", "junk", "--label keep kept"]) await worker.docker(`volume create ${name}`);
+  const idle = `service create --detach --name idle --replicas 0 --no-resolve-image --mount source=rows,target=/rows ${IMAGE}`;
+  t.regex(await manager.warnings(idle), /declares VOLUME \/data, which no mount covers/);
+
+  t.is(await worker.docker("volume ls --quiet --filter dangling=true"), "junk\nkept");
+  t.is(await worker.docker("volume ls --quiet --filter dangling=false"), "data\nrows");
+  await worker.fails("volume rm rows", /service idle names it; --force/);
+  t.throws(() => cluster.control(["volume", "rm", "rows"]), { message: /service idle names it; --force/ });
+  // In version 1.41 of the API every engine prunes named volumes too.
+  const pruned = await worker.inVersion("1.41").docker("volume prune --force --filter label!=keep");
+  t.regex(pruned, /^Deleted Volumes:\njunk\n\n/);
+  t.is(await worker.docker("volume rm kept"), "kept");
+  t.is(await worker.docker("volume ls --quiet"), "data\nrows");
+
+  cluster.control(["volume", "pin", "rows", "--node", "host2"]);
+  t.is(await worker.docker("volume rm --force rows"), "rows");
+  t.notRegex(cluster.control(["volume", "ls"]), /rows/, "the pin is forgotten, and not reported as missing");
+}

@@ -32,6 +32,18 @@ export class DockerCliUser {
     return stdout.trimEnd();
   }
 
+  /** Runs a command that has to succeed, and returns what it prints to standard error. */
+  async warnings(command: string): Promise<string> {
+    const { status, stderr } = await this.#run(command);
+    this.t.is(status, 0, `docker ${command}: ${stderr}`);
+    return stderr;
+  }
+
+  /** Returns a user whose docker speaks this version of the API. */
+  inVersion(version: string): DockerCliUser {
+    return new DockerCliUser(this.t, { ...this.env, DOCKER_API_VERSION: version });
+  }
+
   /** Runs a command that has to fail with this error from the daemon, or with output that matches the pattern. */
   async fails(command: string, words: string | RegExp, more?: More): Promise<void> {
     const { status, stderr } = await this.#run(command, more);

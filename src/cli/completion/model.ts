@@ -97,6 +97,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--pull": ["always", "missing", "never"],
   "--mode": ["replicated", "global", "replicated-job", "global-job"],
   "--placement-strategy": ["spread", "binpack"],
+  "--volume-scope": ["pinned", "per-node"],
   "--endpoint-mode": ["vip", "dnsrr"],
   "--restart-condition": ["none", "on-failure", "any"],
   "--update-order": ["start-first", "stop-first"],

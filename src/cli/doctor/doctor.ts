@@ -48,6 +48,8 @@ export const doctor: Action = async (invocation) => {
   const firewall = checkFirewall(info);
   const containers = await inspectContainers(info);
   const security = isPreflight ? await preflight() : await inspectSecurity(invocation, info);
+  const { checkVolumes } = await import("./volumes.js");
+  const volumes = await checkVolumes(invocation, info ? info.controlAvailable : daemon.error === "");
   const failed = security.filter(({ state }) => state === "fail");
   const connections = trackedConnections();
   const host = { kernel: release(), node: process.version, user: process.getuid?.() ?? -1, connections };
@@ -60,6 +62,7 @@ export const doctor: Action = async (invocation) => {
       verdict: text,
       firewall,
       containers,
+      volumes,
       ...(isPreflight ? { installation: security } : { security, secure: failed.length === 0 }),
     });
   } else {
@@ -73,6 +76,7 @@ export const doctor: Action = async (invocation) => {
       ])}\n${renderTable(COLUMNS, checks)}\n${text}\n\n${renderSections([containerSections(containers)])}`,
     );
     invocation.terminal.write(`\n${renderTable(resultColumns("FIREWALL"), firewall)}`);
+    invocation.terminal.write(`\n${renderTable(resultColumns("VOLUMES"), volumes)}`);
     const title = isPreflight ? "INSTALLATION" : "SECURITY";
     if (security.length > 0) invocation.terminal.write(`\n${renderTable(resultColumns(title), security)}`);
     const addressWarnings = (info?.networkProblems ?? []).map((remedy) => ({
@@ -82,8 +86,14 @@ export const doctor: Action = async (invocation) => {
     }));
     const blockers = obstacles(checks).map((check) => ({ ...check, state: "fail" as const }));
     invocation.terminal.write(
-      remedies([...blockers, ...conntrackWarnings(connections), ...addressWarnings, ...firewall, ...security]) ||
-        (security.length > 0 ? ALL_PASS : ""),
+      remedies([
+        ...blockers,
+        ...conntrackWarnings(connections),
+        ...addressWarnings,
+        ...firewall,
+        ...volumes,
+        ...security,
+      ]) || (security.length > 0 ? ALL_PASS : ""),
     );
   }
   return usable && failed.length === 0 ? ExitCode.success : ExitCode.failure;

@@ -4,11 +4,12 @@ import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { byName, findNode, nodeName } from "../../client/objects.js";
-import { isUnderWay } from "../../client/volumes/follow-move.js";
-import { requirePins } from "../../client/volumes/pins.js";
+import { findNode, nodeName } from "../../client/objects.js";
+import { type Pins, requirePins } from "../../client/volumes/pins.js";
+import { heldBy } from "../../client/volumes/volume-states.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { findVolumes } from "../volume/find-volumes.js";
 import { waitForMove } from "../volume/wait-for-move.js";
 import { changeNode } from "./change.js";
 
@@ -44,17 +45,25 @@ async function moveAll(invocation: Invocation, connection: Connection, node: Nod
   const list = () => requirePins("moving volumes", connection.call(VolumePinsService.listPins, {}));
   const tried = new Set<string>();
   for (;;) {
-    const { pins, moves } = await list();
-    const [next] = pins.filter(({ nodeId }) => nodeId === node.id).sort((a, b) => byName(a.name, b.name));
-    if (!next) return;
-    if (tried.has(next.name)) throw new ClientError(`volume ${next.name} is pinned to the node again`);
-    tried.add(next.name);
-    const request = { name: next.name, toNodeId: "" };
-    const move =
-      moves.find((one) => one.id === next.moveId && isUnderWay(one)) ??
-      (await connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs)).move;
+    const next = await nextVolume(connection, node, await list());
+    if (next === undefined) return;
+    if (tried.has(next)) throw new ClientError(`volume ${next} is pinned to the node again`);
+    tried.add(next);
+    // A move that is under way already is returned as it is.
+    const request = { name: next, toNodeId: "" };
+    const { move } = await connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs);
     if (move) await waitForMove(invocation, connection, move);
   }
+}
+
+/** Returns the name of a volume that has yet to move. A pin that has neither a service nor a volume left is passed over. */
+async function nextVolume(connection: Connection, node: Node, pins: Pins): Promise<string | undefined> {
+  for (const { name, services } of heldBy(node.id, pins)) {
+    if (services.length > 0) return name;
+    const { volumes, problems } = await findVolumes(connection, [node], name);
+    if (volumes.length > 0 || problems.length > 0) return name;
+  }
+  return undefined;
 }
 
 function isInterrupt(error: unknown): boolean {

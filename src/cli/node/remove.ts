@@ -1,12 +1,19 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { removeAction } from "../remove.js";
+import { printWarnings } from "../render/warnings.js";
+import { strandedByRemoval } from "./stranded.js";
 
 /** Implements `tsctl node rm NODE…`. */
-export const removeNodes = removeAction(async (connection, argument, flags) => {
+export const removeNodes = removeAction(async (connection, argument, { flags, terminal }) => {
   const node = await findNode(connection, argument);
-  await connection.call(ControlService.removeNode, { nodeId: node.id, force: flags.force === true });
+  const force = flags.force === true;
+  // Without force the leader refuses to remove a node that is up, which strands nothing.
+  if (force || node.status?.state !== NodeState.READY)
+    printWarnings(terminal, await strandedByRemoval(connection, node));
+  await connection.call(ControlService.removeNode, { nodeId: node.id, force });
   return { id: node.id, name: nodeName(node) };
 });
 

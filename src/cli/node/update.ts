@@ -7,10 +7,12 @@ import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 import { parseLabels } from "../values/pair.js";
 import { changeNode, parseAvailability } from "./change.js";
 import { drainWithVolumes } from "./move-volumes.js";
+import { strandedByUpdate } from "./stranded.js";
 
 const ROLES = { manager: NodeRole.MANAGER, worker: NodeRole.WORKER } as const;
 
@@ -23,7 +25,10 @@ export const updateNodeCommand: Action = async (invocation) => {
   const failed = await forEachArgument(invocation, async (argument) => {
     const node = await findNode(connection, argument);
     if (movesVolumes) await drainWithVolumes(invocation, connection, node, change);
-    else await changeNode(connection, node, change);
+    else {
+      if (node.spec) printWarnings(invocation.terminal, await strandedByUpdate(connection, node, change(node.spec)));
+      await changeNode(connection, node, change);
+    }
     changed.push({ id: node.id, name: nodeName(node) });
   });
   printChanged(invocation, changed, "name");

@@ -8,6 +8,7 @@ import { refuseImageAsProgram } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { addCreateFlags, completeDraft, draftService } from "./spec/create.js";
+import { warnOfVolumes } from "./volume-warnings.js";
 
 /** Implements `tsctl service create`. */
 export const createService: Action = async (invocation) => {
@@ -16,6 +17,7 @@ export const createService: Action = async (invocation) => {
   const draft = draftService(invocation.flags, invocation.args, invocation.terminal.env);
   const connection = await invocation.connect();
   const spec = completeDraft(draft, await findForDraft(invocation, connection, draft));
+  await warnOfVolumes(invocation, connection, { current: undefined, spec });
   const { service } = await connection.call(ControlService.createService, { spec });
   if (service === undefined) throw new CommandError("tswarmd accepted the service and did not say its id");
   const name = spec.annotations?.name ?? "";

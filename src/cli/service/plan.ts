@@ -10,6 +10,7 @@ import { updateText } from "./describe.js";
 import { findForUpdate } from "./find-references.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { addChangeFlags, addForceFlag, readServiceUpdate } from "./spec/update.js";
+import { warnOfVolumes } from "./volume-warnings.js";
 
 /** Implements `tsctl service plan SERVICE`. */
 export const planService: Action = async (invocation) => {
@@ -20,6 +21,7 @@ export const planService: Action = async (invocation) => {
   refuseImageAsArgument(service, command);
   if (service.spec === undefined) throw new CommandError(`service ${service.id} has no specification to change`);
   const spec = update.apply(service.spec, await findForUpdate(invocation, connection, service, update));
+  const warnings = await warnOfVolumes(invocation, connection, { current: service, spec });
   const plan = await connection.call(PlannerService.planUpdate, { serviceId: service.id, spec });
   const nodeOf = await namesOf(
     invocation,
@@ -27,7 +29,7 @@ export const planService: Action = async (invocation) => {
     "node",
     plan.nodes.map(({ nodeId }) => nodeId),
   );
-  if (invocation.settings.format === "json") printJson(invocation, planJson(plan, nodeOf));
+  if (invocation.settings.format === "json") printJson(invocation, { ...planJson(plan, nodeOf), warnings });
   else invocation.terminal.write(planText(serviceName(service), plan, updateText(spec.update), nodeOf));
   return undefined;
 };

@@ -7,6 +7,7 @@ import { printChanged } from "../render/list.js";
 import { parseWhole } from "../values/amount.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { withReplicas } from "./spec/mode.js";
+import { warnOfVolumes } from "./volume-warnings.js";
 
 /** Implements `tsctl service scale SERVICE=REPLICAS…`. */
 export const scaleServices: Action = async (invocation) => {
@@ -17,7 +18,8 @@ export const scaleServices: Action = async (invocation) => {
   const found = await Promise.all(wanted.map(({ service }) => findService(connection, service)));
   for (const [at, service] of found.entries()) {
     if (service.spec === undefined) throw new CommandError(`service ${service.id} has no specification to change`);
-    withReplicas(service.spec, wanted[at]!.replicas, wanted[at]!.argument);
+    const mode = withReplicas(service.spec, wanted[at]!.replicas, wanted[at]!.argument);
+    await warnOfVolumes(invocation, connection, { current: service, spec: { ...service.spec, mode } });
   }
   for (const [at, service] of found.entries()) {
     const { replicas, argument } = wanted[at]!;

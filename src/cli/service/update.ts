@@ -1,16 +1,19 @@
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changeService, rollBackService } from "../../client/change-service.js";
+import type { Connection } from "../../client/connection.js";
 import { findService, serviceName } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { findForUpdate } from "./find-references.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
+import { warnOfVolumes } from "./volume-warnings.js";
 
 /** Implements `tsctl service update SERVICE`. */
 export const updateService: Action = async (invocation) => {
@@ -27,9 +30,11 @@ export const updateService: Action = async (invocation) => {
   refuseImageAsArgument(service, command);
   let after: ServiceSpec | undefined;
   if (rollback) {
-    await rollBackService(connection, service);
+    await rollBack(invocation, connection, service);
   } else {
     const found = await findForUpdate(invocation, connection, service, update);
+    if (service.spec)
+      await warnOfVolumes(invocation, connection, { current: service, spec: update.apply(service.spec, found) });
     await changeService(connection, service, (spec) => {
       after = update.apply(spec, found);
       return after;
@@ -67,12 +72,18 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   const waiting = readWaitFlags(invocation.flags);
   const connection = await invocation.connect();
   const service = await findService(connection, name);
-  await rollBackService(connection, service);
+  await rollBack(invocation, connection, service);
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   if (waiting.detach) return undefined;
   return waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
 };
+
+async function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {
+  const spec = service.previousSpec;
+  if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
+  await rollBackService(connection, service);
+}
 
 /** Defines `tsctl service rollback` and its flags. */
 export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = { configure: addWaitFlags, run: rollBackServiceCommand };

@@ -14,10 +14,10 @@ const diffStack: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
   const stack = await readStack(invocation);
-  const { plan } = await planStack(invocation, await invocation.connect(), stack);
+  const { plan, warnings } = await planStack(invocation, await invocation.connect(), stack);
   const differs = changesAnything(plan) || plan.drift.length > 0 || (isPruned && plan.orphans.length > 0);
   if (settings.format === "json") {
-    printJson(invocation, planJson(plan, isPruned));
+    printJson(invocation, { ...planJson(plan, isPruned), warnings });
   } else {
     terminal.write(planText(plan, isPruned));
     for (const line of driftLines(plan)) terminal.write(`${visible(line)}\n`);

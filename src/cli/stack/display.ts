@@ -5,7 +5,7 @@ import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { Redraw } from "../render/redraw.js";
 import { visible } from "../render/table.js";
-import { progressText } from "../service/progress/display.js";
+import { fitToScreen, progressText } from "../service/progress/display.js";
 
 export class StackDisplay {
   /** The changes that were applied so far, in order. */
@@ -51,7 +51,14 @@ export class StackDisplay {
       const maxLines = terminal.rows() - 2;
       const open = states.filter(({ progress }) => !progress?.converged);
       const shown = (states.length > maxLines ? open : states).slice(0, maxLines);
-      this.#screen.draw(shown.map((state) => visible(`${state.name.padEnd(width)}   ${stateText(state)}`)));
+      const lines = shown.map((state) => visible(`${state.name.padEnd(width)}   ${stateText(state)}`));
+      this.#screen.draw(
+        fitToScreen(
+          lines,
+          shown.flatMap(({ progress }) => progress?.slots ?? []),
+          terminal,
+        ),
+      );
       return;
     }
     for (const state of states) {

@@ -1,9 +1,11 @@
 /** Reads the stack that a command line names, and plans its deployment. */
+
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
+import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
 import { withImages } from "../../stacks/deploy/images.js";
 import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stack.js";
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
@@ -14,8 +16,11 @@ import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
 import { readBytes } from "../values/bytes.js";
+import { missingExternalVolumes } from "./volumes.js";
 
 const STANDARD_INPUT = "-";
 const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
@@ -88,6 +93,8 @@ export function readOrRefuse<T>(read: () => T): T {
 export interface PlannedStack {
   readonly plan: Plan;
   readonly live: LiveObjects;
+  /** What the deployment means for volumes; the lines are printed already. */
+  readonly warnings: readonly string[];
 }
 
 /** Adds the flags for how images are resolved. Only `deploy` passes credentials on to the nodes. */
@@ -112,5 +119,13 @@ export async function planStack(invocation: Invocation, connection: Connection, 
     timeoutMs: settings.timeoutMs,
     warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
   });
-  return { plan: planDeployment(stack, live, specs), live };
+  const plan = planDeployment(stack, live, specs);
+  const warnings = (
+    await Promise.all([
+      checkVolumes(connection, plan, live, checkOptions(invocation)),
+      missingExternalVolumes(connection, stack, plan),
+    ])
+  ).flat();
+  printWarnings(terminal, warnings);
+  return { plan, live, warnings };
 }

@@ -5,6 +5,7 @@ import { FlagReader } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { StackDisplay } from "./display.js";
+import { stayingVolumes } from "./volumes.js";
 
 /** Implements `tsctl stack rm STACK…`. */
 const removeStacks: Action = async (invocation) => {
@@ -18,6 +19,7 @@ const removeStacks: Action = async (invocation) => {
   let isLeft = false;
   try {
     const failed = await forEachArgument(invocation, async (stack) => {
+      const staying = await stayingVolumes(connection, stack);
       const left = await removeStack(connection, stack, {
         now: terminal.now,
         signal: interrupt.signal,
@@ -26,6 +28,7 @@ const removeStacks: Action = async (invocation) => {
         did: (change) => display.did(change),
         tell: (text) => display.tell(text),
       });
+      for (const line of staying) display.tell(line);
       const explanation = detach
         ? `is in use until the tasks have stopped: "tsctl stack rm ${stack}" removes it then`
         : "is in use by something else, and stays";

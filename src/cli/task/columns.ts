@@ -2,6 +2,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EVICTED_LABEL } from "../../api/task-label.js";
 import { byName, createdMs, taskName } from "../../client/objects.js";
+import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/image-reference.js";
 import { containerOf } from "../../model/workload.js";
 import type { Invocation } from "../invocation.js";
@@ -143,12 +144,13 @@ const PLAIN: ReadonlySet<string> = new Set(["", "created", "started", "waits for
  * Returns why a task is not where it shall be: its error; why it was evicted from its node; else what it waits for while it has no node. Empty when
  * there is no problem.
  */
-export function taskError({ status, annotations, desiredState }: Task): string {
+export function taskError(task: Task): string {
+  const { status, annotations, desiredState } = task;
   const state = status?.state ?? TaskState.NEW;
   if (status?.err) return status.err;
   const evicted = annotations?.labels[EVICTED_LABEL];
   if (evicted) return evicted;
   const message = status?.message ?? "";
   const waits = state < TaskState.ASSIGNED && desiredState <= TaskState.COMPLETE;
-  return waits && !PLAIN.has(message) ? message : "";
+  return waits && !PLAIN.has(message) ? message : whyHeldBack(task);
 }

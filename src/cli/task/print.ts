@@ -1,8 +1,9 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
+import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { containerOf } from "../../model/workload.js";
 import type { Invocation } from "../invocation.js";
-import { printList } from "../render/list.js";
+import { printList, printRemarks } from "../render/list.js";
 import { arrangeTasks, displayName, taskColumns, taskJson } from "./columns.js";
 import type { TaskFilter } from "./filter.js";
 import { nodesOf } from "./nodes.js";
@@ -26,4 +27,13 @@ export async function printTasks(
     },
     json: ({ task }) => taskJson(task, nodeOf, nodeStateOf),
   });
+  const { terminal, flags, settings } = invocation;
+  // A table on a screen cuts the explanation before the commands that help.
+  if (terminal.outputColumns() === undefined || flags.trunc === false || settings.template !== undefined) return;
+  const heldBack = shown.filter((task) => whyHeldBack(task) !== "");
+  printRemarks(
+    invocation,
+    heldBack.map((task) => `${displayName(task, nodeOf)}: ${whyHeldBack(task)}`),
+    "tsctl task ls",
+  );
 }

@@ -1,5 +1,6 @@
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { findNode, nodeName, SELF } from "../../client/objects.js";
+import { listPins } from "../../client/volumes/pins.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -7,6 +8,8 @@ import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import { labelLines } from "../render/words.js";
 import { parseLabels } from "../values/pair.js";
 
 /** Implements `tsctl volume create [NAME]`. */
@@ -25,8 +28,15 @@ const createVolume: Action = async (invocation) => {
   const wanted = flags.value("--node", nonEmpty);
   const connection = await invocation.connect();
   const node = await findNode(connection, wanted ?? SELF);
+  const pin = name === "" ? undefined : (await listPins(connection)).pins.find((one) => one.name === name);
   const { volume } = await connection.call(VolumeAccessService.create, { nodeId: node.id, ...draft });
   const { name: made } = volume as NodeVolume;
+  printWarnings(terminal, unmetWishes(draft, volume as NodeVolume, nodeName(node)));
+  if (pin?.nodeId && pin.nodeId !== node.id) {
+    printWarnings(terminal, [
+      `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use this copy: "tsctl volume move" moves the data, and "tsctl volume pin" chooses a copy`,
+    ]);
+  }
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);
   else {
     terminal.write(`${made}\n`);
@@ -34,6 +44,23 @@ const createVolume: Action = async (invocation) => {
   }
   return undefined;
 };
+
+/** Says what a volume that existed already does not have of the requested options and labels. */
+function unmetWishes(
+  wanted: Pick<NodeVolume, "options" | "labels">,
+  volume: NodeVolume,
+  node: string,
+): readonly string[] {
+  return (["options", "labels"] as const).flatMap((kind) => {
+    const present = labelLines(volume[kind]);
+    const unmet = labelLines(wanted[kind]).filter((line) => !present.includes(line));
+    // Only the keys are shown, because options may hold passwords.
+    const keys = unmet.map((line) => line.split("=", 1)[0]).join(", ");
+    return unmet.length === 0
+      ? []
+      : `volume ${volume.name} exists on node ${node} already, and its ${kind} are not changed: ${keys}`;
+  });
+}
 
 /** Defines `tsctl volume create` and its flags. */
 export const VOLUME_CREATE_COMMAND: CommandDefinition = {
@@ -46,7 +73,8 @@ export const VOLUME_CREATE_COMMAND: CommandDefinition = {
       .addHelpText(
         "after",
         `
-A service makes the volumes that it mounts by itself, on each node where it runs.
+A service makes the volumes that it mounts by itself. A service with one replica
+then stays on that node, or goes to the node that has the volume already.
 
 Examples:
   tsctl volume create --node host2 data

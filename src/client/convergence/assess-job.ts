@@ -1,6 +1,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { createdMs, serviceName } from "../objects.js";
+import { whyHeldBack } from "../volumes/waiting-task.js";
 import { permanentFailure } from "./permanent-failure.js";
 import {
   PREVIOUS_ATTEMPT_PREFIX,
@@ -58,7 +59,7 @@ function slotProgress(key: string, inSlot: readonly Task[]): SlotProgress {
     slot: current.slot,
     nodeId: current.nodeId,
     state: current.status?.state ?? TaskState.NEW,
-    reason: current.status?.err || reason,
+    reason: current.status?.err || whyHeldBack(current) || reason,
   };
 }
 

@@ -2,6 +2,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isJob } from "../../model/service-spec.js";
 import { createdMs, serviceName } from "../objects.js";
+import { whyHeldBack } from "../volumes/waiting-task.js";
 import { assessJob } from "./assess-job.js";
 import { permanentFailure } from "./permanent-failure.js";
 import {
@@ -91,7 +92,8 @@ function slotsOf(tasks: readonly Task[], upToDate: ReadonlySet<string>): SlotPro
 
 /** Returns the error of a task; for a task that is not running and has no error yet, that of the previous attempt. */
 function reasonOf(current: Task, inSlot: readonly Task[], upToDate: ReadonlySet<string>): string {
-  if (current.status?.err) return current.status.err;
+  const reason = current.status?.err || whyHeldBack(current);
+  if (reason) return reason;
   if (current.status?.state === TaskState.RUNNING) return "";
   const failed = inSlot
     .filter((task) => task.id !== current.id && upToDate.has(task.id) && task.status?.err)

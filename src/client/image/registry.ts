@@ -32,7 +32,7 @@ export async function queryRegistry(
   credentials: RegistryCredentials | undefined,
   signal: AbortSignal,
 ): Promise<ImageFacts> {
-  const host = image.domain === DOCKER_HUB ? DOCKER_HUB_HOST : image.domain;
+  const host = hostOf(image);
   const get = await openRegistry(host, credentials, signal);
   const answer = await get(`/v2/${image.path}/manifests/${image.digest ?? image.tag}`, MANIFEST_TYPES);
   const digest = `sha256:${createHash("sha256").update(answer.body).digest("hex")}`;
@@ -43,6 +43,29 @@ export async function queryRegistry(
     throw new Error(`${host} keeps ${image.path} in a form that is no image's`);
   const config = await get(`/v2/${image.path}/blobs/${manifest.config.digest}`, "*/*");
   return { digest, platforms: knownPlatforms([JSON.parse(config.body.toString("utf8")) as ImagePlatform]) };
+}
+
+/**
+ * Reads the settings that an image has for its containers, `config` of the OCI image configuration. Of several platforms the first for Linux counts.
+ * @throws Error when the registry does not provide them
+ */
+export async function readRegistryConfig(
+  image: ImageReference,
+  credentials: RegistryCredentials | undefined,
+  signal: AbortSignal,
+): Promise<unknown> {
+  const get = await openRegistry(hostOf(image), credentials, signal);
+  const read = async <Json>(path: string, accept: string) =>
+    JSON.parse((await get(`/v2/${image.path}/${path}`, accept)).body.toString("utf8")) as Json;
+  const top = await read<Manifest>(`manifests/${image.digest ?? image.tag}`, MANIFEST_TYPES);
+  const digest = top.manifests?.find(({ platform }) => platform?.os === "linux")?.digest;
+  const { config } = digest === undefined ? top : await read<Manifest>(`manifests/${digest}`, MANIFEST_TYPES);
+  if (config?.digest === undefined) throw new Error(`${image.path} has no image for Linux`);
+  return (await read<{ readonly config?: unknown }>(`blobs/${config.digest}`, "*/*")).config;
+}
+
+function hostOf({ domain }: ImageReference): string {
+  return domain === DOCKER_HUB ? DOCKER_HUB_HOST : domain;
 }
 
 type Get = (path: string, accept: string) => Promise<BufferedHttpResponse>;

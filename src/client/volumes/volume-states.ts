@@ -65,6 +65,9 @@ export interface NodeAnswers {
 export function knownVolumes(answers: NodeAnswers, { pins, uses, moves }: Pins): readonly KnownVolume[] {
   const pinOf = new Map(pins.map((pin) => [pin.name, pin]));
   const services = servicesByVolume(uses);
+  const tied = new Set(uses.filter(({ isPinned }) => isPinned).map(({ volume }) => volume));
+  // Copies that only services with several replicas use need no decision.
+  const choices = new Map(pins.filter(({ name }) => tied.has(name)).map((pin) => [pin.name, undecidedCopies(pin)]));
   const moving = new Map(moves.filter(isUnderWay).map((move) => [move.id, move]));
   const oldCopies = oldCopiesOf(moves);
   const names = new Map(answers.nodes.map((node) => [node.id, nodeName(node)]));
@@ -72,14 +75,14 @@ export function knownVolumes(answers: NodeAnswers, { pins, uses, moves }: Pins):
     const pin = pinOf.get(volume.name);
     const leftBy = oldCopies.get(keyOf(volume));
     const move = leftBy ?? moving.get(pin?.moveId ?? "");
-    const state = absent ?? (leftBy ? "old-copy" : stateOf(volume, pin, move));
+    const state = absent ?? (leftBy ? "old-copy" : stateOf(volume, pin, move, choices.get(volume.name) ?? []));
     const holder = pin?.nodeId ? names.get(pin.nodeId) || pin.nodeName : "";
     const isHolder = pin?.nodeId === volume.nodeId;
     return { ...volume, state, holder, isHolder, services: services.get(volume.name) ?? [], move, isListed: !absent };
   };
   const listed = new Set(answers.volumes.map(keyOf));
   const unlisted = pins.flatMap((pin) =>
-    expectedCopies(pin).flatMap(({ nodeId, nodeName: node, usage }) => {
+    expectedCopies(pin, choices.get(pin.name) ?? []).flatMap(({ nodeId, nodeName: node, usage }) => {
       const volume = { ...NodeVolume.fromPartial({ name: pin.name, driver: "local" }), usage, nodeId, node };
       const why = listed.has(keyOf(volume)) ? undefined : absence(nodeId, names.has(nodeId), answers);
       if (why === undefined || (why === "missing" && !(pin.nodeId && pin.hasData))) return [];
@@ -92,9 +95,29 @@ export function knownVolumes(answers: NodeAnswers, { pins, uses, moves }: Pins):
 }
 
 /** Returns the copies among which the operator has to choose; none when the volume is not undecided. */
-export function undecidedCopies({ nodeId, isReleased, copies }: VolumePin): readonly VolumeCopy[] {
+function undecidedCopies({ nodeId, isReleased, copies }: VolumePin): readonly VolumeCopy[] {
   if (nodeId !== "" || isReleased) return [];
   return copies.filter(({ kind }) => kind === CopyKind.LOCAL || kind === CopyKind.UNKNOWN);
+}
+
+/** A volume that ties services to a node. */
+export interface HeldVolume {
+  readonly name: string;
+  /** The names of the services whose tasks must run on the node. */
+  readonly services: readonly string[];
+}
+
+/** Returns the volumes that are pinned to a node, and the undecided ones whose copy there is a service's own. */
+export function heldBy(nodeId: string, { pins, uses }: Pins): readonly HeldVolume[] {
+  const tied = servicesByVolume(uses.filter(({ isPinned }) => isPinned));
+  const held = pins.flatMap((pin) => {
+    const { name } = pin;
+    if (pin.nodeId === nodeId) return { name, services: tied.get(name) ?? [] };
+    const own = undecidedCopies(pin).find((copy) => copy.nodeId === nodeId)?.services ?? [];
+    const services = own.filter((service) => tied.get(name)?.includes(service));
+    return services.length > 0 ? { name, services } : [];
+  });
+  return held.sort((a, b) => byName(a.name, b.name));
 }
 
 function keyOf({ nodeId, name }: Pick<LocatedVolume, "nodeId" | "name">): string {
@@ -113,7 +136,12 @@ function oldCopiesOf(moves: readonly VolumeMove[]): ReadonlyMap<string, VolumeMo
   return found;
 }
 
-function stateOf(volume: LocatedVolume, pin: VolumePin | undefined, move: VolumeMove | undefined): VolumeState {
+function stateOf(
+  volume: LocatedVolume,
+  pin: VolumePin | undefined,
+  move: VolumeMove | undefined,
+  choices: readonly VolumeCopy[],
+): VolumeState {
   if (move && [move.fromNodeId, move.toNodeId].includes(volume.nodeId)) return "moving";
   if (pin?.nodeId === volume.nodeId) return "pinned";
   const kind = volumeKind(volume);
@@ -121,11 +149,14 @@ function stateOf(volume: LocatedVolume, pin: VolumePin | undefined, move: Volume
   if (!pin) return "unpinned";
   if (pin.nodeId !== "") return "stray";
   if (pin.isReleased) return "released";
-  return undecidedCopies(pin).length > 0 ? "undecided" : "unpinned";
+  return choices.length > 0 ? "undecided" : "unpinned";
 }
 
-function expectedCopies(pin: VolumePin): readonly Pick<VolumeCopy, "nodeId" | "nodeName" | "usage">[] {
-  return pin.nodeId === "" ? undecidedCopies(pin) : [{ nodeId: pin.nodeId, nodeName: pin.nodeName, usage: undefined }];
+function expectedCopies(
+  pin: VolumePin,
+  choices: readonly VolumeCopy[],
+): readonly Pick<VolumeCopy, "nodeId" | "nodeName" | "usage">[] {
+  return pin.nodeId === "" ? choices : [{ nodeId: pin.nodeId, nodeName: pin.nodeName, usage: undefined }];
 }
 
 /** Says why a node has not listed a volume; undefined when the node is of no interest. */

@@ -1,4 +1,5 @@
 /** Assembles the server from the cluster's routes, the proxy to the node's engine, and the routes that merge responses of both. */
+
 import { type Batches, openConnection } from "../../client/connection.js";
 import { CallBatcher } from "../../client/rpc/call-batches.js";
 import type { Route } from "../route.js";
@@ -16,6 +17,7 @@ import { Ping } from "./ping.js";
 import { type ServerRoute, TO_ENGINE } from "./server-call.js";
 import { systemRoutes } from "./system-routes.js";
 import { taskContainerRoutes } from "./task-container-routes.js";
+import { volumeRoutes } from "./volumes/routes.js";
 
 export interface EngineApiOptions {
   /** The socket of the control API of this node's manager. */
@@ -49,7 +51,7 @@ const BATCHES: Batches = {
 export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: EngineApiOptions): EngineApi {
   const manager = openConnection({ kind: "unix", path: controlSocket }, { timeoutMs: TIMEOUT_MS, batches: BATCHES });
   const node = openConnection({ kind: "unix", path: nodeSocket }, { timeoutMs: TIMEOUT_MS });
-  const cluster = swarmRoutes({ manager: () => manager, node: () => node });
+  const cluster = swarmRoutes({ manager: () => manager, node: () => node, engineSocket });
   const engine = new EngineProxy(engineSocket);
   const facts = new NodeInfoCache(() => node);
   const backends: Backends = { cluster, engine, facts };
@@ -64,6 +66,7 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
     routes: [
       ...merged,
       ...cluster.filter((route) => !isMerged(route)),
+      ...volumeRoutes(engine, () => node, log),
       ...containerRoutes(
         engine,
         attachedRoutes(backends, networks),

@@ -8,6 +8,8 @@ export interface Cluster {
   manager(): Connection;
   /** The API of this node's daemon. */
   node(): Connection;
+  /** The socket of this node's Docker Engine, which is asked about its images. */
+  readonly engineSocket?: string | undefined;
 }
 
 export type Handler = (cluster: Cluster, call: ApiCall) => Promise<ApiReply>;

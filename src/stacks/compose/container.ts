@@ -30,6 +30,8 @@ export interface StackContext {
   readonly publishedPorts: PublishedPorts;
   /** The volumes that the files describe. */
   readonly volumes: Field | undefined;
+  /** Collects the names of the external volumes that services mount. */
+  readonly externalVolumes: Set<string>;
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }

@@ -36,6 +36,7 @@ export function loadStack(request: StackRequest): Stack {
     configs: new Payloads("config", root.get("configs"), names, notes),
     publishedPorts: new PublishedPorts(),
     volumes: root.get("volumes"),
+    externalVolumes: new Set(),
     home: variables.get("HOME"),
   };
   const { networks, secrets, configs } = context;
@@ -56,6 +57,7 @@ export function loadStack(request: StackRequest): Stack {
       secrets: [...secrets.external],
       configs: [...configs.external],
     },
+    externalVolumes: [...context.externalVolumes],
     warnings: notes.warnings(),
   };
 }

@@ -22,6 +22,8 @@ export interface MountContext {
   readonly notes: ComposeWarnings;
   /** The volumes that the files describe. */
   readonly volumes: Field | undefined;
+  /** Collects the names of the external volumes that services mount. */
+  readonly externalVolumes: Set<string>;
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }
@@ -41,6 +43,8 @@ const CONSISTENCIES = {
   cached: Consistency.CACHED,
   delegated: Consistency.DELEGATED,
 } as const;
+/** The options after SOURCE:TARGET that are read, or that mean what happens anyway. */
+const SHORT_OPTIONS = new Set(["", "ro", "rw", "nocopy", ...Object.keys(PROPAGATIONS), ...Object.keys(CONSISTENCIES)]);
 const SYNTAX_HINT = "write SOURCE:TARGET, such as ./data:/data, or only TARGET";
 /** A drive of Windows, such as `C:\data` or `c:/data`. */
 const DRIVE = /^[a-zA-Z]:[\\/]/;
@@ -54,6 +58,11 @@ export function readMounts(volumes: Field | undefined, tmpfs: Field | undefined,
   }
   for (const field of tmpfs?.list("orOne") ?? []) {
     const mount = readTmpfs(field);
+    if (mounts.get(mount.target)?.type === Type.VOLUME) {
+      context.notes.warn(
+        `service ${context.service} mounts a tmpfs at ${mount.target} in place of its volume, so that nothing is kept there`,
+      );
+    }
     mounts.set(mount.target, mount);
   }
   return [...mounts.values()];
@@ -70,6 +79,9 @@ function readShort(field: Field, context: MountContext): Mount {
   const source = second === undefined ? "" : first;
   if (second !== undefined && source === "") throw field.wrong(`is no mount: ${SYNTAX_HINT}`);
   const options = (optionText ?? "").split(",");
+  for (const option of options) {
+    if (!SHORT_OPTIONS.has(option)) context.notes.ignore(`the mount option ${option}`, context.service);
+  }
   const isReadOnly = options.includes("ro");
   const propagation = options.find((one) => Object.hasOwn(PROPAGATIONS, one)) as keyof typeof PROPAGATIONS | undefined;
   const common = { target, readonly: isReadOnly };
@@ -88,6 +100,9 @@ function readLong(field: Field, context: MountContext): Mount {
   const { notes, service } = context;
   checkKeys(field, MOUNT, notes, service, "volumes.");
   const kind = field.get("type")?.text() ?? "volume";
+  for (const other of ["bind", "volume", "tmpfs", "image"]) {
+    if (other !== kind && field.get(other)) notes.ignore(`volumes.${other} of a mount of type ${kind}`, service);
+  }
   if (kind === "image") return readImage(field);
   const type = field.get("type")?.oneOf(TYPES) ?? Type.VOLUME;
   const target = field.get("target")?.text();
@@ -193,11 +208,15 @@ interface VolumeMountOptions {
 function volumeMount(
   source: string,
   field: Field,
-  { names, notes, volumes }: MountContext,
+  { names, notes, service, volumes, externalVolumes }: MountContext,
   { nocopy = false, subpath = "", labels = {}, ...common }: VolumeMountOptions,
 ): Mount {
   const own = nocopy || subpath !== "" ? { nocopy, subpath } : undefined;
-  if (source === "") return MountCodec.fromPartial({ ...common, type: Type.VOLUME, volumeOptions: own });
+  const hasLabels = Object.keys(labels).length > 0;
+  if (source === "") {
+    if (hasLabels) notes.ignore("volumes.volume.labels without a source", service);
+    return MountCodec.fromPartial({ ...common, type: Type.VOLUME, volumeOptions: own });
+  }
   const volume = volumes?.child(source);
   if (!volume) {
     throw field.error(`there is no volume ${source}: write ${source}: below volumes:, or ./${source} for a folder`);
@@ -205,6 +224,10 @@ function volumeMount(
   checkKeys(volume, VOLUME, notes, source, "volumes.");
   const external = externalName(volume, source);
   if (external !== undefined) {
+    externalVolumes.add(external);
+    for (const key of ["driver", "driver_opts", "labels"]) {
+      if (volume.get(key) || (key === "labels" && hasLabels)) notes.ignore(`${key} of an external volume`, source);
+    }
     return MountCodec.fromPartial({ ...common, type: Type.VOLUME, source: external, volumeOptions: own });
   }
   const driver = volume.get("driver")?.text() ?? "";

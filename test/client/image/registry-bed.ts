@@ -83,13 +83,13 @@ export class RegistryBed {
   }
 
   /** Pushes an image of one platform, or an index of several. @returns the digest that the tag stands for */
-  async push(path: string, tag: string, platforms: readonly Platform[]): Promise<string> {
+  async push(path: string, tag: string, platforms: readonly Platform[], settings?: object): Promise<string> {
     const manifests: (Content & { platform: Platform })[] = [];
     for (const platform of platforms) {
       const config = await this.#blob(
         path,
         CONFIG,
-        JSON.stringify({ ...platform, rootfs: { type: "layers", diff_ids: [] } }),
+        JSON.stringify({ ...platform, config: settings, rootfs: { type: "layers", diff_ids: [] } }),
       );
       const text = JSON.stringify({ schemaVersion: 2, mediaType: MANIFEST, config, layers: [] });
       const isAlone = platforms.length === 1;

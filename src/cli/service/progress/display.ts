@@ -1,9 +1,11 @@
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { PREVIOUS_ATTEMPT_PREFIX, type Progress, type SlotProgress } from "../../../client/convergence/view.js";
+import { isHeldBackReason } from "../../../client/volumes/waiting-task.js";
 import type { NameOf } from "../../names.js";
 import { Redraw } from "../../render/redraw.js";
 import { visible } from "../../render/table.js";
 import { taskState } from "../../render/words.js";
+import { wrap } from "../../render/wrap.js";
 import type { Terminal } from "../../terminal.js";
 
 /** Shows how a service converges. */
@@ -63,13 +65,21 @@ function slotName(slot: SlotProgress, serviceName: string, nodeOf: NameOf): stri
   return `${serviceName}.${slot.slot > 0 ? slot.slot : nodeOf(slot.nodeId) || "?"}`;
 }
 
+/** Wraps the lines that explain why a task is held back, which a screen would cut before the commands that help. */
+export function fitToScreen(lines: readonly string[], slots: readonly SlotProgress[], terminal: Terminal): string[] {
+  const reasons = [...new Set(slots.map(({ reason }) => reason).filter(isHeldBackReason))].map(visible);
+  const isHeldBack = (line: string) => reasons.some((reason) => line.includes(reason));
+  const wrapped = lines.flatMap((line) => (isHeldBack(line) ? wrap(line, terminal.columns() - 1) : line));
+  return wrapped.slice(0, Math.max(lines.length, terminal.rows() - 1));
+}
+
 function screenDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Display {
   const screen = new Redraw(terminal);
   return {
     show: (progress) => {
       // Lines that have scrolled off the top of the screen cannot be redrawn.
       const maxSlots = Math.min(MAX_SLOT_LINES, terminal.rows() - 2);
-      screen.draw(progressLines(progress, serviceName, nodeOf, maxSlots));
+      screen.draw(fitToScreen(progressLines(progress, serviceName, nodeOf, maxSlots), progress.slots, terminal));
     },
     end: (line) => terminal.writeError(`${line}\n`),
   };

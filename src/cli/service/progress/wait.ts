@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { Connection } from "../../../client/connection.js";
 import { type AwaitedService, untilConverged } from "../../../client/convergence/until-converged.js";
+import { isHeldBackReason } from "../../../client/volumes/waiting-task.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
@@ -50,6 +51,7 @@ export async function waitForService(
   const display = flags.quiet ? silentDisplay : progressDisplay(terminal, awaited.name, nodeOf);
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
+  let heldBack: string | undefined;
   try {
     const progress = await untilConverged(connection, awaited, {
       now: terminal.now,
@@ -57,11 +59,14 @@ export async function waitForService(
       signal: interrupt.signal,
       waitTimeoutMs,
       nodeNames,
-      onProgress: (present) => display.show(present),
+      onProgress(present) {
+        heldBack = present.slots.map(({ reason }) => reason).find(isHeldBackReason);
+        display.show(present);
+      },
     });
     if (!progress) {
       throw new CommandError(
-        `service ${awaited.name} has not converged within ${waitTimeoutMs! / 1000} s (--timeout); it stays as asked, and "tsctl service ps ${awaited.name}" shows it`,
+        `service ${awaited.name} has not converged within ${waitTimeoutMs! / 1000} s (--timeout); it stays as asked, and "tsctl service ps ${awaited.name}" shows it${heldBack ? `: ${heldBack}` : ""}`,
       );
     }
     display.end(progress.completed === undefined ? "verify: service converged" : "job complete");

@@ -1,6 +1,8 @@
 /** Reads the flags that tswarm stores as labels of the service, since SwarmKit has no fields for them. */
+
 import type { Command } from "commander";
 import { PLATFORMS_LABEL } from "../../../api/spec-labels.js";
+import { AT_MOST_ONE_LABEL, PER_NODE, PINNED, VOLUME_SCOPE_LABEL } from "../../../model/volume-use.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
 import { durationMs, formatDuration, parseDuration } from "../../values/duration.js";
@@ -26,12 +28,28 @@ export function addProgressDeadlineFlag(command: Command): void {
   );
 }
 
-/** Reads --update-progress-deadline, --placement-strategy and --platform. @throws UsageError */
+/** Adds the flags that say whether tasks stay with their volumes, and whether they may overlap. */
+export function addVolumeFlags(command: Command): void {
+  command
+    .option(
+      "--volume-scope <scope>",
+      "pinned: tasks stay with their volumes, or per-node: each node has its own, as for caches (default pinned)",
+    )
+    .option(
+      "--at-most-one",
+      "start a task only when the one before it is known to have ended (default with a pinned volume)",
+    )
+    .option("--no-at-most-one", "let an old and a new task overlap, even on a pinned volume");
+}
+
+/** Reads the flags of this module, and --platform. @throws UsageError */
 export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) => Record<string, string> {
   const platforms = flags.has("--platform") ? parsePlatforms(flags.texts("--platform"), "--platform") : undefined;
   const changes: Readonly<Record<string, string | undefined>> = {
     [PROGRESS_DEADLINE_LABEL]: flags.value("--update-progress-deadline", parseDeadline),
     [STRATEGY_LABEL]: flags.value("--placement-strategy", oneOf("spread", "binpack")),
+    [VOLUME_SCOPE_LABEL]: flags.value("--volume-scope", oneOf(PINNED, PER_NODE)),
+    [AT_MOST_ONE_LABEL]: flags.switched("--at-most-one")?.toString(),
     [PLATFORMS_LABEL]: platforms === "any" ? "" : platforms?.map(platformText).join(","),
   };
   return (labels) => withChanges(labels, changes);

@@ -7,7 +7,7 @@ import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { parseWhole } from "../../values/amount.js";
 import { parseConstraint, parseSpread } from "../../values/text.js";
-import { addPlacementStrategyFlag } from "./behaviour-labels.js";
+import { addPlacementStrategyFlag, addVolumeFlags } from "./behaviour-labels.js";
 import { parsePlatforms } from "./platforms.js";
 
 type Placement = TaskSpec["placement"];
@@ -38,6 +38,7 @@ export function addPlacementFlags(command: Command, of: "create" | "update"): vo
     )
     .option("--replicas-max-per-node <number>", "at most so many tasks on a node (0 no limit)");
   addPlacementStrategyFlag(command);
+  addVolumeFlags(command);
 }
 
 /** Reads the flags of `service create`; undefined when none was given. @throws UsageError */

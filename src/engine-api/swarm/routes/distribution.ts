@@ -1,9 +1,11 @@
 /** Resolves an image's name to its digest at the registry, so that all nodes run the same image. */
+
 import { lookUpImage } from "../../../client/image/look-up.js";
 import { parseImage } from "../../../model/image-reference.js";
 import { ApiError } from "../../route.js";
 import type { Handlers } from "../handlers.js";
 import { credentialsOf } from "../registry-auth.js";
+import { noteResolved } from "../volume-warnings.js";
 
 /** The timeout of a lookup. It allows for several round trips to a registry, and bounds how long an unreachable one delays `docker service create`. */
 const TIMEOUT_MS = 15_000;
@@ -22,6 +24,7 @@ export const distributionHandlers: Handlers = {
         engineSocket: undefined,
         timeoutMs: TIMEOUT_MS,
       });
+      noteResolved(digest);
       return {
         status: 200,
         body: {

@@ -22,6 +22,7 @@ import type { Handlers } from "../handlers.js";
 import { booleanOf, versionOf } from "../query.js";
 import { pullOptionsOf } from "../registry-auth.js";
 import { listCache, listJson } from "../response-cache.js";
+import { warningsOf } from "../volume-warnings.js";
 
 const FILTERS = ["name", "id", "label", "mode", "runtime"];
 
@@ -81,9 +82,10 @@ export const serviceHandlers: Handlers = {
   "POST /services/create": async (cluster, call) => {
     const connection = cluster.manager();
     const spec = await readSpec(call, connection);
+    const warnings = await warningsOf(cluster, call, { current: undefined, spec }).catch(asNameConflict);
     const service = await create(connection, spec);
     if (service.endpoint === undefined) await untilAllocated(connection, service.id);
-    return { status: 201, body: { ID: service.id, Warnings: null } };
+    return { status: 201, body: { ID: service.id, Warnings: warnings } };
   },
 
   "GET /services/{id}": async (cluster, call) => {
@@ -100,15 +102,14 @@ export const serviceHandlers: Handlers = {
     if (typeof rollback !== "number")
       throw new ApiError(400, `unrecognized rollback option ${call.query.get("rollback")}`);
     const connection = cluster.manager();
-    const spec = await readSpec(call, connection);
+    const given = await readSpec(call, connection);
     const current = await findService(connection, call.params.id!);
-    await connection.call(ControlService.updateService, {
-      serviceId: current.id,
-      serviceVersion,
-      spec: { ...spec, task: spec.task && restoreRuntime(spec.task, current.spec?.task) },
-      rollback,
-    });
-    return { status: 200, body: { Warnings: null } };
+    const spec = { ...given, task: given.task && restoreRuntime(given.task, current.spec?.task) };
+    const isRollback = rollback === Rollback.PREVIOUS;
+    const next = isRollback ? current.previousSpec : spec;
+    const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
+    await connection.call(ControlService.updateService, { serviceId: current.id, serviceVersion, spec, rollback });
+    return { status: 200, body: { Warnings: warnings } };
   },
 
   "DELETE /services/{id}": async (cluster, call) => {
@@ -120,12 +121,13 @@ export const serviceHandlers: Handlers = {
 };
 
 async function create(connection: Connection, spec: ServiceSpec): Promise<Service> {
-  try {
-    return (await connection.call(ControlService.createService, { spec })).service!;
-  } catch (error) {
-    if (!(error instanceof RpcError) || error.code !== Status.ALREADY_EXISTS) throw error;
-    throw new RpcError(`name conflicts with an existing object: ${error.message}`, error.code);
-  }
+  return (await connection.call(ControlService.createService, { spec }).catch(asNameConflict)).service!;
+}
+
+/** Throws an error of a creation, with Docker's words for a name that is taken. */
+function asNameConflict(error: unknown): never {
+  if (!(error instanceof RpcError) || error.code !== Status.ALREADY_EXISTS) throw error;
+  throw new RpcError(`name conflicts with an existing object: ${error.message}`, error.code);
 }
 
 /** How long a creation waits for the allocator. It is short, because the wait is best effort and an allocation may stay pending. */

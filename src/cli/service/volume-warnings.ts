@@ -1,0 +1,58 @@
+/** Says what a change of a service means for volumes, before the change is made. */
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { type CheckOptions, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
+import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
+
+/** Prints the warnings about a change. @returns the warnings @throws ClientError when the change would be refused */
+export async function warnOfVolumes(
+  invocation: Invocation,
+  connection: Connection,
+  change: ServiceChange,
+): Promise<readonly string[]> {
+  const warnings = await volumeWarnings(connection, change, checkOptions(invocation));
+  printWarnings(invocation.terminal, warnings);
+  return warnings;
+}
+
+/** Returns how one run of tsctl checks services. It looks each image up once. */
+export function checkOptions(invocation: Invocation): CheckOptions {
+  const found = new Map<string, Promise<readonly string[]>>();
+  return {
+    timeoutMs: invocation.settings.longTimeoutMs,
+    declaredVolumes(image) {
+      if (!found.has(image)) found.set(image, findDeclaredVolumes(invocation, image));
+      return found.get(image)!;
+    },
+  };
+}
+
+/** Reads an image's volumes. The code is loaded only here, so that services that run processes are created faster. */
+async function findDeclaredVolumes(invocation: Invocation, image: string): Promise<readonly string[]> {
+  const [{ declaredVolumes }, { engineSocket }, { credentialsFor }] = await Promise.all([
+    import("../../client/image/declared-volumes.js"),
+    import("../../client/image/look-up.js"),
+    import("../../client/image/credentials.js"),
+  ]);
+  const { flags, terminal } = invocation;
+  // Services have --no-resolve-image, and stacks --resolve-image never.
+  const isResolved = flags.resolveImage !== false && flags.resolveImage !== "never";
+  const sockets = [await nodeEngine(invocation), isResolved ? engineSocket(terminal.env.DOCKER_HOST) : undefined];
+  return declaredVolumes(image, {
+    engineSockets: sockets.filter((socket) => socket !== undefined),
+    asksRegistry: isResolved,
+    credentials: (domain) => credentialsFor(domain, terminal.env).catch(() => undefined),
+  });
+}
+
+/** Returns the socket of this node's engine; undefined without an engine, and when tsctl does not run on a node. */
+async function nodeEngine(invocation: Invocation): Promise<string | undefined> {
+  try {
+    const { engineSocket } = await invocation.nodeInfo();
+    return engineSocket.startsWith("/") ? engineSocket : undefined;
+  } catch (error) {
+    if (error instanceof ClientError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,37 @@
+/** Tells the user about the volumes of a stack. */
+import type { Connection } from "../../client/connection.js";
+import { listNodes, listServices } from "../../client/objects.js";
+import { listPins } from "../../client/volumes/pins.js";
+import { namesVolumes, slotUser, volumeUses } from "../../model/volume-use.js";
+import type { Plan } from "../../stacks/deploy/plan.js";
+import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
+import { findVolumes } from "../volume/find-volumes.js";
+
+/** Returns a warning for each external volume that a new or changed service mounts and that no node has. */
+export async function missingExternalVolumes(connection: Connection, stack: Stack, plan: Plan): Promise<string[]> {
+  const mounted = plan.services
+    .filter(({ action }) => action !== "keep")
+    .flatMap(({ wanted }) => volumeUses(slotUser("", wanted.spec, 1)).map(({ name }) => name));
+  const external = (stack.externalVolumes ?? []).filter((name) => mounted.includes(name));
+  if (external.length === 0) return [];
+  const [nodes, { pins }] = await Promise.all([listNodes(connection), listPins(connection)]);
+  const { volumes, problems } = await findVolumes(connection, nodes);
+  const known = new Set([...volumes, ...pins.filter(({ hasData }) => hasData)].map(({ name }) => name));
+  const where = problems.length === 0 ? "no node has" : "no node that answers has";
+  return external
+    .filter((name) => !known.has(name))
+    .map((name) => `${where} the external volume ${name}, so it is created empty: "tsctl volume ls" shows the names`);
+}
+
+/** Returns a line for each pinned volume of a stack's services, which stays when they are removed. */
+export async function stayingVolumes(connection: Connection, stack: string): Promise<readonly string[]> {
+  const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
+  if (!services.some(({ spec }) => namesVolumes(spec?.task))) return [];
+  const ids = new Set(services.map(({ id }) => id));
+  const { pins, uses } = await listPins(connection);
+  const holders = new Map(pins.map(({ name, nodeName, nodeId }) => [name, nodeId === "" ? "" : nodeName]));
+  const names = new Set(uses.filter(({ serviceId }) => ids.has(serviceId)).map(({ volume }) => volume));
+  return [...names].map((name) =>
+    holders.get(name) ? `volume ${name} stays on node ${holders.get(name)}` : `volume ${name} stays where it is`,
+  );
+}

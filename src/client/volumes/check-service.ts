@@ -1,0 +1,106 @@
+/** Finds what users should know about volumes before a service is created or changed. */
+import { posix } from "node:path";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { containerOf, readWorkload } from "../../model/workload.js";
+import { type Connection, RpcError } from "../connection.js";
+import { outdatedError, unlessOutdated } from "./pins.js";
+
+/** A service that is about to be created or changed. */
+export interface ServiceChange {
+  /** The service as it is; undefined for a new one. */
+  readonly current: { readonly id: string; readonly spec: ServiceSpec | undefined } | undefined;
+  readonly spec: ServiceSpec;
+  readonly isRollback?: boolean;
+}
+
+export interface CheckOptions {
+  /** The time limit of the leader's check, which may wait some seconds for a silent node. */
+  readonly timeoutMs?: number;
+  /** Returns the paths that an image declares with VOLUME. */
+  declaredVolumes(image: string): Promise<readonly string[]>;
+}
+
+const LABELS = [VOLUME_SCOPE_LABEL, AT_MOST_ONE_LABEL];
+
+/**
+ * Returns the warnings about a change. The leader is asked only about services with volumes or their labels.
+ * @throws RpcError when the change would be refused, or needs what the leader does not have
+ */
+export async function volumeWarnings(
+  connection: Connection,
+  change: ServiceChange,
+  options: CheckOptions,
+): Promise<readonly string[]> {
+  const [ofLeader, ofImage] = await Promise.all([
+    askLeader(connection, change, options),
+    imageWarnings(change, options),
+  ]);
+  return [...ofLeader, ...ofImage, ...misplacedLabels(change)];
+}
+
+async function askLeader(
+  connection: Connection,
+  { current, spec, isRollback }: ServiceChange,
+  { timeoutMs }: CheckOptions,
+): Promise<readonly string[]> {
+  if (!concernsVolumes(spec) && !concernsVolumes(current?.spec)) return [];
+  const call = connection.call(VolumePinsService.checkService, { serviceId: current?.id ?? "", spec }, timeoutMs);
+  const answer = await unlessOutdated(call).catch((error: unknown) => {
+    // The leader checks the specification as that of an update; whether it may be rolled back to is decided with the rollback.
+    if (isRollback && error instanceof RpcError) return { warnings: [error.message] };
+    throw error;
+  });
+  if (answer) return answer.warnings;
+  if (atMostOneSetting(spec) === true && atMostOneSetting(current?.spec) !== true) {
+    throw outdatedError(`the label ${AT_MOST_ONE_LABEL}=true`);
+  }
+  return [];
+}
+
+function concernsVolumes(spec: ServiceSpec | undefined): boolean {
+  const labels = spec?.annotations?.labels ?? {};
+  return (
+    LABELS.some((label) => Object.hasOwn(labels, label)) ||
+    readWorkload(spec?.task).settings.mounts.some(({ type }) => type === MountType.VOLUME)
+  );
+}
+
+/** Warns of the image's volumes that no mount covers, when the image is new or a mount is taken away. */
+async function imageWarnings({ current, spec }: ServiceChange, options: CheckOptions): Promise<readonly string[]> {
+  const image = containerOf(spec.task)?.image;
+  if (!image) return [];
+  const targets = targetsOf(spec);
+  const isSameImage = image === containerOf(current?.spec?.task)?.image;
+  const dropped = targetsOf(current?.spec).filter((target) => !targets.includes(target));
+  if (isSameImage && dropped.length === 0) return [];
+  // An engine gives each of these paths a volume of its own, unless a mount has exactly that path.
+  const uncovered = (await options.declaredVolumes(image))
+    .map(plainPath)
+    .filter((path) => !targets.includes(path) && (!isSameImage || dropped.includes(path)));
+  return uncovered.map((path) => {
+    const above = targets.find((target) => path.startsWith(`${target}/`));
+    const why = above === undefined ? "no mount covers" : `the mount at ${above} does not cover`;
+    return `image ${image.replace(/@.*$/, "")} declares VOLUME ${path}, which ${why}: what a task writes there is deleted with the task; to keep it, mount a named volume at ${path}`;
+  });
+}
+
+function targetsOf(spec: ServiceSpec | undefined): readonly string[] {
+  return readWorkload(spec?.task).settings.mounts.map(({ target }) => plainPath(target));
+}
+
+function plainPath(path: string): string {
+  return posix.resolve("/", path);
+}
+
+/** Warns of labels that were given to the containers, where they mean nothing. */
+function misplacedLabels({ spec }: ServiceChange): readonly string[] {
+  const ofContainers = containerOf(spec.task)?.labels ?? {};
+  const ofService = spec.annotations?.labels ?? {};
+  return LABELS.filter((label) => Object.hasOwn(ofContainers, label) && !Object.hasOwn(ofService, label)).map(
+    (label) =>
+      `${label} has no effect as a label of containers: make it a label of the service (in a Compose file, below deploy.labels)`,
+  );
+}

@@ -1,0 +1,37 @@
+/** Finds the `Warnings` of a response that creates or updates a service. */
+import { declaredVolumes } from "../../client/image/declared-volumes.js";
+import { type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
+import { parseImage } from "../../model/image-reference.js";
+import type { ApiCall } from "../route.js";
+import type { Cluster } from "./handlers.js";
+import { credentialsOf } from "./registry-auth.js";
+
+/** How many digests are remembered: more than the images of a large stack. */
+const MAX_DIGESTS = 256;
+
+/** The digests that this server has resolved, the oldest first. Only for these is a registry asked, so that other clients never wait for one. */
+const resolved = new Set<string>();
+
+/** Notes that a registry has answered with this digest. */
+export function noteResolved(digest: string): void {
+  resolved.delete(digest);
+  resolved.add(digest);
+  if (resolved.size > MAX_DIGESTS) resolved.delete(resolved.values().next().value!);
+}
+
+/** Returns the warnings about a change; null for none, as Docker's daemon does. @throws RpcError when the change would be refused */
+export async function warningsOf(
+  cluster: Cluster,
+  call: ApiCall,
+  change: ServiceChange,
+): Promise<readonly string[] | null> {
+  const warnings = await volumeWarnings(cluster.manager(), change, {
+    declaredVolumes: (image) =>
+      declaredVolumes(image, {
+        engineSockets: cluster.engineSocket === undefined ? [] : [cluster.engineSocket],
+        asksRegistry: resolved.has(parseImage(image)?.digest ?? ""),
+        credentials: async () => credentialsOf(call.headers),
+      }),
+  });
+  return warnings.length > 0 ? warnings : null;
+}

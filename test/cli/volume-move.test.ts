@@ -1,0 +1,170 @@
+/** Tests how tsctl follows moves of volumes, with a leader whose answers are scripted. */
+import { status } from "@grpc/grpc-js";
+import type { ExecutionContext } from "ava";
+import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  ListPinsResponse,
+  VolumeMove_Phase as Phase,
+  type VolumeMove,
+} from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import type { Terminal } from "../../src/cli/terminal.js";
+import { MoveDisplay } from "../../src/cli/volume/move-display.js";
+import { HOST1, HOST2, taskOf } from "./fixtures.js";
+import { Refusal } from "./peer.js";
+import { DB, MOVE, PIN, USE } from "./pinned-shop.js";
+import { start, tsctl } from "./run.js";
+import { type Context, test } from "./shop.js";
+
+type Step = Partial<VolumeMove> | Refusal;
+
+/** Lets each move take these steps, one at each request, and stay at the last. The pin follows. @returns the pins, which a test may add to */
+function script(t: ExecutionContext<Context>, ...steps: readonly Step[]): (typeof PIN)[] {
+  const { peer } = t.context;
+  const pins = [{ ...PIN }];
+  let [at, moved] = [0, ""];
+  peer.services.push(DB);
+  peer.tasks = () => [taskOf(DB, 1, TaskState.RUNNING, { nodeId: HOST2.id })];
+  peer.overrides.set("listPins", () =>
+    ListPinsResponse.fromPartial({ pins, uses: pins.map(({ name }) => ({ ...USE, volume: name })) }),
+  );
+  peer.overrides.set("startMove", ({ name }: { name: string }) => {
+    [at, moved] = [0, name];
+    return { move: MOVE };
+  });
+  peer.overrides.set("getMove", () => {
+    const step = steps[Math.min(at++, steps.length - 1)]!;
+    if (step instanceof Refusal) throw step;
+    if (step.phase === Phase.SWITCHED || step.phase === Phase.DONE)
+      pins.find(({ name }) => name === moved)!.nodeId = HOST2.id;
+    return { move: { ...MOVE, ...step }, sentBytes: 0 };
+  });
+  return pins;
+}
+
+const move = (t: ExecutionContext<Context>, ...args: string[]) => tsctl(t.context.peer, "volume", "move", ...args);
+const drain = (t: ExecutionContext<Context>) =>
+  tsctl(t.context.peer, "node", "update", "--availability", "drain", "--move-volumes", "host1");
+const availability = (t: ExecutionContext<Context>) =>
+  t.context.peer.nodes.find(({ id }) => id === HOST1.id)?.spec?.availability;
+
+test("a move is followed through an election, until its service has converged", async (t) => {
+  const election = new Refusal(status.UNAVAILABLE, "the swarm does not have a leader");
+  script(
+    t,
+    { phase: Phase.COPYING, pass: 1 },
+    election,
+    { phase: Phase.STOPPING },
+    { phase: Phase.SWITCHED },
+    { phase: Phase.DONE },
+  );
+  t.deepEqual(await move(t, "rows", "--to", "host2"), {
+    status: 0,
+    stdout: "rows\n",
+    stderr: `moving volume rows from host1 to host2
+  copying 3MiB
+  stopping the tasks
+db: 1 of 1 tasks running
+db: verify: service converged
+volume rows is on node host2 now
+host1 keeps the old copy for a day, as rows.old
+`,
+  });
+});
+
+test("a move that fails, and a service that does not start after the switch, end with status 1 and say where the data is", async (t) => {
+  script(t, { phase: Phase.FAILED, error: "no space" }, { phase: Phase.ABANDONED });
+  t.deepEqual(await move(t, "rows", "--to", "host2", "-q"), {
+    status: 1,
+    stdout: "",
+    stderr: "tsctl: the move to node host2 failed: no space; volume rows stays on node host1\n",
+  });
+  t.context.peer.overrides.set("getMove", () => ({ move: { ...MOVE, phase: Phase.DONE }, sentBytes: 0 }));
+  const ended = { status: { state: TaskState.FAILED, err: "exit status 3", message: "not restarted: it may not be" } };
+  t.context.peer.tasks = () => [taskOf(DB, 1, TaskState.FAILED, ended)];
+  const { status, stderr } = await move(t, "rows", "--to", "host2", "-q");
+  t.is(status, 1);
+  t.regex(stderr, /^tsctl: service db does not come to run: .*; volume rows is on node host2 now\n$/);
+});
+
+test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
+  script(t, { phase: Phase.COPYING, pass: 1 });
+  const running = start(["--timeout", "5m", "volume", "move", "rows", "--to", "host2"], {
+    SWARM_SOCKET: t.context.peer.socket,
+  });
+  await running.untilError("copying");
+  running.signal("SIGINT");
+  const { status, stderr } = await running.outcome;
+  t.is(status, 130);
+  t.regex(stderr, /no longer waiting: the move of volume rows goes on; .*"tsctl volume move rows --cancel" ends it\n$/);
+  t.deepEqual(t.context.peer.requests("cancelMove"), []);
+});
+
+test("progress has the bytes and the rate, and a log gets a line only every ten seconds", (t) => {
+  let [nowMs, log] = [0, ""];
+  const writeError = (text: string) => {
+    log += text;
+  };
+  const display = new MoveDisplay({ isScreen: false, now: () => nowMs, writeError } as Terminal);
+  for (; nowMs <= 10_000; nowMs += 1000)
+    display.show({ ...MOVE, phase: Phase.COPYING, pass: 1 }, (nowMs / 1000) * 200 * 1024);
+  t.is(log, "  copying 3MiB\n  copying 3MiB: 1.95MiB sent, 200KiB/s\n");
+});
+
+test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
+  const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
+    ["volume move rows", 2, /--to is missing/],
+    ["volume move rows --to host2 --cancel", 2, /--to: --cancel ends the move/],
+    ["volume move /srv --to host2", 2, /VOLUME: "\/srv" includes invalid characters/],
+    ["volume move rows --to host9", 1, /no such node: host9/],
+    ["volume pin rows", 2, /--node is missing/],
+    ["node update --availability pause --move-volumes host1", 2, /only with --availability drain/],
+    ["volume move rows --to host2", 1, /moving a volume is not possible .* upgrade all managers/],
+    ["volume move rows --cancel", 1, /upgrade all managers/],
+    ["volume pin rows --node host2", 1, /upgrade all managers/],
+    ["volume release rows", 1, /upgrade all managers/],
+    ["node update --availability drain --move-volumes host1", 1, /upgrade all managers.*node host1 is not drained/],
+    ["service update -d --at-most-one web", 1, /tswarm.at-most-one=true is not possible .* upgrade all managers/],
+  ];
+  for (const [line, status, message] of cases) {
+    const outcome = await tsctl(t.context.peer, ...line.split(" "));
+    t.like(outcome, { status, stdout: "" }, line);
+    t.regex(outcome.stderr, message);
+    t.is(outcome.stderr.split("\n").length, 2, line);
+  }
+  t.deepEqual([...t.context.peer.requests("updateNode"), ...t.context.peer.requests("updateService")], []);
+});
+
+test("--move-volumes drains after the moves, and then moves what was pinned meanwhile", async (t) => {
+  const { peer } = t.context;
+  const pins = script(t, { phase: Phase.DONE });
+  peer.overrides.set("updateNode", (request) => {
+    pins.push({ ...PIN, name: "late" });
+    return peer.answer("updateNode")(request);
+  });
+  t.like(await drain(t), { status: 0, stdout: "host1\n" });
+  const changes = peer.calls.filter(({ method }) => method === "startMove" || method === "updateNode");
+  t.deepEqual(
+    changes.map(({ request }) => request.name ?? "drain"),
+    ["rows", "drain", "late"],
+  );
+  t.is(availability(t), Availability.DRAIN);
+});
+
+test("a move that fails leaves the node undrained, also one after the drain", async (t) => {
+  const { peer } = t.context;
+  const pins = script(t, { phase: Phase.ABANDONED, error: "no space" });
+  const early = await drain(t);
+  t.is(early.status, 1);
+  t.regex(early.stderr, /failed: no space; volume rows stays on node host1; node host1 is not drained\n$/);
+  t.deepEqual(peer.requests("updateNode"), []);
+
+  pins.length = 0;
+  peer.overrides.set("updateNode", (request) => {
+    pins[0] = { ...PIN };
+    return peer.answer("updateNode")(request);
+  });
+  t.is((await drain(t)).status, 1);
+  t.is(peer.requests("updateNode").length, 2);
+  t.is(availability(t), Availability.ACTIVE);
+});

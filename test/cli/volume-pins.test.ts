@@ -1,0 +1,247 @@
+/** Tests what tsctl says about pinned volumes: in lists, before changes, and while it waits. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { status } from "@grpc/grpc-js";
+import type { ExecutionContext } from "ava";
+import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  VolumeCopy_Kind as CopyKind,
+  VolumeMove_Phase as Phase,
+} from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { checkVolumes } from "../../src/cli/doctor/volumes.js";
+import type { Invocation } from "../../src/cli/invocation.js";
+import { progressDisplay } from "../../src/cli/service/progress/display.js";
+import type { Terminal } from "../../src/cli/terminal.js";
+import { openConnection } from "../../src/client/connection.js";
+import { assess } from "../../src/client/convergence/assess.js";
+import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
+import { Refusal } from "./peer.js";
+import { DB, MOVE, PIN, setPins, USE } from "./pinned-shop.js";
+import { tsctl } from "./run.js";
+import { type Context, json, output, test } from "./shop.js";
+
+const HOST3 = Node.fromPartial({ id: id("n3"), description: { hostname: "host3" }, status: { state: NodeState.DOWN } });
+
+const run = (t: ExecutionContext<Context>, line: string) => tsctl(t.context.peer, ...line.split(" "));
+const volumes = (...names: string[]) =>
+  names.map((name) => NodeVolume.fromPartial({ name, driver: "local", usage: { sizeBytes: 1536 } }));
+
+/** Gives the cluster a volume in each state. */
+function inAllStates(t: ExecutionContext<Context>): void {
+  const { peer } = t.context;
+  peer.nodes = [HOST1, HOST2, HOST3];
+  peer.volumes.set(HOST1.id, volumes("rows", "rows.old", "twin", "free", "going"));
+  peer.volumes.set(HOST2.id, volumes("rows"));
+  const on = ({ id: nodeId, description }: Node) => ({ nodeId, nodeName: description!.hostname });
+  setPins(t, {
+    pins: [
+      { ...PIN, ...on(HOST2) },
+      { ...PIN, name: "away", ...on(HOST3) },
+      { ...PIN, name: "gone" },
+      { ...PIN, name: "going", moveId: id("going") },
+      { ...PIN, name: "lost", nodeId: id("n4"), nodeName: "host4" },
+      { ...PIN, name: "new", hasData: false },
+      { name: "twin", copies: [on(HOST1), { ...on(HOST3), kind: CopyKind.UNKNOWN }] },
+    ],
+    uses: [USE, { ...USE, volume: "twin" }],
+    moves: [
+      { ...MOVE, phase: Phase.DONE, since: { seconds: Math.floor(Date.now() / 1000) - 1800 } },
+      { ...MOVE, id: id("going"), phase: Phase.COPYING, volumes: [{ name: "going" }] },
+    ],
+    startFirstServices: ["web"],
+    outdatedManagers: ["host2"],
+  });
+}
+
+test("ls shows what each copy is to the cluster, and what needs a decision", async (t) => {
+  inAllStates(t);
+  const { status, stdout, stderr } = await run(t, "volume ls");
+  t.is(status, 0);
+  t.is(
+    stdout,
+    `DRIVER   VOLUME NAME   NODE      SIZE   SERVICES   STATE
+local    away          host3                       pinned, unreachable
+local    free          host1   1.5KiB
+local    going         host1   1.5KiB              moving to host2
+local    gone          host1                       pinned, missing
+local    lost          host4                       pinned, node removed
+local    rows          host1   1.5KiB   db         stray (pinned to host2)
+local    rows          host2   1.5KiB   db         pinned
+local    rows.old      host1   1.5KiB              old copy (23 hours left)
+local    twin          host1   1.5KiB   db         undecided
+local    twin          host3            db         undecided
+`,
+  );
+  t.regex(
+    stderr,
+    /^volume twin is undecided between host1 \(1.5KiB\) and host3 \(no answer\): .*volume pin twin --node NODE/m,
+  );
+  for (const name of ["away", "gone", "lost"]) t.true(stderr.includes(`"tsctl volume release ${name}"`), name);
+  t.is((await run(t, "volume ls -q -f dangling=true")).stdout, "free\n");
+  t.is(await output(t, "volume", "ls", "-q", "--node", "host2"), "rows\n");
+  t.falsy(t.context.peer.requests("list").at(-1)?.withUsage, "--quiet does not measure");
+  t.like((await json(t, "volume", "inspect", "rows", "--format", "json"))[0], {
+    node: "host2",
+    state: "pinned",
+    size: 1536,
+    services: ["db"],
+  });
+  t.regex(await output(t, "volume", "inspect", "rows"), /^Other copies:\n {2}host1, stray, 1.5KiB\n/m);
+});
+
+test("rm spares what a service names or a move needs, unless it is forced", async (t) => {
+  const { peer } = t.context;
+  inAllStates(t);
+  peer.overrides.set("forgetCopy", () => ({}));
+  const spared = await run(t, "volume rm --node host1 rows rows.old going free");
+  t.like(spared, { status: 1, stdout: "free\n" });
+  t.regex(spared.stderr, /^.*service db names it; --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/);
+  t.is(await output(t, "volume", "rm", "--force", "--node", "host2", "rows"), "rows\n");
+  t.deepEqual(peer.requests("forgetCopy"), [{ name: "rows", nodeId: HOST2.id }]);
+  t.is(peer.volumes.get(HOST1.id)?.length, 4);
+});
+
+test("create says when its copy is not the pinned one, or exists with other options", async (t) => {
+  setPins(t, { pins: [PIN] });
+  t.context.peer.overrides.set("create", () => ({ volume: volumes("rows")[0] }));
+  const { status, stderr } = await run(t, "volume create --node host2 -o o=password=x rows");
+  t.is(status, 0);
+  t.regex(stderr, /^.*exists on node host2 already, and its options are not changed: o\n.*is pinned to node host1/);
+});
+
+test("doctor lists the volumes and services that need the operator", async (t) => {
+  inAllStates(t);
+  t.is((await run(t, "node update --availability drain host2")).status, 0);
+  const connection = openConnection({ kind: "unix", path: t.context.peer.socket }, { timeoutMs: 60_000 });
+  t.teardown(() => connection.close());
+  const invocation = { connect: async () => connection, terminal: { env: { PATH: "/nonexistent" }, now: Date.now } };
+  const results = await checkVolumes(invocation as unknown as Invocation, true);
+  t.deepEqual(
+    results.map(({ state, reason }) => `${state}: ${reason}`),
+    [
+      "warn: not installed, so no volume can move to or from this host",
+      "warn: volume twin is undecided between host1 (1.5KiB) and host3 (no answer)",
+      "warn: volume away is on node host3, which does not answer",
+      "warn: volume gone is missing on node host1",
+      "warn: volume lost is on node host4, which was removed",
+      "warn: volume rows is on node host2, which is drained",
+      "warn: an earlier release, which ignores pins as leader: host2",
+      "warn: an update of web runs two tasks on one volume",
+    ],
+  );
+});
+
+test("changes of a node say what they strand, and succeed", async (t) => {
+  const { peer } = t.context;
+  const web = peer.services[0]!;
+  const annotations = { ...web.spec!.annotations!, labels: { "tswarm.at-most-one": "true" } };
+  peer.services = [DB, { ...web, spec: { ...web.spec!, annotations } }];
+  setPins(t, { pins: [PIN, { ...PIN, name: "idle" }], uses: [USE] });
+  const warnings = async (line: string) => {
+    const { status, stderr } = await run(t, `node ${line}`);
+    t.is(status, 0, line);
+    return stderr.replaceAll("tsctl: warning: ", "");
+  };
+  t.is(await warnings("update --label-add disk=ssd host1"), "");
+  t.is(await warnings("update --availability drain host2"), "");
+  t.regex(
+    await warnings("update --label-rm zone host1"),
+    /^volume rows is on node host1: service db .* constraints\n.*\n$/,
+  );
+  t.regex(await warnings("update --availability pause host1"), /^volume rows .* while the node is paused\n.*\n$/);
+  t.regex(
+    await warnings("update --availability drain host1"),
+    /^volume rows .* service db will stop.*\n.*--move-volumes host1.*\n$/,
+  );
+  t.regex(
+    await warnings("rm --force host1"),
+    /^volume idle .*\nvolume rows .* stays pinned.*\n.*volume release.*\n.*may still be writing for services db, web: .*\n$/,
+  );
+});
+
+test("the leader is asked only about services with volumes, and its refusal changes nothing", async (t) => {
+  const { peer } = t.context;
+  peer.overrides.set("checkService", () => ({ warnings: ["volume rows is on host1, which is down"] }));
+  peer.overrides.set("planUpdate", () => ({ replaced: 0, kept: 1, removed: 0, nodes: [], unplaced: 0, reason: "" }));
+  await output(t, "service", "scale", "-d", "web=2");
+  t.deepEqual(peer.requests("checkService"), []);
+  for (const line of [
+    "create -d --name db --mount source=rows,target=/mnt -- sleep 1",
+    "scale -d db=2",
+    "plan db --force",
+    "update -d db --mount-rm /mnt",
+    "update -d db --volume-scope per-node --no-at-most-one",
+  ]) {
+    t.like(
+      await run(t, `service ${line}`),
+      { status: 0, stderr: "tsctl: warning: volume rows is on host1, which is down\n" },
+      line,
+    );
+  }
+  t.deepEqual(peer.services.at(-1)?.spec?.annotations?.labels, {
+    "tswarm.volume.scope": "per-node",
+    "tswarm.at-most-one": "false",
+  });
+  const before = peer.requests("updateService").length;
+  peer.overrides.set("checkService", () => {
+    throw new Refusal(status.FAILED_PRECONDITION, "volume rows has other options");
+  });
+  t.like(await run(t, "service scale -d web=1 db=1"), { status: 1, stderr: "tsctl: volume rows has other options\n" });
+  t.is(peer.requests("updateService").length, before);
+});
+
+test("all services of a stack are checked before its first change", async (t) => {
+  const { peer } = t.context;
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-pins-"));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const service = (volume: string) => `{ x-tswarm-process: true, command: [sleep, "1"], volumes: ["${volume}:/mnt"] }`;
+  const file = join(folder, "compose.yaml");
+  writeFileSync(
+    file,
+    `services: { a: ${service("data")}, b: ${service("typo")} }\nvolumes: { data: { external: true }, typo: { external: true } }`,
+  );
+  peer.overrides.set("checkService", () => ({ warnings: ["it waits"] }));
+  t.deepEqual(JSON.parse((await run(t, `stack diff -c ${file} s --format json`)).stdout).warnings, [
+    "service s_a: it waits",
+    "service s_b: it waits",
+    'no node has the external volume typo, so it is created empty: "tsctl volume ls" shows the names',
+  ]);
+  peer.overrides.set("checkService", ({ spec }: { spec: ServiceSpec }) => {
+    if (spec.annotations?.name === "s_b") throw new Refusal(status.FAILED_PRECONDITION, "other options");
+    return { warnings: [] };
+  });
+  t.like(await run(t, `stack deploy -c ${file} s`), {
+    status: 1,
+    stderr: "tsctl: nothing was changed: service s_b: other options\n",
+  });
+  t.deepEqual([...peer.requests("createNetwork"), ...peer.requests("createService")], []);
+});
+
+test("a screen shows the whole reason why a task is held back", (t) => {
+  const words = "and so on ".repeat(12);
+  for (const status of [
+    { state: TaskState.PENDING, err: `volume rows is on host1, ${words}or tsctl volume release rows` },
+    { state: TaskState.READY, message: `waits for task db.1, ${words}or tsctl node rm host1` },
+  ]) {
+    const task = taskOf(DB, 1, status.state, { status });
+    const view = {
+      service: DB,
+      tasks: [task],
+      upToDate: new Set([task.id]),
+      readyNodes: new Set<string>(),
+      rollbackWanted: false,
+    };
+    let screen = "";
+    const writeError = (text: string) => {
+      screen += text.replaceAll("\x1b[2K", "");
+    };
+    const terminal = { isScreen: true, columns: () => 80, rows: () => 24, writeError } as Terminal;
+    progressDisplay(terminal, "db", () => "host1").show(assess(view));
+    t.true(screen.split("\n").every((line) => line.length < 80));
+    t.true(screen.replaceAll("\n  ", " ").includes(status.err ?? status.message), screen);
+  }
+});
