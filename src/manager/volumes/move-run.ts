@@ -170,10 +170,12 @@ export class MoveRun {
     const { store, random, log } = this.#deps;
     await store.update((tx) => writeMove(tx, move, next, random, store.clock.now()));
     const now = store.view((read) => MOVES.get(read, move.id));
-    const what = `volume ${move.volumes.map(({ name }) => name).join(", ")}`;
     if (now?.phase === move.phase) return 0;
-    if (now?.phase === Phase.SWITCHED) log(`${what} has moved from node ${move.fromNodeName} to ${move.toNodeName}`);
-    if (now?.phase === Phase.FAILED) log(`${what} stays on node ${move.fromNodeName}: ${now.error}`, "warning");
+    for (const { name } of move.volumes) {
+      if (now?.phase === Phase.SWITCHED)
+        log(`volume ${name} has moved from node ${move.fromNodeName} to ${move.toNodeName}`);
+      if (now?.phase === Phase.FAILED) log(`the move of volume ${name} has failed: ${now.error}`, "warning");
+    }
     return 0;
   }
 }

@@ -60,7 +60,9 @@ function copyText({ nodeName, kind, usage }: VolumeCopy): string {
 }
 
 export function remoteReason({ name, copies }: VolumePin): string {
-  const nodes = copiesText(copies.filter(({ kind }) => kind === CopyKind.REMOTE));
+  const nodes = copiesText(
+    copies.flatMap((copy) => (copy.kind === CopyKind.REMOTE ? [{ ...copy, usage: undefined }] : [])),
+  );
   return `volume ${name} is defined only on ${nodes}, where the task cannot run: create it on another node, or give the mount its driver options`;
 }
 

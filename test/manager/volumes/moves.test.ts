@@ -1,0 +1,209 @@
+/** Tests the leader's side of moves: their order of steps, what moves along, refusals, failures and changes of leader. */
+import { status } from "@grpc/grpc-js";
+import test, { type ExecutionContext } from "ava";
+import {
+  RestartPolicy_RestartCondition as Condition,
+  NodeRole,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
+import { StatusError } from "../../../src/api/status-error.js";
+import { checkPromotion } from "../../../src/manager/volumes/manager-support.js";
+import { on, VolumeWorld, type Wish } from "./volume-world.js";
+
+const HOUR_MS = 3_600_000;
+const STEPS = ["inspect", "receive", "copy", "sync", "final copy", "commit"];
+
+/** Starts the service db on a volume of node a. */
+async function withDatabase(t: ExecutionContext, wish: Wish = {}): Promise<VolumeWorld> {
+  const world = await VolumeWorld.of(t);
+  world.put("a");
+  await world.deploy("db", wish);
+  return world;
+}
+
+async function move(world: VolumeWorld, toNodeId = "b", name = "data") {
+  const { id } = (await world.volumes.pins.startMove({ name, toNodeId })).move!;
+  await world.pass(1000);
+  return () => world.volumes.pins.getMove({ id }).move!;
+}
+
+function nameOf({ step }: Parameters<VolumeWorld["onStep"]>[0]): string {
+  return step?.$case === "copy" && step.value.isFinal ? "final copy" : step!.$case;
+}
+
+test("a move copies while the service runs, and the rest when all users have ended", async (t) => {
+  const world = await withDatabase(t, { task: { restart: { condition: Condition.NONE } } });
+  await world.deploy("reader");
+  const rows = world.disks.get("a")!.get("data")!.rows;
+  const steps: string[] = [];
+  world.onStep = (request) => {
+    steps.push(
+      `${nameOf(request)} on ${request.nodeId}, ${world.running("db").length + world.running("reader").length}`,
+    );
+    return true;
+  };
+  world.slow.add(world.running("reader")[0]!.id);
+  const record = await move(world);
+  t.is(record().phase, Phase.STOPPING);
+  t.is(world.reason("db"), "volume data is moving to node b: the task starts when the last changes are copied");
+  world.slow.clear();
+  await world.pass(1000);
+  t.deepEqual(steps.slice(0, 6), [
+    ...["inspect on a, 2", "receive on b, 2", "copy on a, 2", "sync on b, 2"],
+    ...["final copy on a, 0", "commit on b, 0"],
+  ]);
+  t.deepEqual([world.nodesOf("db"), world.nodesOf("reader"), world.copies()], [["b"], ["b"], ["b"]]);
+  t.deepEqual(world.disks.get("b")!.get("data")!.rows.slice(0, rows.length), rows);
+  t.is(record().phase, Phase.DONE);
+});
+
+test("the old copy stays for a day, and longer while the new holder is down", async (t) => {
+  const world = await withDatabase(t);
+  const { oldCopyName } = (await move(world))().volumes[0]!;
+  await world.pass(23 * HOUR_MS);
+  await world.beginTerm();
+  await world.setNode("b", "down");
+  await world.pass(2 * HOUR_MS);
+  t.deepEqual(world.copies(oldCopyName), ["a"]);
+  await world.setNode("b", "up");
+  await world.pass(HOUR_MS);
+  t.deepEqual(world.copies(oldCopyName), []);
+  t.deepEqual(world.volumes.pins.listPins().moves, []);
+});
+
+test("volumes that share a task move together, and those of other slots stay", async (t) => {
+  const world = await VolumeWorld.of(t, ["a"]);
+  await world.deploy("db", { replicas: 2, volumes: ["data{{.Task.Slot}}", "wal{{.Task.Slot}}"] });
+  await world.deploy("archive", { volumes: ["wal2", "archive"] });
+  await world.addNode("b");
+  const record = await move(world, "", "data2");
+  t.deepEqual(
+    record().volumes.map(({ name }) => name),
+    ["data2", "wal2", "archive"],
+  );
+  t.deepEqual([world.nodesOf("db"), world.nodesOf("archive")], [["a", "b"], ["b"]]);
+});
+
+test("a volume moves away from a drained node, and one that no service has used moves too", async (t) => {
+  const world = await withDatabase(t);
+  world.put("a", "unused");
+  await world.setNode("a", "drained");
+  await move(world, "c");
+  await move(world, "c", "unused");
+  t.deepEqual([world.nodesOf("db"), world.copies("unused")], [["c"], ["c"]]);
+  t.deepEqual(await world.volumes.pins.startMove({ name: "data", toNodeId: "c" }), { move: undefined });
+});
+
+for (const step of [...STEPS, "retire"]) {
+  test(`a new leader continues a move at the step "${step}"`, async (t) => {
+    const world = await withDatabase(t);
+    world.onStep = (request) => nameOf(request) !== step;
+    const record = await move(world);
+    t.not(record().phase, Phase.DONE);
+    await world.endTerm();
+    world.onStep = () => true;
+    await world.beginTerm();
+    await world.pass(1000);
+    t.deepEqual([record().phase, world.nodesOf("db"), world.copies()], [Phase.DONE, ["b"], ["b"]]);
+  });
+}
+
+for (const step of STEPS) {
+  test(`the service runs at the source after the step "${step}" has failed`, async (t) => {
+    const world = await withDatabase(t);
+    world.onStep = (request) => {
+      if (nameOf(request) === step) throw new StatusError(status.FAILED_PRECONDITION, "the disk is full");
+      return true;
+    };
+    const record = await move(world);
+    t.regex(record().error, /^node [ab]: the disk is full$/);
+    t.deepEqual([record().phase, world.nodesOf("db"), [...world.disks.get("b")!.keys()]], [Phase.ABANDONED, ["a"], []]);
+  });
+}
+
+const TROUBLE: readonly (readonly [string, (world: VolumeWorld) => Promise<unknown>, RegExp])[] = [
+  ["is cancelled", (world) => world.volumes.pins.cancelMove({ name: "data" }), /^the move was cancelled$/],
+  ["loses its target", (world) => world.setNode("b", "down"), /^node b is down$/],
+  ["hears nothing of its target", async (world) => world.silent.add("b"), /^node b does not answer$/],
+  ["finds its target drained", (world) => world.setNode("b", "drained"), /^node b takes no tasks any more$/],
+];
+
+for (const [name, happen, error] of TROUBLE) {
+  test(`a move that ${name} while the service is stopped restarts it at the source`, async (t) => {
+    const world = await withDatabase(t);
+    world.onStep = (request) => nameOf(request) !== "final copy";
+    const record = await move(world);
+    t.deepEqual(world.running("db"), []);
+    await happen(world);
+    world.onStep = () => true;
+    await world.pass(21_000);
+    t.regex(record().error, error);
+    t.deepEqual(world.nodesOf("db"), ["a"]);
+    await world.setNode("b", "up");
+    await world.pass(6000);
+    t.is(record().phase, Phase.ABANDONED);
+  });
+}
+
+test("a move fails when a user does not stop, and nothing starts beside it", async (t) => {
+  const world = await withDatabase(t);
+  const { id } = world.running("db")[0]!;
+  world.slow.add(id);
+  const record = await move(world);
+  await world.pass(45_000);
+  t.regex(record().error, /^task db\.1\.\w+ has not stopped in time$/);
+  t.like(world.running("db"), [{ id }, undefined]);
+});
+
+const outdated = (world: VolumeWorld, id: string, role = NodeRole.WORKER) =>
+  world.changeNode(id, (node) => ({ ...node, role, description: { ...node.description!, engine: undefined } }));
+
+const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unknown>, RegExp])[] = [
+  ["a drained target", (world) => world.setNode("b", "drained"), /node b is drained or paused$/],
+  ["a source that is down", (world) => world.setNode("a", "down"), /on node a, which is not ready/],
+  [
+    "a copy on the target",
+    async (world) => world.put("b"),
+    /node b has another copy of data: .*volume rm --force --node b data"$/,
+  ],
+  [
+    "a constraint",
+    (world) => world.deploy("db", { task: on("a") }),
+    /does not take service db \(scheduling constraints not satisfied\)$/,
+  ],
+  [
+    "a global user",
+    (world) => world.deploy("agent", { mode: { $case: "global", value: {} }, task: on("a") }),
+    /^service agent uses volume data and would not follow it/,
+  ],
+  ["an older target", (world) => outdated(world, "b"), /node b runs an older tswarm$/],
+  ["an older manager", (world) => outdated(world, "c", NodeRole.MANAGER), /^moving a volume needs .* upgrade c first$/],
+];
+
+for (const [name, prepare, message] of REFUSALS) {
+  test(`a move is refused because of ${name}`, async (t) => {
+    const world = await withDatabase(t);
+    await prepare(world);
+    await t.throwsAsync(move(world), { message });
+    t.deepEqual(world.volumes.pins.listPins().moves, []);
+  });
+}
+
+test("an unknown volume is refused, and leaves no pin", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await t.throwsAsync(move(world), { message: "no such volume: data" });
+  t.is(world.pin(), undefined);
+});
+
+test("during a move, nothing else may change the pin, and no older node may become a manager", async (t) => {
+  const world = await withDatabase(t);
+  world.onStep = () => false;
+  const record = await move(world);
+  t.is((await move(world))().id, record().id);
+  await t.throwsAsync(move(world, "c"), { message: /^volume data is moving to node b/ });
+  await t.throwsAsync(world.volumes.pins.release("data"), { message: /^volume data is moving/ });
+  await outdated(world, "c");
+  t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!)), {
+    message: "node c runs an older tswarm, which would ignore the move of volume data: upgrade it first",
+  });
+});
