@@ -57,7 +57,7 @@ export function volumeGroup(read: StoreReader, name: string): VolumeGroup {
 export function plannedTasks(slots: readonly SlotUses[], read: StoreReader): readonly Task[] {
   return slots.map(({ service, slot }) => ({
     ...plannedTask(service),
-    id: `planned ${service.id} ${slot}`,
+    id: `planned-${service.id}-${slot}`,
     slot,
     networks: read.find("task", "service", service.id).findLast(({ networks }) => networks.length > 0)?.networks ?? [],
   }));
