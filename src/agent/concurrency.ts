@@ -69,3 +69,27 @@ export class WriteCoalescer {
     return this.#next;
   }
 }
+
+/** Admits operations until it is closed, and tells when those that it has admitted are over. */
+export class Gate {
+  readonly #running = new Set<Promise<unknown>>();
+  #isClosed = false;
+
+  /** Runs an operation. @throws Error when the gate is closed, or what the operation throws */
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) throw new Error("the agent is stopping");
+    const running = work();
+    this.#running.add(running);
+    try {
+      return await running;
+    } finally {
+      this.#running.delete(running);
+    }
+  }
+
+  /** Admits nothing more. Resolves when no operation is running. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#running);
+  }
+}

@@ -1,8 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmdirSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createNamespace, namespaceArguments, removeNamespace } from "../../netns/index.js";
+import { readHierarchies } from "../../src/agent/runtime/process/task-cgroup.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { testNamespace } from "../kernel/sandbox-name.js";
 import { processesOf, tracesOnMachine } from "./traces.js";
@@ -20,6 +21,22 @@ kernelTest("namespaces and folders that stay behind are seen", { needs }, (t) =>
   t.true(seen.includes(`mount /run/netns/${name}`));
   t.true(seen.includes(`folder ${folder}`));
   t.true(seen.includes("link lo in the machine's own namespace"));
+});
+
+kernelTest("cgroups that stay behind are seen, also below one that was there before", { needs: [] }, (t) => {
+  const top = `${readHierarchies()[0]!.mountPoint}/tswarm-leak-${process.pid}`;
+  const nested = [`${top}/node`, `${top}/node/task`];
+  const make = (path: string) => {
+    mkdirSync(path);
+    t.teardown(() => rmdirSync(path));
+  };
+  make(top);
+  const before = new Set(tracesOnMachine());
+  for (const path of nested) make(path);
+  t.deepEqual(
+    tracesOnMachine().filter((line) => line.startsWith(`cgroup ${top}`) && !before.has(line)),
+    nested.map((path) => `cgroup ${path}`),
+  );
 });
 
 kernelTest("processes that stay behind are seen: by their mark, or by their namespace", { needs }, async (t) => {

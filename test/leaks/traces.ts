@@ -63,7 +63,16 @@ function cgroups(): string[] {
         .filter((name) => name.startsWith("tsw") || ENGINE.test(name))
         .map((name) => `${root}/${controller}/${name}`),
     )
-    .map((path) => path.replaceAll("//", "/"));
+    .map((path) => path.replaceAll("//", "/"))
+    .flatMap(withCgroupsBelow);
+}
+
+/** Lists a cgroup and all below it. The topmost one may be older than the run, and must not hide what the run has left in it. */
+function withCgroupsBelow(path: string): string[] {
+  const below = names(path, /./)
+    .map((name) => `${path}/${name}`)
+    .filter((entry) => existsSync(`${entry}/cgroup.procs`));
+  return [path, ...below.flatMap(withCgroupsBelow)];
 }
 
 function mounts(): string[] {

@@ -1,12 +1,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import test from "ava";
 import { Lifeline } from "../../../src/agent/runtime/process/lifeline.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
-import { cgroupPids, makeTaskBed, processTask, runs, type TaskBed, until } from "./task-bed.js";
+import { cgroupFolders, cgroupPids, makeTaskBed, processTask, runs, type TaskBed, until } from "./task-bed.js";
 
 /** Starts tasks from a separate agent process, then kills that agent. @returns the commands' pids */
 async function startAndKillAgent(bed: TaskBed, commands: Readonly<Record<string, readonly string[]>>) {
@@ -101,6 +101,39 @@ test("an executor that starts finds the tasks of an earlier one, and purges thos
   await bed.executor.purge("two");
   t.false(runs(two!));
   t.true(runs(one!));
+});
+
+for (const call of ["prepare", "start"] as const) {
+  test(`a node that leaves in the middle of "${call}" keeps no cgroup, file or process`, async (t) => {
+    const bed = makeTaskBed(t);
+    const leaving = new ProcessExecutor({ ...bed, log: (line) => t.log(line) });
+    const ids = Array.from({ length: 20 }, (_, at) => `t${at}`);
+    const tasks = ids.map((id) => leaving.controller(processTask(id, ["sleep", "600"])));
+    if (call === "start") await Promise.all(tasks.map((task) => task.prepare()));
+    // The calls are staggered, so that the stop meets them at different steps.
+    const calls: Promise<unknown>[] = [];
+    for (const task of tasks) {
+      calls.push((call === "start" ? task.start(bed.sandbox) : task.prepare()).catch(() => undefined));
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    await leaving.stop();
+    await Promise.all((await bed.executor.list()).map((id) => bed.executor.purge(id)));
+    await Promise.all(calls);
+    t.deepEqual(
+      ids.flatMap((id) => cgroupFolders(bed.nodeId, id)),
+      [],
+    );
+    t.deepEqual(await bed.executor.list(), []);
+  });
+}
+
+test("a prepared task starts although a restart of the host has taken its files", async (t) => {
+  const bed = makeTaskBed(t);
+  const task = bed.controller(["sh", "-c", "exit 4"]);
+  await task.prepare();
+  rmSync(join(bed.stateDir, "tasks", task.id), { recursive: true });
+  await task.start(bed.sandbox);
+  t.deepEqual(await task.wait(), { code: 4 });
 });
 
 function supervisorOf({ stateDir }: { readonly stateDir: string }): number {

@@ -2,7 +2,7 @@
 import { closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Timeout } from "../../../api/timers/timeout.js";
-import type { Semaphore } from "../../concurrency.js";
+import type { Gate, Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import {
@@ -58,6 +58,8 @@ export interface TaskStarters {
   readonly systemd: ForkServer;
   /** Whether the agent runs in a sandbox: everything that must be outside of it is then started by systemd. */
   readonly isConfined: boolean;
+  /** Files, cgroups and processes are created only within this gate, which the executor closes when it stops. Default: none. */
+  readonly creations?: Gate;
 }
 
 export class ProcessController implements TaskController {
@@ -121,6 +123,11 @@ export class ProcessController implements TaskController {
   async #prepare(): Promise<void> {
     await this.#checkHost();
     this.#payloadData();
+    await this.#creating(() => this.#createPlace());
+  }
+
+  /** Creates the task's files, and then its cgroups: whoever cleans up finds the cgroups by the files. This is idempotent. */
+  async #createPlace(): Promise<void> {
     await this.#supervision.files.make();
     const fifos = [
       LIFELINE,
@@ -128,7 +135,12 @@ export class ProcessController implements TaskController {
       ...(this.#task.files.length > 0 ? [PAYLOADS] : []),
     ];
     for (const name of fifos) this.#supervision.files.makeFifo(name);
-    await this.#createCgroups();
+    // systemd creates the cgroup of a unit, and the set-up creates the task's in it.
+    if (!this.#supervision.place.unit) await createCgroups(this.#cgroups, this.#task.label);
+  }
+
+  #creating(work: () => Promise<void>): Promise<void> {
+    return this.#starters.creations?.run(work) ?? work();
   }
 
   async start(sandbox: TaskSandbox): Promise<StartedTask> {
@@ -228,7 +240,9 @@ export class ProcessController implements TaskController {
     // A task may have waited long for its start, and somebody may have cleaned up the host in the meantime.
     const { account, mountTargets } = await this.#checkHost();
     const data = this.#payloadData();
-    await this.#createCgroups();
+    // The files are lost after a restart of the host. If somebody has removed them instead, an earlier start may still run.
+    if (!existsSync(files.lifeline)) await this.#supervision.kill();
+    await this.#creating(() => this.#createPlace());
     const { unit, unitCgroup } = this.#supervision.place;
     const volumes = volumeSetup(await this.#volumes.mounts(), files.folder);
     const facts: LaunchFacts = {
@@ -280,8 +294,11 @@ export class ProcessController implements TaskController {
     const { unit } = place;
     const fd = this.#supervision.openLifeline();
     try {
-      if (unit) await this.#starters.systemd.startUnit(unit, name, files.path(UNIT_SCRIPT));
-      else await this.#starters.direct.startTask(this.#task.label, files, sandbox.namespacePath);
+      await this.#creating(() =>
+        unit
+          ? this.#starters.systemd.startUnit(unit, name, files.path(UNIT_SCRIPT))
+          : this.#starters.direct.startTask(this.#task.label, files, sandbox.namespacePath),
+      );
     } catch (error) {
       this.#supervision.release();
       throw error;
@@ -291,11 +308,6 @@ export class ProcessController implements TaskController {
     const lifeline = this.#supervision.lifeline();
     if (lifeline) await this.#awaitStarted(lifeline);
     else this.#setupFailed();
-  }
-
-  /** Creates the task's cgroups, unless the task is a unit: systemd creates the unit's cgroup, and the set-up creates the task's in it. */
-  async #createCgroups(): Promise<void> {
-    if (!this.#supervision.place.unit) await createCgroups(this.#cgroups, this.#task.label);
   }
 
   #unitFiles(unit: string, cgroup: string, { namespacePath }: TaskSandbox): Readonly<Record<string, string>> {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../../api/log/log.js";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
-import { Semaphore } from "../../concurrency.js";
+import { Gate, Semaphore } from "../../concurrency.js";
 import { isUnitProcess } from "../../daemon-unit.js";
 import { forTask } from "../../volumes/contract.js";
 import { NodeVolumes } from "../../volumes/node-volumes.js";
@@ -59,6 +59,7 @@ export class ProcessExecutor implements Executor {
   readonly #starter: ForkServer;
   readonly #launcher = new Launcher();
   readonly #preparations = new Semaphore(MAX_CONCURRENT_PREPARATIONS);
+  readonly #creations = new Gate();
   readonly #isConfined: boolean;
   readonly #volumes: NodeVolumes;
 
@@ -89,7 +90,9 @@ export class ProcessExecutor implements Executor {
     this.#guard.start();
   }
 
+  /** Once this resolves, no controller creates anything on the host any more, so {@link list} is complete for whoever cleans up next. */
   async stop(): Promise<void> {
+    await this.#creations.close();
     await this.#guard.stop();
     await this.#trimmer.stop();
     this.#starter.stop();
@@ -99,7 +102,12 @@ export class ProcessExecutor implements Executor {
   /** Returns the controller of a task. @throws TaskError for a task that this runtime can never run */
   controller(task: Task, payloads: Payloads = NO_PAYLOADS): ProcessController {
     const facts = readProcessTask(task);
-    const starters = { systemd: this.#starter, direct: this.#launcher, isConfined: this.#isConfined };
+    const starters = {
+      systemd: this.#starter,
+      direct: this.#launcher,
+      isConfined: this.#isConfined,
+      creations: this.#creations,
+    };
     const supervision = this.#supervision(task.id, facts.label);
     return new ProcessController(facts, supervision, starters, payloads, this.#preparations, this.#volumes);
   }

@@ -54,7 +54,7 @@ async function makeFolder(path: string): Promise<void> {
       await mkdir(path, { recursive: true });
       return;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT" || attempt >= 5) throw error;
+      if (!isGone(error) || attempt >= 5) throw error;
     }
   }
 }
@@ -133,8 +133,13 @@ export async function emptyCgroups(folders: readonly string[], label: string): P
 export function innerCgroups(folder: string): readonly string[] {
   // A folder has two links of its own and one for each subfolder. Most tasks' cgroups have no subfolder, and a long list of files.
   if ((statSync(folder, { throwIfNoEntry: false })?.nlink ?? 0) <= 2) return [];
-  const entries = readdirSync(folder, { withFileTypes: true });
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(folder, name));
+  try {
+    const entries = readdirSync(folder, { withFileTypes: true });
+    return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(folder, name));
+  } catch (error) {
+    if (isGone(error)) return [];
+    throw error;
+  }
 }
 
 /** Returns the ids of the task's processes in the agent's own PID namespace, including the supervisor's. */
@@ -177,17 +182,16 @@ export async function removeCgroups(
   label: string,
 ): Promise<void> {
   for (const { mountPoint } of hierarchies) {
-    const folder = join(mountPoint, cgroup);
-    for (const inner of innerCgroups(folder)) await removeIfEmpty(inner);
-    await removeFolder(folder, label);
+    await removeFolder(join(mountPoint, cgroup), label);
     let parent = dirname(cgroup);
     while (parent !== keptAbove && (await removeIfEmpty(join(mountPoint, parent)))) parent = dirname(parent);
   }
 }
 
-/** Removes a cgroup. It retries, because the kernel returns EBUSY for a moment after the last process has ended. */
+/** Removes a cgroup and those below it. It retries, because the kernel returns EBUSY for a moment after the last process has ended. */
 async function removeFolder(path: string, label: string): Promise<void> {
   for (let attempt = 1; ; attempt++) {
+    for (const inner of innerCgroups(path)) await removeIfEmpty(inner);
     if (await removeIfEmpty(path)) return;
     if (attempt >= REMOVE_ATTEMPTS) throw new TaskError(`${label}: ${path} stays busy although it is empty`, false);
     await pause(POLL_INTERVAL_MS);
@@ -200,7 +204,7 @@ async function removeIfEmpty(path: string): Promise<boolean> {
     return true;
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    if (code === "ENOENT") return true;
+    if (isGone(error)) return true;
     if (code === "EBUSY" || code === "ENOTEMPTY") return false;
     throw error;
   }
@@ -221,8 +225,7 @@ function readUnlessGone(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    if (code === "ENOENT" || code === "ENODEV") return undefined;
+    if (isGone(error)) return undefined;
     throw error;
   }
 }
@@ -231,7 +234,12 @@ async function writeIfThere(file: string, value: string): Promise<void> {
   try {
     await writeFile(file, value, { flag: "r+" });
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    if (code !== "ENOENT" && code !== "ENODEV" && code !== "ESRCH") throw error;
+    if (!isGone(error) && (error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
+}
+
+/** Whether an error means that the cgroup was removed. The kernel answers ENODEV when that happens during the call. */
+function isGone(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "ENOENT" || code === "ENODEV";
 }

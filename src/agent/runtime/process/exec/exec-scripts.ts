@@ -59,7 +59,8 @@ export function enterScript({ taskFolder, folder, supervisor, joinFirst, joinLas
     'if [ "$adjustment" -lt 0 ]; then echo 0 >/proc/self/oom_score_adj; fi',
     ...joinFirst.map((file) => `echo 0 >${quote(file)}`),
     ...joinLast.map((file) => `exec 5>${quote(file)}`),
-    ...(cgroup === undefined ? [] : [`mkdir -p ${quote(cgroup)}`, `exec 6>${quote(`${cgroup}/cgroup.procs`)}`]),
+    // Without -p, so that the cgroup of a task that was removed meanwhile is not created again.
+    ...(cgroup === undefined ? [] : [`mkdir ${quote(cgroup)}`, `exec 6>${quote(`${cgroup}/cgroup.procs`)}`]),
     `exec env -i PATH=${SETUP_PATH} nsenter --no-fork ${namespaces.join(" ")} --wd=/proc/self/fd/4/cwd -- \\`,
     `  /bin/sh ./${folder}/${ATTEND}`,
     "",
