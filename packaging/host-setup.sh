@@ -59,7 +59,7 @@ clear)
   if [ -d /run/systemd/system ]; then
     # shellcheck disable=SC2086
     systemctl --quiet disable --now $units || :
-    systemctl stop tswarm-manager.service tswarm.slice || :
+    systemctl stop tswarm-manager.service tswarm-shutdown.service tswarm.slice || :
   fi
   forget
   ;;

@@ -6,7 +6,7 @@ set -e
 [ "$1" = remove ] || exit 0
 
 if [ -d /run/systemd/system ]; then
-  for unit in tswarm-manager.path tswarm-manager.service tswarmd.service tswarm.slice; do
+  for unit in tswarm-manager.path tswarm-manager.service tswarmd.service tswarm-shutdown.service tswarm.slice; do
     deb-systemd-invoke stop "$unit" >/dev/null || :
   done
 fi

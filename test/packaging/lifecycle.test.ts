@@ -4,6 +4,8 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileS
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import test from "ava";
+import { WITHOUT_NETWORK } from "../../scripts/fabric/engine.js";
+import { makeImage } from "../../scripts/fabric/image.js";
 import { buildPackage } from "../../scripts/package/build-package.js";
 import { checkContents } from "./package-contents.js";
 import { BED_ADDRESS, SystemdBed } from "./systemd-bed.js";
@@ -26,7 +28,7 @@ function isOfThisMachine(line: string): boolean {
 }
 
 const work = mkdtempSync(join(tmpdir(), "tswarm-lifecycle-"));
-/** The package that both tests start with, built once. */
+/** The package that all tests start with, built once. */
 const built = { path: "" };
 
 test.before(() => {
@@ -168,4 +170,58 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
     [],
     "nothing of anybody else's is gone",
   );
+});
+
+/**
+ * A task that needs 12 seconds to end, more than the default grace period. It says what reaches it and its child, and whether the agent still
+ * resolves names by then.
+ */
+const SLOW_TO_END = `
+(trap 'echo child signalled >>$1' TERM USR1; while :; do sleep 1 & wait; done) &
+trap 'echo wrong signal >>$1' TERM
+trap 'sleep 12; if $2 $3 >/dev/null; then echo resolved >>$1; fi; echo ended >>$1; exit 0' USR1
+echo up >$1
+while :; do sleep 1 & wait $!; done
+`;
+
+test.serial("a host that shuts down gives processes and containers their stop signals and grace periods", async (t) => {
+  const bed = await SystemdBed.boot();
+  t.teardown(() => bed.stop());
+  copyFileSync(built.path, join(bed.shared, basename(built.path)));
+  writeFileSync(join(bed.shared, "slow.sh"), SLOW_TO_END);
+  writeFileSync(join(bed.shared, "image.tar"), makeImage({ tags: ["bed:1"] }));
+  // With live-restore the engine itself stops no container.
+  const engine = { ...WITHOUT_NETWORK, "live-restore": true, "data-root": "/tmp/docker" };
+  await bed.run(`mkdir -p /etc/docker; echo '${JSON.stringify(engine)}' >/etc/docker/daemon.json`);
+  await bed.run(`${install(built.path)}; systemctl start docker.service`);
+  await bed.run("curl -sSf --unix-socket /run/docker.sock -X POST -T /bed/image.tar http://localhost/images/load");
+  await bed.until(UP);
+  await bed.run(`tsctl init --advertise-addr ${BED_ADDRESS}; tsctl network create net`);
+  const create = "tsctl service create --network net --stop-signal USR1 --stop-grace-period 10m";
+  const image = "--image bed:1 --pull never --no-resolve-image --mount type=bind,source=/bed,target=/bed";
+  await bed.run(`${create} --name process -- sh /bed/slow.sh /bed/process 'getent hosts' tasks.process`);
+  await bed.run(
+    `${create} --name container ${image} -- sh /bed/slow.sh /bed/container 'nslookup -type=a' tasks.container.`,
+  );
+  await bed.until("[ -s /bed/process ] && [ -s /bed/container ]");
+
+  // A task that ignores its signal is killed, and one that systemd has stopped has not completed its work.
+  for (const [name, action, exit] of [
+    ["deaf", "", 137],
+    ["obedient", "exit 0", 143],
+  ] as const) {
+    const command = `sh -c 'trap "${action}" TERM; touch /bed/${name}; while :; do sleep 1 & wait; done'`;
+    await bed.run(`tsctl service create --name ${name} --stop-grace-period 1s --restart-condition none -- ${command}`);
+    await bed.until(`[ -e /bed/${name} ]`);
+    await bed.run(`systemctl stop "tswarm-*-$(tsctl service ps --quiet --no-trunc ${name}).service"`);
+    const said = await bed.until(`tsctl service ps --no-trunc ${name} | grep Failed`);
+    t.true(said.includes(`non-zero exit (${exit}): somebody stopped its unit`), said);
+  }
+
+  await bed.run("systemctl restart tswarm-shutdown.service");
+  t.is(await bed.run("cat /bed/process /bed/container"), "up\nup\n");
+  await bed.shutDown();
+  for (const name of ["process", "container"]) {
+    t.is(readFileSync(join(bed.shared, name), "utf8"), "up\nresolved\nended\n", name);
+  }
 });

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { until } from "../../scripts/fabric/poll.js";
 import { PROJECT } from "../sources.js";
 
 const run = promisify(execFile);
@@ -72,6 +73,14 @@ export class SystemdBed {
     const attempts = 'for _ in $(seq 300); do if eval "$1"; then exit 0; fi; sleep 0.1; done >/tmp/answer 2>&1';
     writeFileSync(join(this.shared, "until"), script);
     return await this.run(`set -- "$(cat /bed/until)"; (${attempts}; cat /tmp/answer >&2; exit 1); cat /tmp/answer`);
+  }
+
+  /** Shuts the bed down in order, as a host does. Resolves when its systemd has exited. */
+  async shutDown(): Promise<void> {
+    await this.run("systemctl --no-block start exit.target");
+    await until("the bed's systemd has exited", () => !existsSync(`/proc/${this.#init}`), {
+      limitMs: COMMAND_LIMIT_MS,
+    });
   }
 
   async stop(): Promise<void> {

@@ -73,15 +73,16 @@ test("both say why MemoryDenyWriteExecute is off", (t) => {
 test("systemd finds no fault in the units", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "tswarm-units-"));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
+  const names = ["tswarmd.service", "tswarm-manager.service", "tswarm-manager.path", "tswarm-shutdown.service"];
   // systemd checks that the executables exist, and the package's are not installed on this machine.
-  for (const name of ["tswarmd.service", "tswarm-manager.service", "tswarm-manager.path"]) {
+  for (const name of names) {
     const text = unit(name)
       .replaceAll(/^ExecStart=\S+/gm, "ExecStart=/bin/true")
       .replaceAll(/^Documentation=.*\n/gm, "");
     writeFileSync(join(root, name), text);
   }
   mkdirSync(join(root, "empty"));
-  for (const name of ["tswarmd.service", "tswarm-manager.service", "tswarm-manager.path"]) {
+  for (const name of names) {
     const { stdout, stderr } = await run("systemd-analyze", ["verify", "--recursive-errors=no", join(root, name)]);
     const own = `${stdout}${stderr}`.split("\n").filter((line) => line.includes("tswarm"));
     t.deepEqual(own, [], name);

@@ -140,6 +140,11 @@ export interface TaskController {
   wait(): Promise<TaskExit>;
   /** Sends the stop signal, and SIGKILL after the grace period; resolves when no process of the task is left. */
   shutdown(): Promise<void>;
+  /**
+   * Does the same as `shutdown`, and spends more effort on making sure that nothing of the task runs or can still start. A runtime whose
+   * `shutdown` leaves no doubt needs none.
+   */
+  ensureEnded?(): Promise<void>;
   /** Sends SIGKILL at once. */
   terminate(): Promise<void>;
   /** Removes everything that belongs to the task: container, cgroup, mounts, files. The task must have ended. */

@@ -5,16 +5,19 @@
  * The order is connect → start → healthy, where there is a check → activate → RUNNING is reported. To stop: drain → stop signal,
  * grace period, kill → withdraw → release. When the task ends by itself: withdraw at once → the end is reported → the sandbox
  * lingers for a while, so that its kernel answers late packets with resets.
+ *
+ * The managers start the replacement of an exclusive task as soon as they hear of its end. So such a task gets a final state only when
+ * nothing of it runs or can still start, however long it takes to make sure of that.
  */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../api/log/log.js";
-import { taskLabel } from "../../api/task-label.js";
+import { EXCLUSIVE_LABEL, taskLabel } from "../../api/task-label.js";
 import type { Semaphore } from "../concurrency.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";
-import { backOffMs, type Clock } from "./clock.js";
+import { backOffMs, type Clock, MAX_RETRY_BACKOFF_MS } from "./clock.js";
 import { SandboxLifecycle, type TaskNetwork } from "./sandbox-lifecycle.js";
 import { exitError, stepStatus, type TaskRuntimeStatus, taskRuntimeStatus, taskStatus } from "./task-status.js";
 import {
@@ -32,6 +35,8 @@ const RETRY_TIMEOUT_MS = 60_000;
 export interface TaskDependencies {
   /** Returns the controller for a task. @throws TaskError when nothing on this node can run the task */
   readonly controllerFor: (task: Task) => TaskController;
+  /** Kills and removes what is left of a task that has no controller. @throws Error when this node cannot, or lacks the task's runtime */
+  readonly purge?: (task: Task) => Promise<void>;
   readonly network: TaskNetwork;
   /** Limits how many tasks are started at once. */
   readonly starts: Semaphore;
@@ -55,6 +60,14 @@ export class TaskManager {
   #preparation: AbortController | undefined;
   /** When the task first failed to prepare or start, if it has made no progress since. */
   #failingSinceMs: number | undefined;
+  /** Whether this agent or an earlier one may have started the task. The record of an earlier one may lag behind what it did. */
+  #mayHaveStarted = false;
+  /** False while the task is known only from the record of an earlier agent. */
+  #isAssigned = false;
+  /** Whether the managers have the task in a final state, which an earlier agent may have reported without recording it. */
+  #isOverForManagers = false;
+  /** Whether the task was given up while its runtime did not answer: a start that the runtime performs late has to be undone. */
+  #isAbandoned = false;
   #removing = false;
   #detached = false;
   #change = new AbortController();
@@ -90,14 +103,19 @@ export class TaskManager {
 
   /**
    * Starts to drive the task.
-   * @param recorded resolves when the task is on record for the next agent: nothing is done for it before
+   * @param recorded resolves when the task is on record for the next agent: nothing is done for it before. Absent for a task from the
+   *   record of an earlier agent
    */
-  start(recorded: Promise<void> = Promise.resolve()): void {
-    this.#done = recorded.then(() => this.#run());
+  start(recorded?: Promise<void>): void {
+    this.#isAssigned = recorded !== undefined;
+    this.#mayHaveStarted = recorded === undefined || this.#state >= TaskState.STARTING;
+    this.#done = (recorded ?? Promise.resolve()).then(() => this.#run());
   }
 
   /** Updates the task with what a manager says about it; the status remains the node's own. */
   update(task: Task): void {
+    this.#isAssigned = true;
+    this.#isOverForManagers = (task.status?.state ?? TaskState.NEW) >= TaskState.COMPLETE;
     this.#task = { ...task, status: this.#task.status };
     this.#deps.changed(this.#task, false);
     this.#wake();
@@ -127,11 +145,19 @@ export class TaskManager {
   }
 
   get #desired(): TaskState {
-    return this.#removing ? TaskState.REMOVE : this.#task.desiredState;
+    if (this.#removing) return TaskState.REMOVE;
+    const { desiredState } = this.#task;
+    return this.#isOverForManagers && this.#isExclusive ? Math.max(desiredState, TaskState.SHUTDOWN) : desiredState;
+  }
+
+  get #isExclusive(): boolean {
+    return this.#task.annotations?.labels[EXCLUSIVE_LABEL] !== undefined;
   }
 
   async #run(): Promise<void> {
-    this.#resolve();
+    const resolved = this.#resolve();
+    if (this.#needsCertainty(resolved)) await this.#ensureEnded(resolved);
+    this.#setStatus(resolved);
     for (let failures = 0; !this.#detached; ) {
       const change = this.#change.signal;
       const action = nextAction(this.#desired, this.#state);
@@ -139,7 +165,9 @@ export class TaskManager {
         this.#setStatus({ state: action.state, message: action.message, err: "" });
       } else if (action.kind === "call") {
         const outcome = this.#applyRetryTimeout(action.call, await this.#attempt(action.call, change));
-        this.#setStatus(applyOutcome(stepStatus(this.#task.status), action.call, outcome).status);
+        const { status } = applyOutcome(stepStatus(this.#task.status), action.call, outcome);
+        if (this.#needsCertainty(status)) await this.#ensureEnded(status);
+        this.#setStatus(status);
         if (outcome.kind === "temporary") await this.#backOff(failures++, change);
         else failures = 0;
       } else if (await this.#idle(change)) {
@@ -157,17 +185,48 @@ export class TaskManager {
     }
     const now = this.#deps.clock.steady();
     this.#failingSinceMs ??= now;
-    return now - this.#failingSinceMs < RETRY_TIMEOUT_MS ? outcome : { kind: "fatal", error: outcome.error };
+    if (now - this.#failingSinceMs < RETRY_TIMEOUT_MS) return outcome;
+    this.#isAbandoned = this.#mayHaveStarted;
+    return { kind: "fatal", error: outcome.error };
   }
 
-  #resolve(): void {
+  /** Whether this status may be reported only after {@link #ensureEnded}. */
+  #needsCertainty(next: StepStatus): boolean {
+    const ends = next.state >= TaskState.COMPLETE && this.#state < TaskState.COMPLETE;
+    return ends && this.#isExclusive && this.#mayHaveStarted;
+  }
+
+  /** Ends whatever is left of the task, and retries until that has worked. Meanwhile the task keeps its state, and its error says why. */
+  async #ensureEnded(final: StepStatus): Promise<void> {
+    const controller = this.#controller;
+    for (let failures = 0; !this.#detached; failures++) {
+      const change = this.#change.signal;
+      try {
+        if (controller) await (controller.ensureEnded?.() ?? controller.shutdown());
+        else await this.#deps.purge?.(this.#task);
+        this.#isAbandoned = false;
+        return;
+      } catch (error) {
+        // No manager waits for the end of a task that it has withdrawn. The removal ends what is left.
+        if (this.#removing) return;
+        const { message } = error as Error;
+        const cause = final.err === "" || final.err.endsWith(message) ? "" : ` (${final.err})`;
+        const err = `may still be running, so it is not replaced yet: ${message}${cause}`;
+        this.#setStatus({ ...stepStatus(this.#task.status), err });
+        await this.#backOff(failures, change);
+      }
+    }
+  }
+
+  /** Looks for the task's controller. @returns the status that follows from that */
+  #resolve(): StepStatus {
     let reason: string | undefined;
     try {
       this.#controller = this.#deps.controllerFor(this.#task);
     } catch (error) {
       reason = (error as Error).message;
     }
-    this.#setStatus(resolveController(stepStatus(this.#task.status), reason));
+    return resolveController(stepStatus(this.#task.status), reason);
   }
 
   async #attempt(call: ControllerCall, change: AbortSignal): Promise<CallOutcome> {
@@ -178,6 +237,11 @@ export class TaskManager {
         case "prepare":
           return await this.#prepare(controller);
         case "start":
+          if (this.#isExclusive && !this.#isAssigned && !(await controller.isRunning())) {
+            // The record may be older than a report of the task's end, and its replacement may be running.
+            await aborted(change);
+            return INTERRUPTED;
+          }
           if (!this.#health.isWatched) await this.#deps.starts.run(() => this.#start(controller));
           return await this.#awaitHealthy(controller, change);
         case "wait":
@@ -220,6 +284,7 @@ export class TaskManager {
 
   async #start(controller: TaskController): Promise<void> {
     const sandbox = await this.#sandbox.connect(this.#task);
+    this.#mayHaveStarted = true;
     try {
       this.#facts = { ...(await controller.start(sandbox)), exitCode: 0 };
     } catch (error) {
@@ -310,7 +375,7 @@ export class TaskManager {
       return false;
     }
     if (!this.#removing) {
-      await aborted(change);
+      await (this.#isAbandoned ? this.#stopAbandoned(change) : aborted(change));
       return false;
     }
     try {
@@ -320,6 +385,16 @@ export class TaskManager {
       this.#deps.log(`${this.#label}: cannot be removed yet: ${(error as Error).message}`, "warning");
       await this.#backOff(REMOVAL_BACKOFF_ATTEMPT, change);
       return false;
+    }
+  }
+
+  async #stopAbandoned(change: AbortSignal): Promise<void> {
+    try {
+      await this.#controller?.shutdown();
+      this.#isAbandoned = false;
+    } catch {
+      // The task's error already says what is wrong with the runtime.
+      await this.#deps.clock.pause(MAX_RETRY_BACKOFF_MS, change);
     }
   }
 

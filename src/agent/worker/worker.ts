@@ -67,6 +67,7 @@ export class Worker {
     this.#store = options.records ?? new TaskStore(options.stateDir, options.log);
     this.#deps = {
       controllerFor: (task) => this.#controllerFor(task),
+      purge: (task) => this.#executorOf(task).purge(task.id),
       network: options.network,
       starts: new Semaphore(options.startsAtOnce ?? 16),
       clock: options.clock ?? systemClock,
@@ -204,12 +205,15 @@ export class Worker {
   }
 
   #controllerFor(task: Task): TaskController {
+    const executor = this.#executorOf(task);
+    const expanded = withTemplates(task, () => expandTask(task, this.#node));
+    return executor.controller(expanded, this.#payloadsOf(expanded));
+  }
+
+  #executorOf(task: Task): Executor {
     const runtime = runtimeName(task.spec) || "none";
     const executor = this.#options.executors.find((candidate) => candidate.runtime === runtime);
-    if (executor) {
-      const expanded = withTemplates(task, () => expandTask(task, this.#node));
-      return executor.controller(expanded, this.#payloadsOf(expanded));
-    }
+    if (executor) return executor;
     const names = this.#options.executors.map((candidate) => candidate.runtime).join(", ") || "none";
     throw new TaskError(
       `${taskLabel(task)}: this node cannot run tasks of runtime ${runtime} (it has: ${names})`,

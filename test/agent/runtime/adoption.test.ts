@@ -4,8 +4,10 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import test from "ava";
+import { Launcher } from "../../../src/agent/runtime/process/launcher.js";
 import { Lifeline } from "../../../src/agent/runtime/process/lifeline.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
+import { TaskFiles } from "../../../src/agent/runtime/process/task-files.js";
 import { cgroupFolders, cgroupPids, makeTaskBed, processTask, runs, type TaskBed, until } from "./task-bed.js";
 
 /** Starts tasks from a separate agent process, then kills that agent. @returns the commands' pids */
@@ -77,6 +79,43 @@ test("the adopting agent sees at once when the supervisor of an adopted task is 
   t.false(runs(pid!));
 });
 
+for (const victim of ["supervisor", "command"] as const) {
+  test(`a task whose ${victim} is killed has ended only when its last process has`, async (t) => {
+    const bed = makeTaskBed(t);
+    const task = await bed.started(up("for i in $(seq 40); do setsid sleep 600 & done; echo up; wait"));
+    await bed.said(task.id, "up");
+    const pids = bed.pids(task.id);
+    const { pid } = await task.start(bed.sandbox);
+    const exit = task.wait();
+    process.kill(victim === "command" ? pid : supervisorOf(bed, task.id), "SIGKILL");
+    t.is((await exit).code, 137);
+    t.deepEqual(bed.pids(task.id), []);
+    t.true(pids.length > 40);
+  });
+}
+
+test("a task whose files are lost is ended before it is reported to have left no trace", async (t) => {
+  const bed = makeTaskBed(t);
+  await startAndKillAgent(bed, { one: ["sleep", "600"] });
+  for (const name of ["lifeline", "pid"]) rmSync(join(bed.stateDir, "tasks", "one", name));
+  await t.throwsAsync(bed.executor.controller(processTask("one", ["sleep"])).wait(), { message: /no trace/ });
+  t.deepEqual(bed.pids("one"), []);
+});
+
+test("a launch that is performed after the task was stopped does not reach the command", async (t) => {
+  const bed = makeTaskBed(t);
+  const task = await bed.started(up("echo run; sleep 600"));
+  await bed.said(task.id, "run");
+  await task.shutdown();
+  const tasks = join(bed.stateDir, "tasks");
+  const files = new TaskFiles({ run: tasks, state: tasks }, task.id);
+  const launcher = new Launcher();
+  t.teardown(() => launcher.stop());
+  await launcher.startTask("web.1", files, bed.sandbox.namespacePath);
+  await until(() => !Lifeline.isHeld(files.lifeline) || bed.output(task.id).stdout !== "run\n");
+  t.is(bed.output(task.id).stdout, "run\n");
+});
+
 test("a dead task whose supervisor's pid was reused is not taken for running, and the other process is not signalled", async (t) => {
   const bed = makeTaskBed(t);
   const bystander = spawn("sleep", ["600"]);
@@ -136,8 +175,8 @@ test("a prepared task starts although a restart of the host has taken its files"
   t.deepEqual(await task.wait(), { code: 4 });
 });
 
-function supervisorOf({ stateDir }: { readonly stateDir: string }): number {
-  return Number(readFileSync(join(stateDir, "tasks", "one", "pid"), "utf8").split(" ")[0]);
+function supervisorOf({ stateDir }: { readonly stateDir: string }, taskId = "one"): number {
+  return Number(readFileSync(join(stateDir, "tasks", taskId, "pid"), "utf8").split(" ")[0]);
 }
 
 function isAlive(pid: number): boolean {

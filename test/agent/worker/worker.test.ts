@@ -7,6 +7,7 @@ import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { Worker } from "../../../src/agent/worker/worker.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { EXCLUSIVE_LABEL } from "../../../src/api/task-label.js";
 import {
   assignedTask,
   complete,
@@ -215,6 +216,61 @@ test("a temporary error that lasts for a minute becomes fatal", async (t) => {
   await journal.seen("FAILED one");
   t.is(statuses.get("one")!.err, "ENOSPC: no space left on device");
 });
+
+const exclusiveTask = (id: string) => assignedTask(id, { annotations: { labels: { [EXCLUSIVE_LABEL]: "true" } } });
+
+test("an exclusive task keeps its state until its runtime confirms its end, and then fails with the first reason", async (t) => {
+  const bed = await makeBed(t);
+  bed.executor.faults.start = [new TaskError("web.1: never", true)];
+  bed.executor.faults.shutdown = [new Error("no answer")];
+  bed.worker.apply(complete([exclusiveTask("one")]));
+  await paused(bed);
+  t.like(bed.statuses.get("one"), {
+    state: TaskState.STARTING,
+    err: "may still be running, so it is not replaced yet: no answer (web.1: never)",
+  });
+  bed.clock.advance(1000);
+  await bed.journal.seen("FAILED one");
+  t.is(bed.statuses.get("one")!.err, "web.1: never");
+});
+
+test("an exclusive task that never started is rejected although its runtime does not answer", async (t) => {
+  const { worker, journal, executor, statuses } = await makeBed(t);
+  executor.faults.prepare = [new TaskError("web.1: no", true)];
+  executor.faults.shutdown = [new Error("no answer")];
+  worker.apply(complete([exclusiveTask("one")]));
+  await journal.seen("REJECTED one");
+  t.is(statuses.get("one")!.err, "web.1: no");
+});
+
+test("a running exclusive task does not fail because the agent has lost its runtime", async (t) => {
+  const bed = await makeBed(t);
+  const spec = { runtime: { $case: "container", value: { image: "x" } } } as const;
+  const { annotations } = exclusiveTask("one");
+  bed.worker.apply(complete([assignedTask("one", { annotations, spec, status: { state: TaskState.RUNNING } })]));
+  await paused(bed);
+  t.is(bed.statuses.get("one")!.state, TaskState.RUNNING);
+  t.regex(bed.statuses.get("one")!.err, /^may still be running, .* of runtime container \(it has: process\)$/);
+});
+
+for (const [known, expected] of [
+  [TaskState.STARTING, "RUNNING"],
+  [TaskState.FAILED, "SHUTDOWN"],
+] as const) {
+  test(`a restarted agent starts an exclusive task only on the managers' word: ${TaskState[known]} leads to ${expected}`, async (t) => {
+    const first = await makeBed(t);
+    first.network.faults.connect = [new Error("not yet"), new Error("not yet")];
+    const [task, plain] = [exclusiveTask("one"), assignedTask("plain")];
+    first.worker.apply(complete([task, plain]));
+    await until("both wait", () => first.clock.pauses.length === 2);
+    const { worker, journal, executor } = await first.again();
+    await journal.seen("RUNNING plain");
+    t.deepEqual([...executor.running.keys()], ["plain"]);
+    worker.apply(complete([{ ...task, status: { ...task.status!, state: known } }]));
+    await journal.seen(`${expected} one`);
+    t.is(journal.of("one").includes("start"), expected === "RUNNING");
+  });
+}
 
 test("the backoff ends at once when the task is unassigned", async (t) => {
   const { worker, journal, network } = await makeBed(t);

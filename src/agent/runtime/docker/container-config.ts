@@ -12,6 +12,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
+import { stopGraceMs } from "../../../model/task-limits.js";
 import { protocolName } from "../../network/local-task.js";
 import { type ContainerMount, engineMount } from "./container-mounts.js";
 import type { ContainerDetails } from "./engine-types.js";
@@ -62,6 +63,8 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
     Tty: spec.tty,
     OpenStdin: spec.openStdin,
     StopSignal: spec.stopSignal,
+    // The engine uses this when it stops the container itself: for `docker stop`, and when it shuts down.
+    StopTimeout: Math.max(0, Math.ceil(stopGraceMs(task.spec) / 1000)),
     Healthcheck: healthConfig(spec.healthcheck),
     Labels: { ...spec.labels, ...labels },
     ExposedPorts: Object.fromEntries(
@@ -186,7 +189,7 @@ function extraRights({ privileged, devices, gpus }: HostPrivileges): object {
 }
 
 /** These settings are pointers in the Engine API: 0 and false override a default of the host or the engine. */
-const NULLABLE_SETTINGS: ReadonlySet<string> = new Set(["MemorySwappiness", "Init"]);
+const NULLABLE_SETTINGS: ReadonlySet<string> = new Set(["MemorySwappiness", "Init", "StopTimeout"]);
 
 /** Leaves out empty strings, lists and objects, 0 and false, so that the engine's defaults apply. */
 function withoutEmpty(values: Readonly<Record<string, unknown>>): object {

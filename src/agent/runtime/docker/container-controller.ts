@@ -3,6 +3,7 @@ import { totalmem } from "node:os";
 import type { Privilege } from "../../../api/spec-labels.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
+import { isHostShuttingDown } from "../../host-shutdown.js";
 import { forTask } from "../../volumes/contract.js";
 import { existingVolumes } from "../../volumes/mounted-volume.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
@@ -27,11 +28,12 @@ import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
 import type { ContainerFiles } from "./container-files.js";
 import { ContainerHealthMonitor } from "./container-health.js";
+import { killStrays } from "./container-strays.js";
 import type { ContainerTask } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
 import type { EngineClient } from "./engine-client.js";
 import type { ContainerCondition, EngineContainers } from "./engine-containers.js";
-import { EngineError, isStatus } from "./engine-error.js";
+import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails } from "./engine-types.js";
 import type { ImageStore } from "./image-store.js";
 
@@ -60,6 +62,10 @@ export class ContainerController implements TaskController {
   readonly #exit = new SingleFlight(() => this.#awaitEnd());
   /** True once this controller has told the container to stop. */
   #isStopping = false;
+  /** True once a request to start the container has got no answer: the engine may perform it at any later time. */
+  #mayStartLate = false;
+  /** True once the engine has said that the container has exited, which stays true if the engine stops next. */
+  #hasExited = false;
 
   constructor(task: ContainerTask, files: ContainerFiles, dependencies: ContainerDependencies, payloads: Payloads) {
     this.#task = task;
@@ -87,11 +93,15 @@ export class ContainerController implements TaskController {
       this.#isNew = false;
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
       if (found && found.State.Status !== "created") return this.#started(found);
+      if (isHostShuttingDown()) throw new TaskError(`${this.#task.label}: its host is shutting down`, false);
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#makeFiles();
       const id = this.#id!;
       if (this.#task.network === "sandbox") await this.#files.join(id, sandbox);
-      await containers.start(id);
+      await containers.start(id).catch((error: unknown) => {
+        this.#mayStartLate ||= isStatus(error, NO_ANSWER);
+        throw error;
+      });
       return this.#started(await this.#inspect());
     });
   }
@@ -135,6 +145,15 @@ export class ContainerController implements TaskController {
     if (!hasExited) await this.terminate();
   }
 
+  async ensureEnded(): Promise<void> {
+    if (!this.#hasExited) await this.shutdown();
+    const id = await this.#find();
+    if (id === undefined) return;
+    await killStrays(id, this.#task.label);
+    // An engine also starts a container that has exited. In a sandbox the OCI runtime refuses that, so such a container keeps its logs.
+    if (this.#mayStartLate && this.#task.network !== "sandbox") await this.#deps.containers.remove(id);
+  }
+
   async terminate(): Promise<void> {
     const id = await this.#find();
     if (id === undefined) return;
@@ -146,6 +165,7 @@ export class ContainerController implements TaskController {
   async remove(): Promise<void> {
     const id = await this.#find();
     if (id !== undefined) await this.#deps.containers.remove(id);
+    if (id !== undefined && this.#mayStartLate) await killStrays(id, this.#task.label);
     await this.#deps.volumes.release(this.#task.task.id);
     await this.#files.remove();
   }
@@ -236,8 +256,10 @@ export class ContainerController implements TaskController {
     const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) =>
       !isRunning && status !== "created";
     const found = await this.#until(hasEnded, this.#detached.signal);
+    this.#hasExited = true;
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
-    const exit = containerExit(found.State, this.#task.memoryLimitBytes, by);
+    const cause = by === "somebody" && isHostShuttingDown() ? "host" : by;
+    const exit = containerExit(found.State, this.#task.memoryLimitBytes, cause);
     return exit.code === 0 || this.#platformNote === undefined ? exit : { message: this.#platformNote, ...exit };
   }
 

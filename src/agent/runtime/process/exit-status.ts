@@ -38,3 +38,12 @@ export function describeExit(status: number, outOfMemoryKills: number, memoryLim
   const what = status === LOST_SUPERVISOR_STATUS ? "killed" : "a process of it was killed";
   return { ...exit, message: `out of memory: ${what}${limit}` };
 }
+
+/** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */
+const TERMINATED = 143;
+
+/** Describes the end of a task whose unit was stopped. A program that exits with 0 because it was told to stop has not finished its work. */
+export function describeStop(status: number, by: "shutdown" | "somebody"): TaskExit {
+  const message = by === "shutdown" ? "its host was restarted" : "somebody stopped its unit";
+  return { code: status === 0 ? TERMINATED : status, message };
+}

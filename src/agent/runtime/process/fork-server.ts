@@ -13,7 +13,7 @@ import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { Log } from "../../../api/log/log.js";
 import { TaskError } from "../contract.js";
-import { TASK_SLICE, unitOptions } from "./task-unit.js";
+import { STOP_SCRIPT, stopTimeout, TASK_SLICE, unitOptions } from "./task-unit.js";
 
 /** The exit status of systemctl(1) for a unit that is not loaded. */
 const NO_SUCH_UNIT = 5;
@@ -28,7 +28,8 @@ umask 077
 tab=$(printf '\\t')
 while IFS=$tab read -r verb a b c d; do
   case $verb in
-    unit) systemd-run ${unitOptions().join(" ")} --unit="$a" --description="$b" -- /bin/sh "$c" </dev/null >&2 ;;
+    unit) systemd-run ${unitOptions().join(" ")} --unit="$a" --description="$b" --property=TimeoutStopSec="$d" \\
+      --property=WorkingDirectory="-\${c%/*}" --property="ExecStop=-/bin/sh ./${STOP_SCRIPT}" -- /bin/sh "$c" </dev/null >&2 ;;
     once) systemd-run --quiet --collect --property=Type=oneshot --property=StandardOutput="file:$b" -- /bin/sh "$a" \\
       </dev/null >&2 ;;
     leave) setsid --fork /bin/sh "$a" </dev/null >/dev/null 2>&1 ;;
@@ -67,14 +68,17 @@ export class ForkServer {
   }
 
   /**
-   * Has systemd run a script as a task's unit, see task-unit.ts. If an interrupted attempt left a unit of that name, it is stopped first.
+   * Has systemd run a script as a task's unit, see task-unit.ts. If an interrupted attempt left a unit of that name, it is killed first.
+   * @param script a file in the task's folder
+   * @param graceMs how long the task may take to end when systemd stops the unit
    * @returns once the script has ended
    * @throws TaskError
    */
-  async startUnit(unit: string, label: string, script: string): Promise<void> {
-    const start = () => this.#ask("unit", unit, label, script);
+  async startUnit(unit: string, label: string, script: string, graceMs = 10_000): Promise<void> {
+    const start = () => this.#ask("unit", unit, label, script, stopTimeout(graceMs));
     let status = await start();
     if (status !== 0) {
+      await this.killUnit(unit);
       await this.stopUnit(unit);
       status = await start();
     }

@@ -23,7 +23,7 @@ import {
 import { type CgroupPlan, planCgroups } from "./cgroup-plan.js";
 import { taskEnvironment } from "./environment.js";
 import { TaskCommands } from "./exec/task-commands.js";
-import { describeExit, LOST_SUPERVISOR_STATUS } from "./exit-status.js";
+import { describeExit, describeStop, LOST_SUPERVISOR_STATUS } from "./exit-status.js";
 import { type ForkServer, SETUP_PATH } from "./fork-server.js";
 import { checkHost, type HostFacts, readUserNames } from "./host-check.js";
 import { initScript, type LaunchFacts, probeScript, runScript, setupScript } from "./launch-scripts.js";
@@ -41,7 +41,7 @@ import type { Supervision } from "./supervision.js";
 import { countOutOfMemoryKills, createCgroups, taskPids } from "./task-cgroup.js";
 import { LIFELINE } from "./task-files.js";
 import { volumeSetup } from "./task-mounts.js";
-import { cgroupLines, unitScript } from "./task-unit.js";
+import { cgroupLines, STOP_SCRIPT, stopScript, unitScript } from "./task-unit.js";
 import { readUsage } from "./task-usage.js";
 import { TaskVolumes } from "./task-volumes.js";
 
@@ -160,12 +160,18 @@ export class ProcessController implements TaskController {
     if (lifeline) {
       await this.#commands.endOthers();
       await lifeline.ended;
-    } else if (files.supervisor() === undefined) {
+    }
+    // The kernel closes the supervisor's lifeline before it kills the rest of the namespace, and a process in a system call ends only after it.
+    await this.#supervision.kill();
+    if (!lifeline && files.supervisor() === undefined) {
       this.#fail(files.isFromBeforeBoot() ? "its host was restarted" : "this node has no trace of the task's process");
     }
     this.#volumes.letGo();
+    const status = files.exitStatus() ?? LOST_SUPERVISOR_STATUS;
+    const stoppedBy = files.stoppedBy();
+    if (stoppedBy) return describeStop(status, stoppedBy);
     const kills = files.outOfMemoryKills() ?? countOutOfMemoryKills(this.#cgroups);
-    return describeExit(files.exitStatus() ?? LOST_SUPERVISOR_STATUS, kills, this.#task.limits.memoryBytes);
+    return describeExit(status, kills, this.#task.limits.memoryBytes);
   }
 
   async shutdown(): Promise<void> {
@@ -296,7 +302,7 @@ export class ProcessController implements TaskController {
     try {
       await this.#creating(() =>
         unit
-          ? this.#starters.systemd.startUnit(unit, name, files.path(UNIT_SCRIPT))
+          ? this.#starters.systemd.startUnit(unit, name, files.path(UNIT_SCRIPT), this.#task.stopGraceMs)
           : this.#starters.direct.startTask(this.#task.label, files, sandbox.namespacePath),
       );
     } catch (error) {
@@ -314,6 +320,7 @@ export class ProcessController implements TaskController {
     const { files, hierarchies } = this.#supervision;
     return {
       unit: `${unit} ${cgroup}\n`,
+      [STOP_SCRIPT]: stopScript(this.#task.stopSignal, SETUP_PATH),
       [UNIT_SCRIPT]: unitScript({
         hierarchies,
         cgroup,

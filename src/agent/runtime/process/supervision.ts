@@ -79,8 +79,9 @@ export class Supervision {
     if (parent?.program === "unshare") signalProcess(parent, "SIGKILL");
   }
 
-  /** Sends SIGKILL to all processes of the task; resolves when none is left. @throws TaskError when a process survives */
+  /** Sends SIGKILL to all processes of the task; resolves when none is left or can appear. @throws TaskError when a process survives */
   async kill(): Promise<void> {
+    this.files.preventStart();
     const lifeline = this.lifeline();
     if (lifeline) {
       let gone = false;

@@ -14,6 +14,7 @@ import type { SystemCallError } from "../../../../native-bindings/system-call-er
 import { bootTimeMs } from "../../../host/boot-time.js";
 import { TaskError } from "../contract.js";
 import type { ProcessIdentity } from "./process-identity.js";
+import { STOPPED } from "./task-unit.js";
 
 export interface TaskFolders {
   /** The folder for files that are of no use after a reboot. It should be in memory, because environments are in it. */
@@ -99,6 +100,20 @@ export class TaskFiles {
   exitStatus(): number | undefined {
     const text = this.#read("exit");
     return text?.endsWith("\n") ? Number(text) : undefined;
+  }
+
+  /** Why systemd has stopped the task's unit while the command ran; undefined when it has not. */
+  stoppedBy(): "shutdown" | "somebody" | undefined {
+    const state = this.#read(STOPPED);
+    return state === undefined ? undefined : state.trim() === "stopping" ? "shutdown" : "somebody";
+  }
+
+  /**
+   * Keeps a launch that is under way from reaching the command, such as one that systemd performs late. A launch holds the lifeline before it
+   * opens this script, so whoever looks at the lifeline afterwards either sees the launch or has prevented it.
+   */
+  preventStart(): void {
+    rmSync(this.path("init"), { force: true });
   }
 
   /** The number of out-of-memory kills that the supervisor recorded at the end; undefined when it ended before that, or was not told to. */

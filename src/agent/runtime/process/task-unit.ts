@@ -5,10 +5,15 @@
  * forking service: its first process ends once the supervisor holds its file descriptors, and systemd then watches the unit's cgroup, not a
  * process. The unit and its cgroups disappear with the task's last process, and with them the kernel's counters: the supervisor records
  * those before.
+ *
+ * When systemd stops the unit, as at a shutdown of the host, {@link stopScript} does what the agent would: it signals the command alone and
+ * waits for the grace period. Whatever is left after that is killed.
  */
+import { constants } from "node:os";
 import { join } from "node:path";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
 import type { CgroupPlan } from "./cgroup-plan.js";
+import type { SignalName } from "./exit-status.js";
 import { quote } from "./launch-scripts.js";
 
 /** The slice that contains the units of all tasks: `systemctl stop tswarm.slice` ends them all. */
@@ -40,7 +45,7 @@ const PROPERTIES = {
   KillMode: "control-group",
   IgnoreSIGPIPE: "no",
   TimeoutStartSec: "30s",
-  TimeoutStopSec: "10s",
+  KillSignal: "SIGKILL",
   StandardOutput: "null",
 } as const;
 
@@ -50,6 +55,38 @@ export function unitOptions(): readonly string[] {
     ...["--quiet", "--collect", `--slice=${TASK_SLICE}`],
     ...Object.entries(PROPERTIES).map(([name, value]) => `--property=${name}=${value}`),
   ];
+}
+
+/** The name of {@link stopScript} in the task's folder. */
+export const STOP_SCRIPT = "stop";
+/** The file in the task's folder to which {@link stopScript} writes systemd's state, which is "stopping" at a shutdown. */
+export const STOPPED = "stopped";
+/** What systemd's timer gets beyond the grace period: it starts before the script has sent the signal, and 0 would mean no limit. */
+const STOP_MARGIN_MS = 1000;
+
+/** Returns TimeoutStopSec for a task's unit. */
+export function stopTimeout(graceMs: number): string {
+  return `${graceMs + STOP_MARGIN_MS}ms`;
+}
+
+/**
+ * Returns the unit's ExecStop, which runs in the task's folder, also after a task has ended by itself. The command's process id is known
+ * only in the task's PID namespace, so the signal is sent from there.
+ */
+export function stopScript(signal: SignalName, path: string): string {
+  return [
+    `PATH=${path}`,
+    "exec 2>/dev/null",
+    "read -r pid ticks <pid && read -r command <started || exit 0",
+    "lives() {",
+    '  read -r _ _ state _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ start _ <"/proc/$pid/stat" && [ "$start" = "$ticks" ] && [ "$state" != Z ]',
+    "}",
+    "lives && [ ! -e exit ] || exit 0",
+    `systemctl is-system-running >${STOPPED}`,
+    `nsenter --target "$pid" --pid -- /bin/sh -c "kill -${constants.signals[signal]} $command"`,
+    "while lives; do sleep 0.1; done",
+    "",
+  ].join("\n");
 }
 
 export interface UnitFacts {

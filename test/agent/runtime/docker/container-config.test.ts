@@ -24,3 +24,16 @@ for (const [memorySwappiness, init] of [
     t.like(config, { HostConfig: { MemorySwappiness: memorySwappiness, Init: init } });
   });
 }
+
+for (const [stopGracePeriod, seconds] of [
+  [undefined, 10],
+  [{ seconds: 0, nanos: 0 }, 0],
+  [{ seconds: 60, nanos: 1e6 }, 61],
+] as const) {
+  test(`a grace period of ${JSON.stringify(stopGracePeriod)} is a StopTimeout of ${seconds} s`, (t) => {
+    const spec = ContainerSpec.fromPartial({ image: "web:1", stopGracePeriod });
+    const task = Task.fromPartial({ spec: { runtime: { $case: "container", value: spec } } });
+    const plan = { task, spec, name: "web.1", hostname: "web", labels: {}, network: "sandbox", files: [] } as const;
+    t.like(containerConfig(plan), { StopTimeout: seconds });
+  });
+}

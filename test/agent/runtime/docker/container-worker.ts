@@ -1,6 +1,7 @@
 /** An agent's worker whose containers run on a test engine. It records what it reports about its tasks. */
 import { EventEmitter } from "node:events";
 import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
+import type { Clock } from "../../../../src/agent/worker/clock.js";
 import type { TaskNetwork } from "../../../../src/agent/worker/sandbox-lifecycle.js";
 import { Worker } from "../../../../src/agent/worker/worker.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -8,7 +9,7 @@ import { TaskState, type TaskStatus } from "../../../../src/api/generated/docker
 import { complete } from "../../worker/fakes.js";
 import type { EngineBed } from "../engine-bed.js";
 
-export type ContainerWorkerOptions = Pick<EngineBed, "folder" | "sandbox">;
+export type ContainerWorkerOptions = Pick<EngineBed, "folder" | "sandbox"> & { readonly clock?: Clock };
 
 export class ContainerWorker {
   readonly #worker: Worker;
@@ -17,7 +18,7 @@ export class ContainerWorker {
   #messages = 0;
 
   private constructor(
-    { folder, sandbox }: ContainerWorkerOptions,
+    { folder, sandbox, clock }: ContainerWorkerOptions,
     executor: DockerExecutor,
     log: (line: string) => void,
   ) {
@@ -32,6 +33,7 @@ export class ContainerWorker {
       stateDir: folder,
       executors: [executor],
       network,
+      clock,
       lingerMs: 0,
       report: (taskId, status) => {
         this.#statuses.set(taskId, [...(this.#statuses.get(taskId) ?? []), status]);
