@@ -19,6 +19,7 @@ const GROUPS = [
   "identity",
   "allocator",
   "scheduler",
+  "pinned-scheduling",
   "dispatcher",
   "process-tasks",
   "containers",
