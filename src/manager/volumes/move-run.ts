@@ -147,10 +147,10 @@ export class MoveRun {
     const leftMs = timestampMs(move.since) + (isDone ? OLD_COPY_KEPT_MS : FAILURE_KEPT_MS) - store.clock.now();
     if (leftMs > 0) return leftMs;
     for (const { name, oldCopyName } of isDone ? move.volumes : []) {
-      const fate = store.view((read) => oldCopyFate(move, name, oldCopyName, read));
-      if (fate === "needed") return EXPIRY_RETRY_MS;
-      if (fate === "not ours") continue;
+      // The source is gone, or somebody has put the old copy to use.
+      if (store.view((read) => !read.get("node", move.fromNodeId) || PINS.get(read, oldCopyName))) continue;
       try {
+        if (await this.#isLost(name)) return EXPIRY_RETRY_MS;
         await caller.ask(VolumeAccessService.remove, { nodeId: move.fromNodeId, name: oldCopyName }, EXPIRY_RETRY_MS);
         log(`volume ${oldCopyName} on node ${move.fromNodeName}, the old copy of ${name}, has expired and is removed`);
       } catch (error) {
@@ -160,6 +160,15 @@ export class MoveRun {
     }
     await store.update((tx) => MOVES.remove(tx, move.id));
     return 0;
+  }
+
+  /** Whether a volume's holder does not show it. Its old copy may then be all that is left, and outlasts its day. @throws StatusError */
+  async #isLost(name: string): Promise<boolean> {
+    const { store, caller } = this.#deps;
+    const nodeId = store.view((read) => PINS.get(read, name)?.nodeId);
+    if (!nodeId) return false;
+    if (!store.view((read) => read.get("node", nodeId))) return true;
+    return (await caller.ask(VolumeAccessService.list, { nodeId, name }, CALL_TIMEOUT_MS)).volumes.length === 0;
   }
 
   #fail(move: VolumeMove, reason: string): Promise<number> {
@@ -212,11 +221,4 @@ function needsCleanUp(move: VolumeMove, { nodeId, volume, step }: TransferStepRe
   if (!read.get("node", nodeId)) return false;
   const removesCopy = step?.$case === "retire" || (step?.$case === "discard" && nodeId === move.toNodeId);
   return !removesCopy || PINS.get(read, volume)?.nodeId !== nodeId;
-}
-
-/** An old copy outlasts its day while the volume's holder is lost, because it may be all that is left. */
-function oldCopyFate(move: VolumeMove, name: string, oldCopyName: string, read: StoreReader) {
-  if (!read.get("node", move.fromNodeId) || PINS.get(read, oldCopyName)) return "not ours";
-  const holder = PINS.get(read, name)?.nodeId;
-  return holder && read.get("node", holder)?.status?.state !== NodeState.READY ? "needed" : "expired";
 }

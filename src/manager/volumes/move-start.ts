@@ -1,5 +1,5 @@
 /** Checks that a volume can move, chooses what moves with it and where to, and records the move. */
-import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../api/status-error.js";
@@ -55,12 +55,13 @@ export function volumeGroup(read: StoreReader, name: string): VolumeGroup {
 
 /** Returns tasks such as the slots would get. */
 export function plannedTasks(slots: readonly SlotUses[], read: StoreReader): readonly Task[] {
-  return slots.map(({ service, slot }) => ({
-    ...plannedTask(service),
-    id: `planned-${service.id}-${slot}`,
-    slot,
-    networks: read.find("task", "service", service.id).findLast(({ networks }) => networks.length > 0)?.networks ?? [],
-  }));
+  const samples = new Map<Service, Task>();
+  for (const { service } of slots) {
+    if (samples.has(service)) continue;
+    const allocated = read.find("task", "service", service.id).findLast(({ networks }) => networks.length > 0);
+    samples.set(service, { ...plannedTask(service), networks: allocated?.networks ?? [] });
+  }
+  return slots.map(({ service, slot }) => ({ ...samples.get(service)!, id: `planned-${service.id}-${slot}`, slot }));
 }
 
 export interface MoveRequest {

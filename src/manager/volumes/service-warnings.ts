@@ -1,14 +1,17 @@
 /** Says beforehand what a specification means for volumes. It tries the specification out on an overlay of the store, which it leaves as it is. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
   PER_NODE,
+  slotUser,
   tasksAtOnce,
   VOLUME_SCOPE_LABEL,
   type VolumeUse,
   volumeBinding,
+  volumeUses,
 } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { Overlay } from "../../store/overlay.js";
@@ -19,14 +22,16 @@ import { isOnNode } from "../task-life.js";
 import { missingLabels } from "./definition-check.js";
 import { plannedTasks } from "./move-start.js";
 import { planPin } from "./pin-plan.js";
-import { nodeNameOf, PINS, type RecordWriter } from "./records.js";
+import { newPin, nodeNameOf, PINS, type RecordWriter } from "./records.js";
 import { isExclusive, startsFirst, writtenPins } from "./slot-rules.js";
-import type { Survey } from "./survey.js";
+import type { Survey, VolumeSurvey } from "./survey.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { isTiedTo, type SlotUses, slotsOf } from "./users.js";
 
 /** A service with a volume per slot can have the same warning for each; the first few say enough. */
 const MAX_WARNINGS = 10;
+/** The limit on nodes that a warning names, which keeps it on one line. */
+const MAX_NODES = 3;
 
 export interface Proposal {
   /** The service as it would be. */
@@ -74,6 +79,18 @@ function trialStore(read: StoreReader): RecordWriter {
   };
 }
 
+/** A volume of the proposed service, with its pin as it would be. */
+interface TriedVolume {
+  readonly use: VolumeUse;
+  /** How the stored service mounts the volume; undefined when it does not. */
+  readonly earlier: VolumeUse | undefined;
+  readonly before: VolumePin | undefined;
+  readonly pin: VolumePin;
+  /** The name of the holder; undefined without one. */
+  readonly holder: string | undefined;
+  readonly survey: VolumeSurvey;
+}
+
 /** Decides on a volume's pin as the keeper will. @returns what the user would not expect of it */
 function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordWriter): readonly string[] {
   const { service, stored } = proposal;
@@ -84,51 +101,58 @@ function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordW
     const askers = [{ service, use, slot, isWaiting: true }];
     PINS.put(trial, planPin({ name, pin: before, askers, survey, isPatient: false }, trial));
   }
-  const pin = PINS.get(trial, name);
-  const warnings: string[] = [];
-  const [copy] = survey.found.values();
-  const earlier = stored && slotsOf(stored, trial)[0]?.uses.find((one) => one.name === name);
-  const labels = copy ? missingLabels(use, copy).filter((key) => earlier?.labels[key] !== use.labels[key]) : [];
-  if (labels.length > 0)
-    warnings.push(`volume ${name} exists, and keeps its labels: ${labels.join(", ")} will not be set`);
-  const holder = pin?.nodeId ? nodeNameOf(trial, pin.nodeId, pin.nodeName) : undefined;
-  if (!isTiedTo(use, service, trial)) {
-    const wasTied = stored && earlier ? isTiedTo(earlier, stored, trial) : true;
-    if (holder && wasTied && use.kind !== "remote") {
-      warnings.push(
-        `volume ${name} is on node ${holder}, and this service is not pinned to it: tasks on other nodes use separate copies, which start empty`,
-      );
-    }
-    return warnings;
+  const pin = PINS.get(trial, name) ?? newPin(name);
+  const holder = pin.nodeId === "" ? undefined : nodeNameOf(trial, pin.nodeId, pin.nodeName);
+  const earlier = stored && volumeUses(slotUser(stored.id, stored.spec, slot)).find((one) => one.name === name);
+  const volume = { use, earlier, before, pin, holder, survey };
+  return [
+    labelWarning(volume),
+    bindingWarning(volume, proposal, trial),
+    isTiedTo(use, service, trial) ? dataWarning(volume, service, trial) : undefined,
+  ].filter((text) => text !== undefined);
+}
+
+function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | undefined {
+  const [copy] = survey.found.has(pin.nodeId) ? [survey.found.get(pin.nodeId)] : survey.found.values();
+  if (!copy) return undefined;
+  const kept = `volume ${use.name} exists, and keeps its labels`;
+  if (earlier?.kind === "per-node" && use.kind === "local" && copy.labels[VOLUME_SCOPE_LABEL] === PER_NODE) {
+    return `${kept}: it stays ${PER_NODE} until it is removed`;
   }
-  if (holder && volumeBinding(use, service.spec) === "shared") {
-    warnings.push(
-      `volume ${name} is on node ${holder}, so all tasks of this service run there: the label ${VOLUME_SCOPE_LABEL}=${PER_NODE} gives each node a copy of its own`,
-    );
+  const labels = missingLabels(use, copy).filter((key) => earlier?.labels[key] !== use.labels[key]);
+  return labels.length > 0 ? `${kept}: ${labels.join(", ")} will not be set` : undefined;
+}
+
+/** Warns when the tasks leave a pinned volume behind, or when several replicas are drawn to one. */
+function bindingWarning(
+  { use, earlier, holder }: TriedVolume,
+  { service, stored }: Proposal,
+  read: StoreReader,
+): string | undefined {
+  if (holder === undefined || use.kind === "remote") return undefined;
+  const where = `volume ${use.name} is on node ${holder}`;
+  if (isTiedTo(use, service, read)) {
+    if (volumeBinding(use, service.spec) !== "shared") return undefined;
+    return `${where}, so all tasks of this service run there: the label ${VOLUME_SCOPE_LABEL}=${PER_NODE} gives each node a copy of its own`;
   }
-  const isAbsent =
-    pin && !survey.found.has(pin.nodeId) && !survey.silent.has(pin.nodeId) && trial.get("node", pin.nodeId);
-  if (isAbsent && pin.hasData) {
-    warnings.push(
-      `volume ${name} is missing on node ${holder}, so no task can start: restore it, or start empty with "tsctl volume release ${name}"`,
-    );
+  if (stored && earlier && !isTiedTo(earlier, stored, read)) return undefined;
+  return `${where}, and this service is not pinned to it: tasks on other nodes use separate copies, which start empty`;
+}
+
+/** Warns when the tasks may not find the data that the user expects. */
+function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): string | undefined {
+  const { before, pin, holder, survey } = volume;
+  const { name, nodeId } = pin;
+  if (pin.hasData && !survey.found.has(nodeId) && !survey.silent.has(nodeId) && read.get("node", nodeId)) {
+    return `volume ${name} is missing on node ${holder}, so no task can start: restore it, or start empty with "tsctl volume release ${name}"`;
   }
-  if (before?.hasData && pin?.nodeId !== before.nodeId) {
-    warnings.push(
-      `volume ${name} was removed from node ${before.nodeName}: ${holder ? `the copy on node ${holder} is used` : "it starts empty"}`,
-    );
-  } else if (
-    !before?.serviceIds.includes(service.id) &&
-    !holder &&
-    pin?.copies.length === 0 &&
-    survey.silent.size > 0
-  ) {
-    const nodes = [...survey.silent].slice(0, 3).map((id) => nodeNameOf(trial, id));
-    warnings.push(
-      `volume ${name} starts empty, but node ${nodes.join(", ")} does not say whether it has a volume of that name`,
-    );
-  }
-  return warnings;
+  if (pin.copies.length > 0) return undefined;
+  const start = holder ? `the copy on node ${holder} is used` : "it starts empty";
+  if (before?.hasData && nodeId !== before.nodeId)
+    return `volume ${name} was removed from node ${before.nodeName}: ${start}`;
+  if (before?.nodeId || before?.serviceIds.includes(service.id) || survey.silent.size === 0) return undefined;
+  const nodes = [...survey.silent].slice(0, MAX_NODES).map((id) => nodeNameOf(read, id));
+  return `node ${nodes.join(", ")} does not say whether it has volume ${name}: ${start}`;
 }
 
 /** Lists why tasks would wait, once those that the service has now have made room. */

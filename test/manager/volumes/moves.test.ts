@@ -57,7 +57,7 @@ test("a move copies while the service runs, and the rest when all users have end
   t.is(record().phase, Phase.DONE);
 });
 
-test("the old copy stays for a day, and longer while the new holder is down", async (t) => {
+test("the old copy stays for a day, and longer while the new holder does not show the volume", async (t) => {
   const world = await withDatabase(t);
   const { oldCopyName } = (await move(world))().volumes[0]!;
   await world.pass(23 * HOUR_MS);
@@ -65,7 +65,11 @@ test("the old copy stays for a day, and longer while the new holder is down", as
   await world.setNode("b", "down");
   await world.pass(2 * HOUR_MS);
   t.deepEqual(world.copies(oldCopyName), ["a"]);
+  world.disks.get("b")!.clear();
   await world.setNode("b", "up");
+  await world.pass(HOUR_MS);
+  t.deepEqual(world.copies(oldCopyName), ["a"]);
+  world.put("b");
   await world.pass(HOUR_MS);
   t.deepEqual(world.copies(oldCopyName), []);
   t.deepEqual(world.volumes.pins.listPins().moves, []);

@@ -22,6 +22,16 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, Wish, read
     { image: "two", task: { resources: { reservations: { nanoCpus: 4e9 } } } },
     [],
   ],
+  [
+    "a volume that keeps the label per-node",
+    (world) =>
+      world.deploy("web", {
+        volumes: [{ source: "cache", volumeOptions: { labels: { "tswarm.volume.scope": "per-node" } } }],
+      }),
+    "web",
+    { volumes: ["cache"] },
+    [/^volume cache exists, and keeps its labels: it stays per-node until it is removed$/],
+  ],
   ["a second user", NOTHING, "reader", {}, []],
   ["replicas on a new volume", NOTHING, "web", { replicas: 3, volumes: ["cache"] }, []],
   [
@@ -107,7 +117,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, Wish, read
     (world) => world.setNode("c", "down"),
     "new",
     { volumes: ["other"] },
-    [/^volume other starts empty, but node c does not say/],
+    [/^node c does not say whether it has volume other: it starts empty$/],
   ],
 ];
 
