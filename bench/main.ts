@@ -23,6 +23,7 @@ const GROUPS = [
   "dispatcher",
   "process-tasks",
   "containers",
+  "volume-move",
   "engine-api",
   "scale",
   "tsctl",

@@ -16,4 +16,9 @@ if ! command -v etcd >/dev/null; then
   fi
   PATH="$PATH:$PWD/build/etcd/usr/bin"
 fi
+
+# sshd, with which the group "volume-move" is compared, likewise. Its client starts no service.
+bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd
+bash scripts/setup/fetch-package.sh libwrap0 usr/lib
+command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-client
 exec node build/bench/main.js "$@"

@@ -238,8 +238,7 @@ export class Agent {
       ...{ nodeId, stateDir, runDir, volumes, log, identity: options.identity, isUnit: isUnitProcess() },
       network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#publishedPorts }),
       tasks: () => this.#worker.tasks(),
-      fetchImages: async (task, signal) =>
-        isContainer(task) ? this.#containers?.fetchImages(task, signal) : undefined,
+      fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
     });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),

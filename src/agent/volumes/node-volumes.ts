@@ -16,6 +16,7 @@ import {
 import { EngineVolumes, hasEntries } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
 import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
+import { MoveClaims } from "./move-claims.js";
 
 export interface NodeVolumesOptions {
   readonly stateDir: string;
@@ -37,6 +38,7 @@ export const TASK_VOLUMES = "task-volumes";
 const ENGINE_SEEN = ".engine";
 
 export class NodeVolumes {
+  readonly claims: MoveClaims;
   readonly #stateDir: string;
   readonly #folder: FolderVolumes;
   readonly #client: EngineClient | undefined;
@@ -45,6 +47,7 @@ export class NodeVolumes {
   constructor({ stateDir, nodeId, engineSocket }: NodeVolumesOptions) {
     this.#stateDir = stateDir;
     const tasks = join(stateDir, TASK_VOLUMES);
+    this.claims = new MoveClaims(join(tasks, "claims"));
     this.#folder = new FolderVolumes(join(stateDir, VOLUMES), join(tasks, "folder"));
     if (engineSocket === undefined) return;
     this.#client = new EngineClient(engineSocket);
@@ -98,6 +101,7 @@ export class NodeVolumes {
    * @throws VolumeError
    */
   async hold(user: VolumeUser, drafts: readonly VolumeDraft[]): Promise<readonly string[]> {
+    for (const { name } of drafts) await this.claims.end(name);
     const stores = drafts.map((draft) => this.#storeOf(draft, true));
     const paths = new Map<VolumeDraft, string>();
     for (const store of new Set(stores)) {
@@ -118,10 +122,9 @@ export class NodeVolumes {
    * @throws VolumeError
    */
   async containerMounts(user: VolumeUser, mounts: readonly Mount[]): Promise<readonly Mount[]> {
-    const own = mounts
-      .filter(isVolume)
-      .map(volumeDraft)
-      .filter(({ name }) => this.#folder.has(name));
+    const drafts = mounts.filter(isVolume).map(volumeDraft);
+    for (const { name } of drafts) await this.claims.end(name);
+    const own = drafts.filter(({ name }) => this.#folder.has(name));
     for (const draft of own) this.#storeOf(draft);
     if (own.length === 0) return mounts;
     const paths = await this.#folder.hold(user, own);

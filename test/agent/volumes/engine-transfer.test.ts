@@ -18,8 +18,17 @@ test.after.always(async () => {
   await Promise.all(engines.map((engine) => engine.remove()));
 });
 
-const nodeWith = (t: ExecutionContext, engine: number | "folder") =>
-  new BedNode(t, engine === "folder" ? undefined : engines[engine]);
+function nodeWith(t: ExecutionContext, engine: number | "folder"): BedNode {
+  if (engine === "folder") return new BedNode(t);
+  const bed = engines[engine]!;
+  const { nodeId } = bed;
+  return new BedNode(t, {
+    nodeId,
+    socket: bed.engine.socket,
+    fetchImages: (...what) => bed.agent().fetchImages(...what),
+  });
+}
+
 const betweenEngines = (t: ExecutionContext) => BedMove.of(nodeWith(t, 0), nodeWith(t, 1));
 
 for (const [what, from, to] of [
@@ -80,6 +89,9 @@ test("driver options, other people's containers and images that cannot be fetche
 for (const crash of ["created the new volume", "moved the data"] as const) {
   test(`retire continues after a crash when it had ${crash}`, async (t) => {
     const move = await betweenEngines(t);
+    await move.begin();
+    await move.copy("final");
+    await move.source.restart();
     const labels = { tier: "db", [MOVED_OUT_LABEL]: move.id };
     const { mountpoint } = await move.source.volumes.create(draft(move.oldCopyName, { labels }));
     if (crash === "moved the data") renameSync(move.data, mountpoint);
@@ -94,6 +106,7 @@ for (const crash of ["created the new volume", "moved the data"] as const) {
     await move.begin();
     await move.copy("final");
     await target.restart();
+    await target.volumes.claims.add(name, id);
     const { mountpoint } = await target.volumes.create(draft(name, { labels: { [MOVED_IN_LABEL]: id } }));
     const staging = await target.volume(stagingName({ moveId: id, volume: name }));
     if (crash === "moved the data") renameSync(staging!.mountpoint, mountpoint);
@@ -105,6 +118,8 @@ for (const crash of ["created the new volume", "moved the data"] as const) {
 
 test("retire fails while another volume has the old copy's name, and starts anew", async (t) => {
   const move = await betweenEngines(t);
+  await move.begin();
+  await move.copy("final");
   await move.source.volumes.create(draft(move.oldCopyName));
   await t.throwsAsync(move.retire(), { message: /exists already: remove it/ });
   await move.source.volumes.remove(move.oldCopyName);

@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ExecutionContext } from "ava";
 import type { Volume } from "../../../src/agent/volumes/contract.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import type { TransferNode } from "../../../src/agent/volumes/transfer/transfer-context.js";
@@ -19,8 +18,6 @@ import { makeCsr } from "../../../src/security/pki/csr.js";
 import { issueCertificate } from "../../../src/security/pki/issue.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
-import type { EngineBed } from "../runtime/engine-bed.js";
-import { draft, uniqueName } from "./compliance.js";
 
 const HOUR_MS = 3_600_000;
 const ROOT = makeRootCa(Date.now() - HOUR_MS);
@@ -35,6 +32,18 @@ export function workerIdentity(nodeId: string, { clusterId = "cluster", ca = ROO
   return new TlsIdentity({ certificatePem, keyPem, rootPem: ROOT.certificatePem });
 }
 
+/** A test, or a program that stands in for one. */
+export interface BedOwner {
+  log(line: string): void;
+  teardown(remove: () => Promise<void>): void;
+}
+
+export interface BedEngine {
+  readonly nodeId: string;
+  readonly socket: string;
+  readonly fetchImages?: TransferNode["fetchImages"];
+}
+
 export class BedNode {
   readonly id: string;
   readonly stateDir: string;
@@ -45,16 +54,16 @@ export class BedNode {
   readonly #options: TransferNode;
 
   /** Creates a node that keeps its volumes in an engine, or else in its own folder. */
-  constructor(t: ExecutionContext, engine?: EngineBed) {
+  constructor(t: BedOwner, engine?: BedEngine) {
     this.id = engine?.nodeId ?? randomBytes(8).toString("hex");
     this.stateDir = mkdtempSync(join(tmpdir(), "tswarm-move it's $a%b-"));
     const { id: nodeId, stateDir } = this;
-    this.volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: engine?.engine.socket });
+    this.volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: engine?.socket });
     this.#options = {
       ...{ nodeId, stateDir, runDir: stateDir, isUnit: false, identity: workerIdentity(nodeId), volumes: this.volumes },
       network: () => ({ hostAddress: "127.0.0.1", publishedPorts: [] }),
       tasks: () => this.tasks,
-      fetchImages: async (task, signal) => engine?.agent().fetchImages(task, signal),
+      fetchImages: engine?.fetchImages ?? (async () => {}),
       log: (line) => t.log(line),
     };
     this.transfers = new VolumeTransfers(this.#options);
@@ -83,14 +92,14 @@ export class BedNode {
   }
 }
 
-/** The move of one new volume. */
+/** The move of one volume. */
 export class BedMove {
   readonly id = randomBytes(8).toString("hex");
   readonly oldCopyName: string;
   address = { address: "", port: 0 };
   #pass = 0;
 
-  private constructor(
+  constructor(
     readonly source: BedNode,
     readonly target: BedNode,
     readonly name: string,
@@ -102,7 +111,8 @@ export class BedMove {
 
   /** Creates a volume on the source. @param script fills the volume */
   static async of(source: BedNode, target: BedNode, script = "echo rows >table"): Promise<BedMove> {
-    const { name, mountpoint } = await source.volumes.create(draft(uniqueName(), { labels: { tier: "db" } }));
+    const name = `data-${randomBytes(4).toString("hex")}`;
+    const { mountpoint } = await source.volumes.create({ name, driver: "", options: {}, labels: { tier: "db" } });
     shell(mountpoint, script);
     return new BedMove(source, target, name, mountpoint);
   }

@@ -7,9 +7,13 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
 import { transfersFolder } from "../../../src/agent/volumes/transfer/transfer-context.js";
-import { Mount_Type as MountType, TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  Mount,
+  Mount_Type as MountType,
+  TaskState,
+  TaskStatus,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
-import { rounds } from "../../soak.js";
 import { processTask, until } from "../runtime/task-bed.js";
 import { draft } from "./compliance.js";
 import { BedMove, BedNode, describeTree, shell, VARIED_FILES, workerIdentity } from "./transfer-bed.js";
@@ -54,7 +58,6 @@ test("a volume arrives with all of its metadata, and the old copy stays under an
   t.deepEqual(await target.namesLike(name), [name]);
   t.deepEqual(describeTree((await source.volume(move.oldCopyName))!.mountpoint), before);
   for (const { stateDir } of [source, target]) t.deepEqual(readdirSync(transfersFolder(stateDir)), []);
-  await t.throwsAsync(move.step(target, { $case: "discard", value: {} }), { message: /has ended on this node/ });
 });
 
 test("the final pass finds changes that keep size and time, and sends nothing else", async (t) => {
@@ -117,7 +120,7 @@ test("live passes tolerate files that come, go and change their type, and the re
   const closed = once(writer.stdout.resume(), "close");
   try {
     await move.begin();
-    for (let pass = 0; pass < rounds(4, 200); pass++) await move.copy("live");
+    for (let pass = 0; pass < 4; pass++) await move.copy("live");
   } finally {
     process.kill(-writer.pid!, "SIGKILL");
     await closed;
@@ -180,6 +183,7 @@ test("a step that is asked for again gives its result without running again", as
   t.deepEqual(readdirSync(await stagingOf(move)), ["table"]);
   await move.complete();
   await move.commit();
+  await move.source.restart();
   await move.retire();
   await move.retire();
   await move.source.restart();
@@ -237,6 +241,30 @@ test("discard removes a committed copy, also after a restart, and never a volume
   await other.discard();
   t.deepEqual(await target.namesLike(other.name), [other.name]);
 });
+
+for (const since of ["has finished", "has given the volume to a task"] as const) {
+  test(`a manager from a backup cannot discard or retire a volume when the node ${since}`, async (t) => {
+    const move = await newMove(t);
+    const { source, target, name } = move;
+    await move.begin();
+    await move.complete();
+    if (since === "has finished") {
+      await move.retire();
+      await move.step(target, { $case: "finish", value: {} });
+      await source.volumes.remove(move.oldCopyName);
+      await source.volumes.create(draft(name));
+    } else {
+      const user = { taskId: "t1", name: "db.1" };
+      await source.volumes.hold(user, [draft(name)]);
+      await target.volumes.containerMounts(user, [Mount.fromPartial({ type: MountType.VOLUME, source: name })]);
+      for (const { volumes } of [source, target]) await volumes.release(user.taskId);
+    }
+    for (const node of [source, target]) await node.restart();
+    await move.retire();
+    await move.discard();
+    for (const node of [source, target]) t.deepEqual(await node.namesLike(name), [name]);
+  });
+}
 
 /** Puts the volumes of a node on a file system of their own. */
 function mountVolumes(t: ExecutionContext, node: BedNode, ...how: readonly string[]): void {

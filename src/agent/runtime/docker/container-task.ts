@@ -77,7 +77,7 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
 }
 
 /** Lists the images to pull. Credentials are passed on only for images from the registry that they belong to. */
-function imagesOf({ image, mounts, labels, pullOptions }: ContainerSpec): ImageRequest[] {
+export function imagesOf({ image, mounts, labels, pullOptions }: ContainerSpec): ImageRequest[] {
   const policy = POLICIES.find((one) => one === labels[PULL_LABEL]) ?? "missing";
   const domain = parseImage(image)?.domain;
   const mounted = mounts.filter(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER);

@@ -5,6 +5,7 @@ import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v
 import type { Log } from "../../../api/log/log.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../../api/node-labels.js";
 import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PRIVILEGE_PLUGIN, type Privilege } from "../../../api/spec-labels.js";
+import { containerOf } from "../../../model/workload.js";
 import { Semaphore } from "../../concurrency.js";
 import type { TaskLogs } from "../../logs/task-logs.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
@@ -14,7 +15,7 @@ import { OCI_RUNTIME } from "./container-config.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
 import { ContainerFiles, sandboxesFolder } from "./container-files.js";
 import { ContainerLogs } from "./container-logs.js";
-import { readContainerTask } from "./container-task.js";
+import { imagesOf, readContainerTask } from "./container-task.js";
 import { EngineClient } from "./engine-client.js";
 import { EngineContainers, tasksOf } from "./engine-containers.js";
 import { EngineWatch } from "./engine-watch.js";
@@ -116,10 +117,10 @@ export class DockerExecutor implements Executor {
     return new ContainerController(facts, this.#files(task.id), this.#deps, payloads);
   }
 
-  /** Resolves when the engine has the images of a task that will run here. @throws EngineError, TaskError */
+  /** Resolves when the engine has the images of a task that will run here. @throws EngineError */
   async fetchImages(task: Task, signal: AbortSignal): Promise<void> {
-    const { images } = readContainerTask(task, this.#options.nodeId);
-    for (const image of images) await this.#deps.images.ensure(image, signal, () => {});
+    const spec = containerOf(task.spec);
+    for (const image of spec ? imagesOf(spec) : []) await this.#deps.images.ensure(image, signal, () => {});
   }
 
   async list(): Promise<readonly string[]> {

@@ -8,7 +8,6 @@ import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { type Duplex, PassThrough, type Readable, type Writable } from "node:stream";
 import { promisify } from "node:util";
 import { SETUP_PATH } from "../../runtime/process/fork-server.js";
@@ -37,6 +36,8 @@ const ENVIRONMENT = { PATH: SETUP_PATH, LC_ALL: "C" };
 const KILLED = 137;
 /** The last line that a unit writes; systemd-run(1) passes on a status only with --wait, which needs a D-Bus daemon. */
 const STATUS_LINE = /^tswarm: status (\d+)$/;
+/** Of a longer line only the end is kept. A message has room for two paths of PATH_MAX. */
+const MAX_LINE_LENGTH = 16_384;
 const SYSTEMCTL_TIMEOUT_MS = 60_000;
 
 export class ScriptRunner {
@@ -93,7 +94,7 @@ export class ScriptRunner {
   async #runAsUnit({ text, connect, onLine }: Script, unitFolder: string, signal: AbortSignal): Promise<number> {
     const run = randomBytes(4).toString("hex");
     const folder = join(unitFolder, run);
-    const [scriptFile, dataPath, errorsPath] = ["script", "data", "errors"].map((name) => join(folder, name));
+    const [scriptFile, dataPath, errorsPath] = [join(folder, "script"), join(folder, "data"), join(folder, "errors")];
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const sockets: Socket[] = [];
     const servers: Server[] = [];
@@ -114,9 +115,9 @@ export class ScriptRunner {
     });
     try {
       const environment = `PATH=${ENVIRONMENT.PATH} LC_ALL=${ENVIRONMENT.LC_ALL}`;
-      writeFileSync(scriptFile!, `env -i ${environment} sh -ec ${quote(text)}\necho "tswarm: status $?" >&2\n`);
-      await listen(dataPath!, (socket) => (connect ?? connectNothing)(socket, socket));
-      await listen(errorsPath!, (socket) => socket.pipe(errors));
+      writeFileSync(scriptFile, `env -i ${environment} sh -ec ${quote(text)}\necho "tswarm: status $?" >&2\n`);
+      await listen(dataPath, (socket) => (connect ?? connectNothing)(socket, socket));
+      await listen(errorsPath, (socket) => socket.end().pipe(errors));
       const properties = [
         ...["Type=oneshot", "KillSignal=SIGKILL", `StandardInput=file:${dataPath}`],
         ...[`StandardOutput=file:${dataPath}`, `StandardError=file:${errorsPath}`],
@@ -124,7 +125,7 @@ export class ScriptRunner {
       const command = [
         ...["systemd-run", "--quiet", "--collect", `--unit=${this.#unitName(run)}`],
         ...["--description=tswarm: a volume is being moved", ...properties.map((one) => `--property=${one}`)],
-        ...["--", "/bin/sh", scriptFile!],
+        ...["--", "/bin/sh", scriptFile],
       ];
       await this.check("run a unit", { text: `exec ${command.map(quote).join(" ")}` }, signal);
       await lines;
@@ -164,5 +165,11 @@ function connectNothing(input: Writable, output: Readable): void {
 }
 
 async function readLines(input: Readable, onLine: (line: string) => void): Promise<void> {
-  await once(createInterface({ input }).on("line", onLine), "close");
+  let rest = "";
+  for await (const part of input.setEncoding("utf8") as AsyncIterable<string>) {
+    const lines = (rest + part).split("\n");
+    rest = lines.pop()!.slice(-MAX_LINE_LENGTH);
+    for (const line of lines) onLine(line);
+  }
+  if (rest !== "") onLine(rest);
 }

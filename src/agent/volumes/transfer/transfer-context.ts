@@ -77,6 +77,19 @@ export class TransferContext {
     return volumes[0];
   }
 
+  /** Whether this move may still remove or rename the volume on this node. */
+  get hasClaim(): boolean {
+    return this.node.volumes.claims.has(this.id.volume, this.id.moveId);
+  }
+
+  async claim(): Promise<void> {
+    await this.node.volumes.claims.add(this.id.volume, this.id.moveId);
+  }
+
+  async endClaim(): Promise<void> {
+    await this.node.volumes.claims.end(this.id.volume, this.id.moveId);
+  }
+
   /** Checks that rsync is installed, and can be confined to a volume. @throws VolumeError */
   async checkRsync(volume: Volume, signal: AbortSignal): Promise<void> {
     if (!SETUP_PATH.split(":").some((folder) => existsSync(join(folder, "rsync")))) {

@@ -72,14 +72,20 @@ export class TransferSource {
     if (!isFinal) return renameSync(join(folder, SETTLED), join(folder, SENT));
     await scripts.check(`copy volume ${this.#name} exactly`, { text: unchangedScript(place) }, signal);
     await this.#movable();
+    await this.#context.claim();
     await this.#checkUsers("nothing may run");
   }
 
-  /** Gives the volume the name of the old copy. It succeeds when that was done before, in whole or in part. @throws VolumeError */
+  /**
+   * Gives the volume the name of the old copy. It succeeds when that was done before, and leaves a volume alone that a task has been given
+   * since the final pass.
+   * @throws VolumeError
+   */
   async retire(oldCopyName: string, signal: AbortSignal): Promise<void> {
     const context = this.#context;
     const { moveId } = context.id;
     await context.scripts.stopUnits();
+    if (!context.hasClaim) return;
     const volume = await context.find(this.#name);
     if (!volume) return;
     const old = await context.find(oldCopyName);

@@ -62,6 +62,7 @@ export class TransferTarget {
     await this.#checkNameIsFree();
     // The data is on the disk before the name is, so that no power failure leaves a part of it under the real name.
     await context.sync(staging.mountpoint, signal);
+    await context.claim();
     await context.rename(staging.name, this.#name, staging.labels, signal);
   }
 
@@ -71,10 +72,10 @@ export class TransferTarget {
     await this.#runs?.close();
   }
 
-  /** Removes the volumes that this move has created on the node. @throws VolumeError */
+  /** Removes the volumes that this move has created on the node, unless the move has finished or a task has been given one. @throws VolumeError */
   async discard(): Promise<void> {
     await this.#context.scripts.stopUnits();
-    await this.#removeOwn(this.#name);
+    if (this.#context.hasClaim) await this.#removeOwn(this.#name);
     await this.#removeOwn(stagingName(this.#context.id));
   }
 
@@ -85,7 +86,7 @@ export class TransferTarget {
 
   async #checkNameIsFree(): Promise<void> {
     if (!(await this.#context.find(this.#name))) return;
-    const advice = 'remove that copy with "tsctl volume rm", or choose another node';
+    const advice = `remove that copy with "tsctl volume rm --node NODE ${this.#name}", or choose another node`;
     throw new VolumeError(`volume ${this.#name} exists on this node already: ${advice}`, "refused");
   }
 

@@ -28,8 +28,8 @@ const BEGINNINGS: readonly Step["$case"][] = ["inspect", "receive"];
 export class VolumeTransfers {
   readonly #node: TransferNode;
   readonly #transfers = new Map<string, Transfer>();
-  /** How transfers have ended, so that a late call of a former leader neither begins one again nor discards a finished one. */
-  readonly #ended = new Map<string, Step["$case"]>();
+  /** The transfers that have ended, so that a late call of a former leader does not begin one again. */
+  readonly #ended = new Set<string>();
   #isStopped = false;
 
   constructor(node: TransferNode) {
@@ -76,12 +76,11 @@ export class VolumeTransfers {
 
   #transferFor(id: TransferId, { $case: kind }: Step): Transfer {
     const key = transferKey(id);
-    const ending = this.#ended.get(key);
-    if (ending !== undefined && ending !== kind) {
+    if (this.#ended.has(key) && !ENDINGS.includes(kind)) {
       throw failedPrecondition(`the move of volume ${id.volume} has ended on this node`);
     }
     if (ENDINGS.includes(kind)) {
-      this.#ended.set(key, kind);
+      this.#ended.add(key);
       if (this.#ended.size > MAX_TRANSFERS) this.#ended.delete(this.#ended.keys().next().value!);
     }
     const known = this.#transfers.get(key);
@@ -123,11 +122,14 @@ class Transfer {
     const name = nameOf(step);
     let result = this.#steps.get(name);
     if (!result) {
-      if (ENDINGS.includes(step.$case)) void this.halt();
+      const isEnding = ENDINGS.includes(step.$case);
+      if (isEnding) void this.halt();
       const { signal } = this.#over;
-      result = this.#idle.then(() => {
+      result = this.#idle.then(async () => {
         signal.throwIfAborted();
-        return this.#perform(step, signal);
+        const done = await this.#perform(step, signal);
+        if (isEnding) await this.context.endClaim();
+        return done;
       });
       this.#steps.set(name, result);
       // The caller gets the error.

@@ -1,0 +1,154 @@
+/**
+ * Measures how a container's volume of 2 GB moves between the nodes of a cluster with three managers, while 1 % of its files keep changing: the
+ * outage that a client sees, and the speed of the first pass beside plain rsync between the same hosts.
+ */
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { connectTcp, openNamespace } from "../netns/index.js";
+import { Cluster } from "../scripts/fabric/cluster.js";
+import { leaderSeenBy } from "../scripts/fabric/control-client.js";
+import { makeImage } from "../scripts/fabric/image.js";
+import { callUnary, openChannel } from "../src/api/client-call.js";
+import { VolumeMove_Phase as Phase, VolumePinsService } from "../src/api/generated/tswarm/v1/volume_pins.js";
+import { timestampMs } from "../src/api/time.js";
+import { grpcTarget, skipVerifyCredentials } from "../src/security/transport.js";
+import { type Figure, median, printFigures, spread } from "./table.js";
+import { PlainRsync } from "./volume-move/plain-rsync.js";
+
+const HOSTS = ["host1", "host2", "host3"];
+const IMAGE = "bench:1";
+const PORT = 8080;
+const FILES = 2000;
+const FILE_BYTES = 1_000_000;
+const MEGABYTES = (FILES * FILE_BYTES) / 1e6;
+const LOOK_MS = 50;
+const CALL = { timeoutMs: 60_000 };
+const REQUEST_TIMEOUT_MS = 1000;
+/** Rewrites a page in every hundredth file each second, and serves the volume. */
+const SERVICE = `httpd -p 80 -h /data; trap exit TERM
+  while :; do
+    for n in $(seq 0 100 ${FILES - 1}); do dd if=/dev/urandom of=/data/$n bs=8k count=1 conv=notrunc 2>/dev/null; done
+    sleep 1 & wait $!
+  done`;
+
+const cluster = Cluster.prepare({
+  ...{ tag: `m${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, clients: ["client"] },
+  ...{ engines: {}, timeoutMs: 180_000 },
+});
+const leave = () => void cluster.remove().then(() => process.exit(130));
+process.once("SIGINT", leave);
+process.once("SIGTERM", leave);
+try {
+  await cluster.begin();
+  printFigures(await measure());
+} finally {
+  process.off("SIGINT", leave);
+  process.off("SIGTERM", leave);
+  await cluster.remove();
+}
+
+async function measure(): Promise<readonly Figure[]> {
+  await cluster.engines.load(makeImage({ tags: [IMAGE] }));
+  const rsync = await PlainRsync.start(cluster);
+  cluster.control(["volume", "create", "--node", "host1", "data"]);
+  const folder = dataOn("host1");
+  for (let file = 0; file < FILES; file++) writeFileSync(join(folder, String(file)), randomBytes(FILE_BYTES));
+  writeFileSync(join(folder, "index.html"), "served");
+  cluster.run("host1", ["sync", "-f", folder]);
+  cluster.control([
+    ...["service", "create", "--name", "db", "--mount", "source=data,target=/data", "--publish", `${PORT}:80`],
+    ...["--no-resolve-image", "--pull", "never", "--image", IMAGE, "--", "sh", "-c", SERVICE],
+  ]);
+  const term = async () => (await leaderSeenBy(cluster.socket))!.term;
+  const speeds = { ssh: [] as number[], daemon: [] as number[] };
+  const moves: MoveTimes[] = [];
+  let elections = 0;
+  for (const [at, from] of HOSTS.entries()) {
+    const to = HOSTS[(at + 1) % HOSTS.length]!;
+    for (const by of ["ssh", "daemon"] as const) {
+      speeds[by].push(MEGABYTES / (await rsync.seconds(by, dataOn(from), from, to)));
+    }
+    const before = await term();
+    moves.push(await move(to));
+    elections += (await term()) - before;
+  }
+  const seconds = (part: keyof MoveTimes) => `${spread(moves.map((times) => times[part] / 1000))} s`;
+  const ours = moves.map(({ firstPassMs }) => MEGABYTES / (firstPassMs / 1000));
+  const share = (baseline: readonly number[]) => `${((100 * median(ours)) / median(baseline)).toFixed(0)} %`;
+  return [
+    { what: "2 GB move while 1 % of the files change: downtime", value: seconds("downtimeMs"), beside: "target ≤ 5 s" },
+    { what: "… of which the final pass and the commit", value: seconds("finishingMs") },
+    { what: "the first pass, written to the disk", value: `${spread(ours, 0)} MB/s` },
+    {
+      what: "… relative to rsync over ssh",
+      value: share(speeds.ssh),
+      beside: `${spread(speeds.ssh, 0)} MB/s; target ≥ 70 %`,
+    },
+    {
+      what: "… relative to an rsync daemon, unencrypted",
+      value: share(speeds.daemon),
+      beside: `${spread(speeds.daemon, 0)} MB/s`,
+    },
+    { what: "leader elections during the moves", value: String(elections), beside: "target 0" },
+  ];
+}
+
+function dataOn(host: string): string {
+  const docker = ["docker", "--host", `unix://${cluster.engines.of(host).socket}`];
+  return cluster.run(host, [...docker, "volume", "inspect", "--format={{.Mountpoint}}", "data"]).trim();
+}
+
+interface MoveTimes {
+  readonly firstPassMs: number;
+  readonly finishingMs: number;
+  readonly downtimeMs: number;
+}
+
+/** Moves the volume. The times of the phases are those that the leader has recorded. */
+async function move(to: string): Promise<MoveTimes> {
+  const channel = openChannel(grpcTarget(cluster.socket), skipVerifyCredentials(), true);
+  const over = new AbortController();
+  const outage = longestOutageMs(over.signal);
+  try {
+    const request = { name: "data", toNodeId: cluster.nodeId(to) };
+    const { id } = (await callUnary(channel, VolumePinsService.startMove, request, CALL)).move!;
+    const began = new Map<string, number>();
+    for (;;) {
+      const { phase, pass, since, error } = (await callUnary(channel, VolumePinsService.getMove, { id }, CALL)).move!;
+      if (phase >= Phase.FAILED) throw new Error(`the move has failed: ${error}`);
+      began.set(phase === Phase.COPYING ? `pass ${pass}` : Phase[phase], timestampMs(since));
+      if (phase === Phase.DONE) break;
+      await pause(LOOK_MS);
+    }
+    over.abort();
+    const lengthOf = (stage: string) => [...began.values()].find((ms) => ms > began.get(stage)!)! - began.get(stage)!;
+    return { firstPassMs: lengthOf("pass 1"), finishingMs: lengthOf("FINISHING"), downtimeMs: await outage };
+  } finally {
+    over.abort();
+    channel.close();
+  }
+}
+
+/** Sends requests to the published port, until the signal is aborted and one more is answered. @returns the longest time without an answer */
+async function longestOutageMs(over: AbortSignal): Promise<number> {
+  const namespace = openNamespace(cluster.host("client").namespace);
+  let answeredMs = performance.now();
+  let longestMs = 0;
+  let isOver = false;
+  while (!isOver && performance.now() - answeredMs < 60_000) {
+    const isLast = over.aborted;
+    const socket = connectTcp(namespace, { address: cluster.host("host1").address, port: PORT });
+    socket.setTimeout(REQUEST_TIMEOUT_MS, () => socket.destroy()).on("error", () => socket.destroy());
+    socket.once("connect", () => socket.write("GET / HTTP/1.0\r\n\r\n"));
+    socket.once("data", () => {
+      longestMs = Math.max(longestMs, performance.now() - answeredMs);
+      answeredMs = performance.now();
+      isOver ||= isLast;
+    });
+    await pause(LOOK_MS);
+  }
+  namespace[Symbol.dispose]();
+  return isOver ? longestMs : Number.POSITIVE_INFINITY;
+}
