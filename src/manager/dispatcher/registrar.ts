@@ -161,6 +161,8 @@ export class Registrar {
     const earlier = this.#liveness.arrived(nodeId, link) as RegistrarLink | undefined;
     this.#origins.set(nodeId, { instance: arrival.instance, address: arrival.address });
     held();
+    // A deadline may have passed while the registration was written, and have been committed together with it.
+    this.#markReady(this.#options.store.view((read) => read.get("node", nodeId)));
     earlier?.superseded([nodeId]);
     // The manager disconnected while this was written, so nobody vouches for the node.
     if (link.isClosed) this.#liveness.holderGone(link, this.#options.clock.now());
