@@ -66,8 +66,9 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
     throw notFound(`volume ${name} is not pinned: "tsctl volume ls" lists those that are`);
   }
   const users = tiedUsers(tx, pin);
-  const running = users.find((task) => isReachable(tx, task.nodeId) && isWanted(task));
-  if (running && survey.found.has(running.nodeId)) {
+  const wanted = users.filter((task) => isReachable(tx, task.nodeId) && isWanted(task));
+  const running = wanted.find(({ nodeId }) => survey.found.has(nodeId) || survey.silent.has(nodeId));
+  if (running) {
     const service = running.serviceAnnotations?.name;
     throw failedPrecondition(
       `volume ${name} is in use by task ${taskLabel(running)} on node ${nodeNameOf(tx, running.nodeId)}: to start empty, first run "tsctl service scale ${service}=0"`,
@@ -78,6 +79,8 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
   const found = [...survey.found.keys()].map((nodeId) => ({ nodeId, nodeName: nodeNameOf(tx, nodeId) }));
   const copies = [...found, ...unconfirmed].map(({ nodeId, nodeName }) => VolumeCopy.fromPartial({ nodeId, nodeName }));
   const warnings = giveUpUnreachable(tx, users, change);
+  // A task whose node lacks the volume so far would create it there, beside the copy that the next task gets.
+  for (const { id } of wanted) restartElsewhere(tx, id, `its volume ${name} was released`, change.random, change.nowMs);
   const removed = known.find(({ nodeId }) => !tx.get("node", nodeId));
   if (removed) warnings.push(mayBeWriting(removed.nodeName, name));
   if (copies.length > 0)
