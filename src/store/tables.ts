@@ -12,6 +12,7 @@ import type {
   Volume,
 } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { type PortConfig, TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import { taskLabel } from "../api/task-label.js";
 import { runtimeName } from "../model/workload.js";
 
 export interface ObjectTypes {
@@ -71,6 +72,8 @@ export const INDEXES = {
     /** The tasks that are assigned to a node. */
     node: (task: Task) => (task.nodeId === "" ? NO_KEYS : [task.nodeId]),
     slot: (task: Task) => [taskSlotKey(task)],
+    /** The tasks by a name such as `web.1`, which a service shares with a removed one of its name. */
+    label: (task: Task) => [nameKey(taskLabel(task))],
     desiredState: (task: Task) => [TaskState[task.desiredState] ?? ""],
     state: (task: Task) => [TaskState[task.status?.state ?? 0] ?? ""],
     network: (task: Task) => taskNetworks(task),
@@ -95,7 +98,7 @@ export type IndexName<K extends Kind> = keyof (typeof INDEXES)[K] & string;
  * about 10 MB. The others exist from the start.
  */
 export const LAZY_INDEXES: { readonly [K in Kind]?: readonly IndexName<K>[] } = {
-  task: ["name", "slot", "desiredState", "state", "runtime"],
+  task: ["name", "slot", "label", "desiredState", "state", "runtime"],
 };
 
 /** Checks for indexes where it is cheaper to see that the keys are unchanged than to compute them. */

@@ -1,6 +1,6 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { namesVolumes } from "../../model/volume-use.js";
+import { mayHaveDemand } from "../volumes/task-demand.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
 import { ANY_NODE, VolumeTasks } from "./volume-tasks.js";
@@ -39,7 +39,7 @@ export class PendingTasks {
       return;
     }
     if (this.#waiting.has(task.id)) return;
-    if (namesVolumes(task.spec)) this.withVolumes.add(task);
+    if (mayHaveDemand(task)) this.withVolumes.add(task);
     else this.addToGroup(task);
   }
 

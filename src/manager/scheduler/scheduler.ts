@@ -5,7 +5,6 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { AT_MOST_ONE_LABEL, namesVolumes } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -15,7 +14,7 @@ import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
-import { allowsNode, claimVolumes, volumeDemand } from "../volumes/task-demand.js";
+import { allowsNode, claimVolumes, mayHaveDemand, volumeDemand } from "../volumes/task-demand.js";
 import type { ClusterState } from "./cluster-state.js";
 import { acceptsTasks, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
@@ -166,6 +165,11 @@ export class Scheduler implements Reconciler {
     for (const task of pending.dueTasks) {
       if (!budget.spend(GROUP_WORK)) return;
       pending.restTask(task.id);
+      const waits = mayHaveDemand(task) ? this.#store.view((read) => volumeDemand(read, task, false).waits) : undefined;
+      if (waits !== undefined) {
+        if (waits !== "") decisions.push({ taskId: task.id, reason: waits });
+        continue;
+      }
       const decision = placeOnItsNode(task, state, requirementsOf(task, this.#strategy), rulesOf(task));
       if (decision.entry) pending.delete(task.id, task.nodeId);
       decisions.push(decision);
@@ -274,8 +278,8 @@ export class Scheduler implements Reconciler {
    * @returns the task's annotations from now on; "refused" when its volumes no longer allow this node
    */
   #claim(tx: Transaction, task: Task, nodeId: string): Task["annotations"] | "refused" {
-    const { annotations, serviceAnnotations, spec } = task;
-    if (!namesVolumes(spec) && serviceAnnotations?.labels[AT_MOST_ONE_LABEL] === undefined) return annotations;
+    const { annotations } = task;
+    if (!mayHaveDemand(task)) return annotations;
     const demand = volumeDemand(tx, task, this.#awaitsSurveys);
     if (!allowsNode(demand, nodeId)) return "refused";
     const labels = claimVolumes(tx, task, demand, nodeId);

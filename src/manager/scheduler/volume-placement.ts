@@ -1,6 +1,6 @@
 /** Finds nodes for tasks that name volumes: the node that holds them, or else that of the task's predecessor. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { namesVolumes, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { releasedReason, remoteReason, strandedReason } from "../volumes/reasons.js";
@@ -52,7 +52,7 @@ export class VolumePlacement {
   place(task: Task, demand: VolumeDemand): VolumeDecision {
     const { waits, blocker, only, released } = demand;
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : []);
-    if (!only && !released) return this.#besidePredecessor(task) ?? ANYWHERE;
+    if (!only && !released) return (namesVolumes(task.spec) && this.#besidePredecessor(task)) || ANYWHERE;
     const nodeIds = only?.nodeIds ?? [...this.#state.entries()].map(({ id }) => id);
     const entries = nodeIds.flatMap((id) => (allowsNode(demand, id) && this.#state.entry(id)) || []);
     const placed = this.#onBest(task, entries);

@@ -1,4 +1,4 @@
-/** Says why a task waits for its volume, and what helps. Each text is one line that begins with "volume NAME". */
+/** Says why a task waits for its volume, and what helps. Each text is one line; those about a volume begin with "volume NAME". */
 
 import { formatBytes } from "../../api/format.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -77,6 +77,10 @@ export function splitReason(one: string, other: string): string {
 
 export function frozenReason(name: string, target: string): string {
   return `volume ${name} is moving to node ${target}: the task starts when the last changes are copied`;
+}
+
+export function formerTaskReason(taskId: string, nodeName: string): string {
+  return `waits for task ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is off for good, run "tsctl node rm --force ${nodeName}"`;
 }
 
 export function writerReason(name: string, taskId: string, nodeName: string): string {

@@ -1,11 +1,18 @@
 /** Decides where a task's volumes let it run, and records the holder of new volumes. The functions read the store and nothing else. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { EXCLUSIVE_LABEL, EXISTING_VOLUMES_LABEL } from "../../api/task-label.js";
-import { type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
-import type { StoreReader } from "../../store/tables.js";
-import { isOver, isWanted } from "../task-life.js";
-import { frozenReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
+import { EXCLUSIVE_LABEL, EXISTING_VOLUMES_LABEL, taskLabel } from "../../api/task-label.js";
+import {
+  AT_MOST_ONE_LABEL,
+  atMostOneSetting,
+  namesVolumes,
+  type VolumeUse,
+  volumeBinding,
+  volumeUses,
+} from "../../model/volume-use.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
+import { isOnNode, isOver, isWanted } from "../task-life.js";
+import { formerTaskReason, frozenReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
 import { heldBy, including, MOVES, newPin, nodeNameOf, PINS, type RecordWriter } from "./records.js";
 import { isExclusive } from "./slot-rules.js";
 
@@ -37,7 +44,10 @@ const UNSURVEYED: VolumeDemand = { ...NO_DEMAND, waits: "" };
  */
 export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boolean): VolumeDemand {
   const service = read.get("service", task.serviceId);
-  if (!service) return NO_DEMAND;
+  // The task of a service that was just removed is about to be stopped. On another node it would create its volumes anew.
+  if (!service) return task.serviceId === "" ? NO_DEMAND : UNSURVEYED;
+  const blocker = atMostOneSetting(service.spec) ? formerTask(task, read) : undefined;
+  if (blocker) return { ...NO_DEMAND, blocker, waits: formerTaskReason(blocker.id, nodeNameOf(read, blocker.nodeId)) };
   const volumes: BoundVolume[] = [];
   for (const use of volumeUses(task)) {
     const stored = PINS.get(read, use.name);
@@ -53,6 +63,17 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
     if (demand.waits !== undefined) break;
   }
   return demand;
+}
+
+/** Whether {@link volumeDemand} can have anything to say about a task. It is cheap enough to ask for every task. */
+export function mayHaveDemand({ spec, serviceAnnotations }: Task): boolean {
+  return namesVolumes(spec) || serviceAnnotations?.labels[AT_MOST_ONE_LABEL] !== undefined;
+}
+
+/** Finds a task that is still stopping in this slot of a removed service of the same name, as after `stack rm` and a deployment. */
+function formerTask(task: Task, read: StoreReader): Task | undefined {
+  const namesakes = read.find("task", "label", nameKey(taskLabel(task)));
+  return namesakes.find((other) => other.serviceId !== task.serviceId && isOnNode(other));
 }
 
 /** Whether a volume binds a service's tasks; "unknown" until the nodes have been asked about it for this service. */
