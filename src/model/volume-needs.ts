@@ -1,5 +1,9 @@
 /** Decides which volumes must not be removed without force. This module is pure. */
-import { type ListPinsResponse, VolumeMove_Phase as Phase } from "../api/generated/tswarm/v1/volume_pins.js";
+import {
+  type ListPinsResponse,
+  VolumeMove_Phase as Phase,
+  type VolumeMove,
+} from "../api/generated/tswarm/v1/volume_pins.js";
 
 /** How long the source of a move keeps the old copy. */
 export const OLD_COPY_KEPT_MS = 24 * 60 * 60 * 1000;
@@ -24,7 +28,19 @@ export function volumeNeeds({
       for (const nodeId of [fromNodeId, toNodeId]) ofMoves.set(`${nodeId}/${name}`, reason);
     }
   }
-  return (name, nodeId) => ofMoves.get(`${nodeId}/${name}`) ?? namedBy(services.get(name) ?? []);
+  return (name, nodeId) =>
+    ofMoves.get(`${nodeId}/${name}`) ??
+    (receivingMove(name, nodeId, moves) ? "it receives the data of a move" : namedBy(services.get(name) ?? []));
+}
+
+/** Returns the move that is copying a volume into this one, which its target names NAME.incoming-KEY. A long NAME is cut. */
+export function receivingMove(name: string, nodeId: string, moves: readonly VolumeMove[]): VolumeMove | undefined {
+  const stem = /^(.+)\.incoming-[0-9a-f]+$/.exec(name)?.[1];
+  if (stem === undefined) return undefined;
+  return moves.find(
+    ({ phase, toNodeId, volumes }) =>
+      phase < Phase.SWITCHED && toNodeId === nodeId && volumes.some((volume) => volume.name.startsWith(stem)),
+  );
 }
 
 /** Returns the names of the services that name each volume, in order. */

@@ -12,7 +12,7 @@ import {
   VolumeMove_Phase as Phase,
 } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
-import { checkVolumes } from "../../src/cli/doctor/volumes.js";
+import { checkRsync, checkVolumes } from "../../src/cli/doctor/volumes.js";
 import type { Invocation } from "../../src/cli/invocation.js";
 import { progressDisplay } from "../../src/cli/service/progress/display.js";
 import type { Terminal } from "../../src/cli/terminal.js";
@@ -21,7 +21,7 @@ import { assess } from "../../src/client/convergence/assess.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
 import { Refusal } from "./peer.js";
 import { DB, MOVE, PIN, setPins, USE } from "./pinned-shop.js";
-import { tsctl } from "./run.js";
+import { start, tsctl } from "./run.js";
 import { type Context, json, output, test } from "./shop.js";
 
 const HOST3 = Node.fromPartial({ id: id("n3"), description: { hostname: "host3" }, status: { state: NodeState.DOWN } });
@@ -35,7 +35,7 @@ function inAllStates(t: ExecutionContext<Context>): void {
   const { peer } = t.context;
   peer.nodes = [HOST1, HOST2, HOST3];
   peer.volumes.set(HOST1.id, volumes("rows", "rows.old", "twin", "free", "going"));
-  peer.volumes.set(HOST2.id, volumes("rows"));
+  peer.volumes.set(HOST2.id, volumes("rows", "going.incoming-0a"));
   const on = ({ id: nodeId, description }: Node) => ({ nodeId, nodeName: description!.hostname });
   setPins(t, {
     pins: [
@@ -63,17 +63,18 @@ test("ls shows what each copy is to the cluster, and what needs a decision", asy
   t.is(status, 0);
   t.is(
     stdout,
-    `DRIVER   VOLUME NAME   NODE      SIZE   SERVICES   STATE
-local    away          host3                       pinned, unreachable
-local    free          host1   1.5KiB
-local    going         host1   1.5KiB              moving to host2
-local    gone          host1                       pinned, missing
-local    lost          host4                       pinned, node removed
-local    rows          host1   1.5KiB   db         stray (pinned to host2)
-local    rows          host2   1.5KiB   db         pinned
-local    rows.old      host1   1.5KiB              old copy (23 hours left)
-local    twin          host1   1.5KiB   db         undecided
-local    twin          host3            db         undecided
+    `DRIVER   VOLUME NAME         NODE      SIZE   SERVICES   STATE
+local    away                host3                       pinned, unreachable
+local    free                host1   1.5KiB
+local    going               host1   1.5KiB              moving to host2
+local    going.incoming-0a   host2   1.5KiB              moving from host1
+local    gone                host1                       pinned, missing
+local    lost                host4                       pinned, node removed
+local    rows                host1   1.5KiB   db         stray (pinned to host2)
+local    rows                host2   1.5KiB   db         pinned
+local    rows.old            host1   1.5KiB              old copy (23 hours left)
+local    twin                host1   1.5KiB   db         undecided
+local    twin                host3            db         undecided
 `,
   );
   t.regex(
@@ -82,7 +83,7 @@ local    twin          host3            db         undecided
   );
   for (const name of ["away", "gone", "lost"]) t.true(stderr.includes(`"tsctl volume release ${name}"`), name);
   t.is((await run(t, "volume ls -q -f dangling=true")).stdout, "free\n");
-  t.is(await output(t, "volume", "ls", "-q", "--node", "host2"), "rows\n");
+  t.is(await output(t, "volume", "ls", "-q", "--node", "host2"), "going.incoming-0a\nrows\n");
   t.falsy(t.context.peer.requests("list").at(-1)?.withUsage, "--quiet does not measure");
   t.like((await json(t, "volume", "inspect", "rows", "--format", "json"))[0], {
     node: "host2",
@@ -118,8 +119,9 @@ test("doctor lists the volumes and services that need the operator", async (t) =
   t.is((await run(t, "node update --availability drain host2")).status, 0);
   const connection = openConnection({ kind: "unix", path: t.context.peer.socket }, { timeoutMs: 60_000 });
   t.teardown(() => connection.close());
-  const invocation = { connect: async () => connection, terminal: { env: { PATH: "/nonexistent" }, now: Date.now } };
-  const results = await checkVolumes(invocation as unknown as Invocation, true);
+  const invocation = { connect: async () => connection, terminal: { now: Date.now } };
+  const [, ...ofCluster] = await checkVolumes(invocation as unknown as Invocation, true);
+  const results = [checkRsync("/nonexistent"), ...ofCluster];
   t.deepEqual(
     results.map(({ state, reason }) => `${state}: ${reason}`),
     [
@@ -219,6 +221,24 @@ test("all services of a stack are checked before its first change", async (t) =>
     stderr: "tsctl: nothing was changed: service s_b: other options\n",
   });
   t.deepEqual([...peer.requests("createNetwork"), ...peer.requests("createService")], []);
+});
+
+test("a service whose only running task is on a node that is down has not converged", async (t) => {
+  const { peer } = t.context;
+  const annotations = { ...DB.spec!.annotations!, labels: { "tswarm.at-most-one": "true" } };
+  const message = "waits for task old to stop on node host3, which is down";
+  peer.nodes = [HOST1, HOST3];
+  peer.services = [{ ...DB, spec: { ...DB.spec!, annotations } }];
+  peer.tasks = () => [
+    taskOf(DB, 1, TaskState.RUNNING, { id: id("old"), nodeId: HOST3.id }),
+    taskOf(DB, 1, TaskState.READY, { desiredState: TaskState.READY, status: { state: TaskState.READY, message } }),
+  ];
+  const waiting = start(["--timeout", "5m", "service", "scale", "--verify", "0s", "db=1"], {
+    SWARM_SOCKET: peer.socket,
+  });
+  await waiting.untilError(`db.1: ready on host1 (${message})`);
+  waiting.signal("SIGINT");
+  t.regex((await waiting.outcome).stderr, /^db: 0 of 1 tasks running\n/);
 });
 
 test("a screen shows the whole reason why a task is held back", (t) => {

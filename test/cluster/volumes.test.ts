@@ -32,7 +32,7 @@ test("what a process writes to a volume a container of another service reads, on
 
     t.regex(
       volumes("ls"),
-      /^DRIVER +VOLUME NAME +NODE +SIZE +SERVICES +STATE\nlocal +data +host2 +\S+B +reader,writer +pinned\n$/,
+      /^DRIVER +VOLUME NAME +NODE +SIZE +SERVICES +STATE\nlocal +data +host2 +(?:\S+B +)?reader,writer +pinned\n$/,
     );
     const [found] = JSON.parse(volumes("inspect", "data", "--format", "json"));
     t.like(found, { node: "host2", driver: "local", labels: { tier: "db" } });

@@ -10,12 +10,14 @@ import { findKnownVolumes, type KnownListing } from "../volume/find-volumes.js";
 import { problemLines } from "../volume/state-text.js";
 import type { SecurityResult } from "./security/probe.js";
 
+/** Where the agent looks for rsync. */
+const AGENT_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 /** How many findings of one kind are listed; `tsctl volume ls` has the others. */
 const MAX_LISTED = 10;
 
 /** Runs the checks, none of which makes the host unusable. @param hasManager whether the cluster can be asked from here */
 export async function checkVolumes(invocation: Invocation, hasManager: boolean): Promise<readonly SecurityResult[]> {
-  const rsync = checkRsync(invocation.terminal.env.PATH ?? "");
+  const rsync = checkRsync(AGENT_PATH);
   if (!hasManager) return [rsync];
   try {
     const connection = await invocation.connect();
@@ -29,7 +31,8 @@ export async function checkVolumes(invocation: Invocation, hasManager: boolean):
   }
 }
 
-function checkRsync(path: string): SecurityResult {
+/** Looks for rsync. @param path folders, as in PATH */
+export function checkRsync(path: string): SecurityResult {
   const found = path
     .split(":")
     .filter((folder) => folder !== "")

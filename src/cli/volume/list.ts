@@ -13,6 +13,8 @@ import { findKnownVolumes } from "./find-volumes.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
 import { volumeJson } from "./volume-json.js";
 
+const ANONYMOUS = /^[0-9a-f]{64}$/;
+
 /** Implements `tsctl volume ls`. */
 const listVolumes: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
@@ -32,11 +34,19 @@ const listVolumes: Action = async (invocation) => {
     columns: [
       { title: "DRIVER", value: ({ driver }) => driver },
       // Volumes without a name from a user have names of 64 characters.
-      { title: "VOLUME NAME", value: ({ name }) => name, narrow: ({ name }, cells) => cutTo(name, cells) },
+      {
+        title: "VOLUME NAME",
+        value: ({ name }) => name,
+        narrow: ({ name }, cells) => (ANONYMOUS.test(name) ? cutTo(name, cells) : name),
+      },
       { title: "NODE", value: ({ node }) => node },
       { title: "SIZE", value: sizeText, align: "right" },
       { title: "SERVICES", value: servicesText, narrow: (volume, cells) => cutTo(servicesText(volume), cells) },
-      { title: "STATE", value: (volume) => stateText(volume, nowMs) },
+      {
+        title: "STATE",
+        value: (volume) => stateText(volume, nowMs),
+        narrow: (volume, cells) => shortStateText(volume, nowMs, cells),
+      },
     ],
     fields: {
       Name: ({ name }) => name,
@@ -55,6 +65,12 @@ const listVolumes: Action = async (invocation) => {
 
 function servicesText({ services }: KnownVolume): string {
   return services.join(",");
+}
+
+/** Leaves out the details of a state where they have no room. */
+function shortStateText(volume: KnownVolume, nowMs: number, cells: number): string {
+  const text = stateText(volume, nowMs);
+  return text.length <= cells ? text : text.replace(/ \(.*\)$/, "");
 }
 
 /** Defines `tsctl volume ls` and its flags. */

@@ -16,11 +16,12 @@ import {
 
 /** Determines how far a service has converged to its specification. */
 export function assess(view: ServiceView): Progress {
-  const { service, tasks, upToDate, readyNodes, rollbackWanted } = view;
+  const { service, tasks, upToDate, readyNodes, downNodes, rollbackWanted } = view;
   if (service.spec !== undefined && isJob(service.spec)) return assessJob(view);
   // A global service cannot have a task on a node that is down or was removed.
   const isPossible = ({ slot, nodeId }: Task) => slot > 0 || nodeId === "" || readyNodes.has(nodeId);
-  const slots = slotsOf(tasks.filter(isPossible), upToDate);
+  const counted = tasks.filter((task) => isPossible(task) && !(serves(task) && downNodes?.has(task.nodeId)));
+  const slots = slotsOf(counted, upToDate);
   const running = slots.filter(({ state }) => state === TaskState.RUNNING).length;
   const mode = service.spec?.mode;
   const wanted = mode?.$case === "replicated" ? mode.value.replicas : slots.length > 0 ? slots.length : undefined;
@@ -30,7 +31,7 @@ export function assess(view: ServiceView): Progress {
   return {
     slots,
     running,
-    serving: new Set(tasks.filter((task) => isPossible(task) && serves(task)).map(slotKey)).size,
+    serving: new Set(counted.filter(serves).map(slotKey)).size,
     wanted,
     stopping,
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,

@@ -1,6 +1,8 @@
 /** Waits until a service has converged to its specification. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { listNodes, listTasks, nodeName } from "../objects.js";
@@ -64,15 +66,24 @@ async function view(
   const tasks = all.filter(({ serviceId }) => serviceId === awaited.id);
   const upToDate = new Set(current.filter(({ serviceId }) => serviceId === awaited.id).map(({ id }) => id));
   const readyNodes = new Set<string>();
+  const downNodes = new Set<string>();
+  // Such a service keeps its task on a node that is down.
+  const mayStrand = namesVolumes(service.spec?.task) || atMostOneSetting(service.spec) === true;
   // For a global service, the nodes decide how many tasks are wanted.
   const isGlobal = service.spec?.mode?.$case === "global";
-  if (isGlobal || tasks.some(isStopping) || tasks.some(({ nodeId }) => nodeId !== "" && !nodeNames.has(nodeId))) {
+  if (
+    isGlobal ||
+    mayStrand ||
+    tasks.some(isStopping) ||
+    tasks.some(({ nodeId }) => nodeId !== "" && !nodeNames.has(nodeId))
+  ) {
     for (const node of await listNodes(connection)) {
       nodeNames.set(node.id, nodeName(node) || node.id);
       if (node.status?.state === NodeState.READY) readyNodes.add(node.id);
+      if (node.status?.state === NodeState.DOWN) downNodes.add(node.id);
     }
     // A node that was removed from the cluster is shown by its id from now on, so that it is not requested again.
     for (const { nodeId } of tasks) if (!nodeNames.has(nodeId)) nodeNames.set(nodeId, nodeId);
   }
-  return { service, tasks, upToDate, readyNodes, rollbackWanted: awaited.rollbackWanted ?? false };
+  return { service, tasks, upToDate, readyNodes, downNodes, rollbackWanted: awaited.rollbackWanted ?? false };
 }

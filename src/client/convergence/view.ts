@@ -44,6 +44,8 @@ export interface ServiceView {
   readonly upToDate: ReadonlySet<string>;
   /** The ids of the nodes that are ready; on other nodes it cannot be seen that a task stops. */
   readonly readyNodes: ReadonlySet<string>;
+  /** The ids of the nodes that are down. A task there keeps its last state while it may not be replaced, and does not count as running. */
+  readonly downNodes?: ReadonlySet<string>;
   /** Whether the requested change is itself a rollback. */
   readonly rollbackWanted: boolean;
 }

@@ -8,7 +8,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
-import { servicesByVolume } from "../../model/volume-needs.js";
+import { receivingMove, servicesByVolume } from "../../model/volume-needs.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { byName, nodeName } from "../objects.js";
 import { isUnderWay } from "./follow-move.js";
@@ -74,7 +74,7 @@ export function knownVolumes(answers: NodeAnswers, { pins, uses, moves }: Pins):
   const know = (volume: LocatedVolume, absent?: VolumeState): KnownVolume => {
     const pin = pinOf.get(volume.name);
     const leftBy = oldCopies.get(keyOf(volume));
-    const move = leftBy ?? moving.get(pin?.moveId ?? "");
+    const move = leftBy ?? moving.get(pin?.moveId ?? "") ?? receivingMove(volume.name, volume.nodeId, moves);
     const state = absent ?? (leftBy ? "old-copy" : stateOf(volume, pin, move, choices.get(volume.name) ?? []));
     const holder = pin?.nodeId ? names.get(pin.nodeId) || pin.nodeName : "";
     const isHolder = pin?.nodeId === volume.nodeId;

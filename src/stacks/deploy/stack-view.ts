@@ -22,7 +22,9 @@ export async function readStackView(connection: Connection, stack: string): Prom
     listNodes(connection),
   ]);
   const upToDate = new Set(current.map(({ id }) => id));
-  const readyNodes = new Set(nodes.filter(({ status }) => status?.state === NodeState.READY).map(({ id }) => id));
+  const inState = (state: NodeState) =>
+    new Set(nodes.filter(({ status }) => status?.state === state).map(({ id }) => id));
+  const [readyNodes, downNodes] = [inState(NodeState.READY), inState(NodeState.DOWN)];
   const known = new Set(services.map(({ id }) => id));
   const byService = new Map<string, Task[]>();
   for (const task of tasks) byService.set(task.serviceId, [...(byService.get(task.serviceId) ?? []), task]);
@@ -31,6 +33,7 @@ export async function readStackView(connection: Connection, stack: string): Prom
     tasks: byService.get(service.id) ?? [],
     upToDate,
     readyNodes,
+    downNodes,
     rollbackWanted: false,
   });
   return {
