@@ -3,6 +3,7 @@ import { ExitCode } from "./failure.js";
 import { forEachArgument } from "./inspect.js";
 import type { Action, Invocation } from "./invocation.js";
 import { printChanged } from "./render/list.js";
+import type { Terminal } from "./terminal.js";
 
 interface Removed {
   readonly id: string;
@@ -14,13 +15,18 @@ interface Removed {
  * @param remove finds one object by the argument, and removes it
  */
 export function removeAction(
-  remove: (connection: Connection, argument: string, invocation: Invocation) => Promise<Removed>,
+  remove: (
+    connection: Connection,
+    argument: string,
+    flags: Invocation["flags"],
+    terminal: Terminal,
+  ) => Promise<Removed>,
 ): Action {
   return async (invocation) => {
     const connection = await invocation.connect();
     const removed: Removed[] = [];
     const failed = await forEachArgument(invocation, async (argument) => {
-      removed.push(await remove(connection, argument, invocation));
+      removed.push(await remove(connection, argument, invocation.flags, invocation.terminal));
     });
     printChanged(invocation, removed, "name");
     return failed ? ExitCode.failure : ExitCode.success;

@@ -7,7 +7,7 @@ import { printWarnings } from "../render/warnings.js";
 import { strandedByRemoval } from "./stranded.js";
 
 /** Implements `tsctl node rm NODE…`. */
-export const removeNodes = removeAction(async (connection, argument, { flags, terminal }) => {
+export const removeNodes = removeAction(async (connection, argument, flags, terminal) => {
   const node = await findNode(connection, argument);
   const force = flags.force === true;
   // Without force the leader refuses to remove a node that is up, which strands nothing.

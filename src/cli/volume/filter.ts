@@ -3,7 +3,8 @@ import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { UsageError } from "../failure.js";
 import { splitPair } from "../values/pair.js";
 
-type Test = (volume: NodeVolume, isDangling: boolean) => boolean;
+/** @param isDangling by default, whether nothing has the volume mounted */
+type Test = (volume: NodeVolume, isDangling?: boolean) => boolean;
 
 const KEYS = ["name", "driver", "label", "dangling"] as const;
 
@@ -25,7 +26,7 @@ export function readVolumeFilters(texts: readonly string[]): Test {
     string[],
   ];
   const isUnused = dangling.map(yesOrNo);
-  return (volume, isDangling) =>
+  return (volume, isDangling = volume.users.length === 0) =>
     (names.length === 0 || names.some((part) => volume.name.includes(part))) &&
     (drivers.length === 0 || drivers.includes(volume.driver)) &&
     labels.map(splitPair).every(([key, value]) => hasLabel(volume, key, value)) &&

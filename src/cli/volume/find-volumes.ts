@@ -9,8 +9,15 @@ import { byName, findNode, listNodes, nodeName } from "../../client/objects.js";
 import { listPins, type Pins } from "../../client/volumes/pins.js";
 import { type KnownVolume, knownVolumes, type LocatedVolume } from "../../client/volumes/volume-states.js";
 import { CommandError } from "../failure.js";
+import { timestampText } from "../render/time-ago.js";
 
 export type { LocatedVolume };
+
+/** Returns what a node says of a volume as JSON; the keys are documented and must not change. */
+export function volumeJson(volume: LocatedVolume): Record<string, unknown> {
+  const { name, driver, nodeId, node, mountpoint, createdAt, labels, options, users } = volume;
+  return { name, driver, nodeId, node, mountpoint, created: timestampText(createdAt), labels, options, users };
+}
 
 export interface VolumeListing {
   readonly volumes: readonly LocatedVolume[];
@@ -109,6 +116,16 @@ async function ask(
 /** Reports that all nodes were asked and none has the volume. */
 export class NoSuchVolumeError extends CommandError {
   override readonly name = "NoSuchVolumeError";
+}
+
+/** Finds the one volume that a name means, as {@link onlyVolume} does. */
+export async function findVolume(
+  connection: Connection,
+  nodes: readonly Node[],
+  name: string,
+  purpose: "show" | "remove",
+): Promise<LocatedVolume> {
+  return onlyVolume(await findVolumes(connection, nodes, name), name, purpose);
 }
 
 /**

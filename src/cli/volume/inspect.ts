@@ -9,7 +9,7 @@ import { timeAgo, timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
 import { findKnownVolumes, onlyVolume } from "./find-volumes.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
-import { volumeJson } from "./volume-json.js";
+import { knownVolumeJson } from "./volume-json.js";
 
 /** Implements `tsctl volume inspect VOLUME…`. */
 const inspectVolumes: Action = async (invocation) => {
@@ -29,7 +29,7 @@ const inspectVolumes: Action = async (invocation) => {
       );
       return volume;
     },
-    toJson: volumeJson,
+    toJson: knownVolumeJson,
     shape: ({ name, driver, mountpoint, labels, options, createdAt }) => ({
       Name: name,
       Driver: driver,

@@ -11,7 +11,7 @@ import { joinLabels } from "../values/pair.js";
 import { readVolumeFilters } from "./filter.js";
 import { findKnownVolumes } from "./find-volumes.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
-import { volumeJson } from "./volume-json.js";
+import { knownVolumeJson } from "./volume-json.js";
 
 const ANONYMOUS = /^[0-9a-f]{64}$/;
 
@@ -54,7 +54,7 @@ const listVolumes: Action = async (invocation) => {
       Mountpoint: ({ mountpoint }) => mountpoint,
       Labels: ({ labels }) => joinLabels(labels),
     },
-    json: volumeJson,
+    json: knownVolumeJson,
   });
   printWarnings(invocation.terminal, problems);
   printRemarks(invocation, problemLines(rows, nowMs), "tsctl volume ls");

@@ -11,7 +11,7 @@ import { forEachArgument } from "../inspect.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
-import { findVolumes, type LocatedVolume, NoSuchVolumeError, nodesToAsk, onlyVolume } from "./find-volumes.js";
+import { findVolume, type LocatedVolume, NoSuchVolumeError, nodesToAsk } from "./find-volumes.js";
 
 /** Implements `tsctl volume rm VOLUME…`. */
 const removeVolumes: Action = async (invocation) => {
@@ -24,7 +24,7 @@ const removeVolumes: Action = async (invocation) => {
   const removed: { id: string; name: string }[] = [];
   const failed = await forEachArgument(invocation, async (name) => {
     try {
-      const volume = onlyVolume(await findVolumes(connection, nodes, name), name, "remove");
+      const volume = await findVolume(connection, nodes, name, "remove");
       const reason = isForced ? undefined : whyNeeded(name, volume.nodeId);
       if (reason !== undefined) throw refusal(volume, reason);
       await connection.call(VolumeAccessService.remove, { nodeId: volume.nodeId, name });

@@ -1,14 +1,14 @@
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import { timestampText } from "../render/time-ago.js";
+import { volumeJson } from "./find-volumes.js";
 import { expiresMs } from "./state-text.js";
 
-/** Returns a volume as JSON; the keys are documented and must not change. */
-export function volumeJson(volume: KnownVolume): Record<string, unknown> {
-  const { name, driver, nodeId, node, mountpoint, createdAt, labels, options, users } = volume;
+/** Returns a volume with its state as JSON; the keys are documented and must not change. */
+export function knownVolumeJson(volume: KnownVolume): Record<string, unknown> {
   const { usage, services, state, holder, move } = volume;
   const endMs = expiresMs(volume);
   return {
-    ...{ name, driver, nodeId, node, mountpoint, created: timestampText(createdAt), labels, options, users },
+    ...volumeJson(volume),
     size: usage?.sizeBytes ?? null,
     changed: timestampText(usage?.changedAt),
     services,

@@ -31,7 +31,7 @@ export interface StackContext {
   /** The volumes that the files describe. */
   readonly volumes: Field | undefined;
   /** Collects the names of the external volumes that services mount. */
-  readonly externalVolumes: Set<string>;
+  readonly externalVolumes?: Set<string>;
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }

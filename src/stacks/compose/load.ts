@@ -27,6 +27,7 @@ export function loadStack(request: StackRequest): Stack {
   const name = request.name ?? root.get("name")?.text();
   if (name === undefined) throw new StackFileError(`${first}: the stack has no name: write name: NAME, or give one`);
   const names = new StackNames(name);
+  const externalVolumes = new Set<string>();
   const context: StackContext = {
     names,
     notes,
@@ -36,7 +37,7 @@ export function loadStack(request: StackRequest): Stack {
     configs: new Payloads("config", root.get("configs"), names, notes),
     publishedPorts: new PublishedPorts(),
     volumes: root.get("volumes"),
-    externalVolumes: new Set(),
+    externalVolumes,
     home: variables.get("HOME"),
   };
   const { networks, secrets, configs } = context;
@@ -57,7 +58,7 @@ export function loadStack(request: StackRequest): Stack {
       secrets: [...secrets.external],
       configs: [...configs.external],
     },
-    externalVolumes: [...context.externalVolumes],
+    externalVolumes: [...externalVolumes],
     warnings: notes.warnings(),
   };
 }

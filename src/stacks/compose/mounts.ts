@@ -23,7 +23,7 @@ export interface MountContext {
   /** The volumes that the files describe. */
   readonly volumes: Field | undefined;
   /** Collects the names of the external volumes that services mount. */
-  readonly externalVolumes: Set<string>;
+  readonly externalVolumes?: Set<string>;
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }
@@ -224,7 +224,7 @@ function volumeMount(
   checkKeys(volume, VOLUME, notes, source, "volumes.");
   const external = externalName(volume, source);
   if (external !== undefined) {
-    externalVolumes.add(external);
+    externalVolumes?.add(external);
     for (const key of ["driver", "driver_opts", "labels"]) {
       if (volume.get(key) || (key === "labels" && hasLabels)) notes.ignore(`${key} of an external volume`, source);
     }
