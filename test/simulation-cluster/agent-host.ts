@@ -1,4 +1,6 @@
 /** A node of the simulated cluster: the real agent session and the real worker, with a fake executor. */
+
+import type { LinkClient } from "../../src/agent/link/link-client.js";
 import { DispatcherSession } from "../../src/agent/session/dispatcher-session.js";
 import { type DispatcherTransport, grpcDispatcher } from "../../src/agent/session/dispatcher-transport.js";
 import { ManagerList, ManagerPicker } from "../../src/agent/session/manager-picker.js";
@@ -18,6 +20,9 @@ import type { ClusterWorld } from "./cluster-world.js";
 import { FakeHost } from "./fake-host.js";
 import { SimulatedClient } from "./simulated-grpc.js";
 import { TurnHost } from "./virtual-timers.js";
+import type { SimulatedDisk } from "./volumes/disk.js";
+import { nodeLink } from "./volumes/node-link.js";
+import { SimulatedNodeVolumes } from "./volumes/node-volumes.js";
 
 /** The protocol that an agent uses with managers. */
 export type AgentKind =
@@ -37,6 +42,7 @@ export class AgentHost {
   losing = 0;
   readonly #world: ClusterWorld;
   readonly #random: SeededRandom;
+  readonly #disk: SimulatedDisk | undefined;
   #managers: readonly string[];
 
   /**
@@ -55,7 +61,8 @@ export class AgentHost {
     this.#managers = managers;
     this.#random = new SeededRandom(world.seed, `agent ${name}`);
     this.machine = new TurnHost(name, world.turns, undefined, (process) => world.lines.died(process));
-    this.host = new FakeHost(nodeId, world.time, this.#random, world.nodeRules, world.flaws);
+    this.#disk = world.volumes?.addDisk(nodeId);
+    this.host = new FakeHost(nodeId, world.time, this.#random, world.nodeRules, world.flaws, this.#disk);
   }
 
   get isUp(): boolean {
@@ -112,6 +119,7 @@ export class AgentHost {
     });
     const list = new ManagerList(this.#managers);
     const choice = new ManagerPicker(list, random);
+    const link = this.#disk && this.#link(this.#disk, process, list, log);
     const session = new DispatcherSession({
       connect: () => this.#connect(process, choice),
       describe: () => this.description,
@@ -121,6 +129,7 @@ export class AgentHost {
         statuses: () => worker.statuses(),
       },
       onNode: () => undefined,
+      onRegistered: (isRegistered) => isRegistered && link?.start(),
       onManagers: (managers) => {
         this.#managers = managers.flatMap(({ peer }) => peer?.addr ?? []);
         list.setKnown(this.#managers);
@@ -151,16 +160,35 @@ export class AgentHost {
     return result;
   }
 
-  #connect(process: SimulatedProcess, choice: ManagerPicker): DispatcherTransport {
+  #link(disk: SimulatedDisk, process: SimulatedProcess, list: ManagerList, log: (line: string) => void): LinkClient {
+    const { time, network, exchange } = this.#world;
+    return nodeLink({
+      nodeId: this.nodeId,
+      hostname: this.name,
+      handlers: new SimulatedNodeVolumes(this.#world, disk, process, this.#random).handlers,
+      managers: new ManagerPicker(list, this.#random.next),
+      clientOf: (address) => this.#client(process, address),
+      reaches: (address) => exchange.at(address) !== undefined && network.passes(this.name, address),
+      now: () => time.now,
+      random: this.#random.next,
+      log,
+    });
+  }
+
+  #client(process: SimulatedProcess, address: string): SimulatedClient {
     const { exchange, clusterId } = this.#world;
-    const address = choice.pick(this.#world.time.now);
     const place = { process, name: this.name };
     const subject = () => ({
       nodeId: this.nodeId,
       organizationalUnit: "swarm-worker",
       organization: clusterId,
     });
-    const client = new SimulatedClient(exchange, place, address, subject);
+    return new SimulatedClient(exchange, place, address, subject);
+  }
+
+  #connect(process: SimulatedProcess, choice: ManagerPicker): DispatcherTransport {
+    const address = choice.pick(this.#world.time.now);
+    const client = this.#client(process, address);
     const calls = grpcDispatcher(dispatcherCalls(client), (failure) => {
       if (failure) choice.failed(address, failure.silent ? "silent" : "refused", this.#world.time.now);
     });
@@ -228,7 +256,11 @@ function dispatcherCalls(client: SimulatedClient): DispatcherClient {
 }
 
 /** Builds a node description. @param random chooses the node's resources */
-export function describeNode(name: string, random: SeededRandom): NodeDescription {
+export function describeNode(
+  name: string,
+  random: SeededRandom,
+  labels: Readonly<Record<string, string>> = {},
+): NodeDescription {
   const gpus = random.chance(0.5) ? ["GPU-1", "GPU-2"] : [];
   const named = gpus.map((value) => ({
     resource: { $case: "namedResourceSpec" as const, value: { kind: "gpu", value } },
@@ -239,7 +271,7 @@ export function describeNode(name: string, random: SeededRandom): NodeDescriptio
     platform: { architecture: "x86_64", os: "linux" },
     resources: { nanoCpus: 4e9, memoryBytes: 8 * 2 ** 30, generic: [...named, discrete] },
     engine: {
-      labels: { rack: `r${random.int(3)}` },
+      labels: { rack: `r${random.int(3)}`, ...labels },
       plugins: [
         { type: "Network", name: "overlay" },
         { type: "Volume", name: "local" },

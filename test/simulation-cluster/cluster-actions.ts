@@ -55,7 +55,31 @@ export interface PeopleAction {
   readonly host: number;
 }
 
-export type ClusterAction = { readonly at: number } & (Fault | NodeFault | PeopleAction);
+/** What users do in a cluster with volumes, and how often. */
+export const VOLUME_ACTS = {
+  create: 5,
+  update: 5,
+  scale: 3,
+  bounce: 2,
+  "roll-back": 1,
+  remove: 1,
+  "re-create": 3,
+  drain: 2,
+  activate: 2,
+  move: 4,
+  "ambushed-move": 6,
+  cancel: 1,
+  release: 1.5,
+  pin: 1,
+  "remove-node": 0.5,
+} as const;
+
+export interface VolumeAction extends Omit<PeopleAction, "kind" | "act"> {
+  readonly kind: "volumes";
+  readonly act: keyof typeof VOLUME_ACTS;
+}
+
+export type ClusterAction = { readonly at: number } & (Fault | NodeFault | PeopleAction | VolumeAction);
 
 export function describeClusterAction(action: ClusterAction): string {
   switch (action.kind) {
@@ -80,6 +104,7 @@ export function describeClusterAction(action: ClusterAction): string {
     case "replace-node":
       return `node #${action.node} is removed, and another one comes`;
     case "people":
+    case "volumes":
       return `somebody asks manager #${action.host}: ${action.act} #${action.pick} (${action.seed})`;
     default:
       return describeAction(action as Action);

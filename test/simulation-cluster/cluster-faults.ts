@@ -5,11 +5,13 @@ import type { ClusterAction, NodeFault, PeopleAction } from "./cluster-actions.j
 import type { ClusterWorld } from "./cluster-world.js";
 import { personActs } from "./people.js";
 import type { Swarm } from "./swarm.js";
+import { volumePersonActs } from "./volumes/volume-people.js";
 
 const MIN_NODES = 4;
 
 export function act(world: ClusterWorld, swarm: Swarm, action: ClusterAction): void {
   if (action.kind === "people") personActs(world, swarm, action as PeopleAction);
+  else if (action.kind === "volumes") volumePersonActs(world, swarm, action);
   else if (isOfNodes(action)) disturb(world, swarm, action);
   else injectFault(swarm, action as Fault);
 }

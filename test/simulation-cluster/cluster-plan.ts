@@ -17,6 +17,8 @@ export interface ClusterPlan {
   readonly subnetBits: number;
   /** The fraction of agents that use SwarmKit's dispatcher RPCs. */
   readonly swarmkit: number;
+  /** Whether the nodes have volumes; see volumes/volume-plan.ts. */
+  readonly hasVolumes?: boolean;
   /** The actions, sorted by time. */
   readonly actions: readonly ClusterAction[];
   /** When fault injection ends, in ms. */

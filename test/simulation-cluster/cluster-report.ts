@@ -4,8 +4,11 @@ import { type ClusterAction, describeClusterAction } from "./cluster-actions.js"
 import { type ClusterPlan, clusterPlanOf, DEFAULT_CLUSTER } from "./cluster-plan.js";
 import { type PlantedInCluster, SOUND_CLUSTER } from "./planted.js";
 import { type ClusterOutcome, simulateCluster } from "./simulate-cluster.js";
+import { DEFAULT_VOLUMES, volumePlanOf } from "./volumes/volume-plan.js";
 
 export interface ClusterReportOptions {
+  /** Simulates a cluster with volumes. */
+  readonly hasVolumes?: boolean;
   readonly members?: number | undefined;
   /** The number of worker nodes. */
   readonly agents?: number | undefined;
@@ -28,9 +31,10 @@ export async function simulateClusterAndReport(
   replay: string,
   planted: PlantedInCluster = SOUND_CLUSTER,
 ): Promise<{ readonly outcome: ClusterOutcome; readonly text: string }> {
-  const faults = options.steps ?? DEFAULT_CLUSTER.faults;
-  const requests = Math.ceil((DEFAULT_CLUSTER.requests * faults) / DEFAULT_CLUSTER.faults);
-  const plan = clusterPlanOf(seed, { members: options.members, agents: options.agents, faults, requests });
+  const [usual, planOf] = options.hasVolumes ? [DEFAULT_VOLUMES, volumePlanOf] : [DEFAULT_CLUSTER, clusterPlanOf];
+  const faults = options.steps ?? usual.faults;
+  const requests = Math.ceil((usual.requests * faults) / usual.faults);
+  const plan = planOf(seed, { members: options.members, agents: options.agents, faults, requests });
   const outcome = await simulateCluster(plan, planted);
   if (!outcome.breach) return { outcome, text: options.isTold ? tellWell(plan, outcome) : "" };
   const text = await reportFailedRun<ClusterAction, ClusterPlan, ClusterOutcome>({

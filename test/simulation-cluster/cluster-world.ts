@@ -17,6 +17,7 @@ import type { PlantedInCluster } from "./planted.js";
 import { Exchange } from "./simulated-grpc.js";
 import { SimulatedManager } from "./simulated-manager.js";
 import { TurnHost, TurnTime } from "./virtual-timers.js";
+import { VolumeRules } from "./volumes/volume-rules.js";
 
 /** The initial time of every host's clock; see ProcessHost. */
 export const EPOCH_MS = 1_700_000_000_000;
@@ -29,6 +30,8 @@ export class ClusterWorld extends World {
   readonly exchange: Exchange;
   readonly ledger: Ledger;
   readonly nodeRules: NodeRules;
+  /** Undefined when the nodes have no volumes. */
+  readonly volumes: VolumeRules | undefined;
   readonly heartbeatMs: number;
   readonly newCluster: NewCluster;
   readonly flaws: PlantedInCluster;
@@ -44,6 +47,7 @@ export class ClusterWorld extends World {
     this.ledger = new Ledger((rule, text) => this.rules.broken(rule, text));
     this.nodeRules = new NodeRules(this.ledger, (rule, text) => this.rules.broken(rule, text));
     this.ledger.onForgotten = (task) => this.nodeRules.forgotten(task);
+    this.volumes = plan.hasVolumes ? new VolumeRules(this) : undefined;
     this.newCluster = clusterOf(plan);
   }
 
@@ -61,6 +65,7 @@ export class ClusterWorld extends World {
 
   override made(store: Store): void {
     this.ledger.watch(store);
+    this.volumes?.watch(store);
   }
 
   override begun(manager: Manager, context: ManagerContext): void {

@@ -26,10 +26,27 @@ const QUICKLY = { parallelism: 0, delay: undefined, monitor: { seconds: 1, nanos
 /** The prefix of the image names that services get in the convergence phase. The rest of the name is random. */
 const PEACEFUL = `${GOOD}-in-peace`;
 
-type Wish = () => { readonly what: string; readonly ask: (leader: SimulatedManager) => Promise<unknown> } | undefined;
+/** A part of the end of a simulation. Its rule is broken unless it is complete in time. */
+export interface Stage {
+  readonly rule: string;
+  /** @returns a function that lists what is still missing */
+  readonly begin: () => () => readonly string[];
+}
+
+export type Wish = () =>
+  | { readonly what: string; readonly ask: (leader: SimulatedManager) => Promise<unknown> }
+  | undefined;
+
+export function convergenceStages(world: ClusterWorld, swarm: Swarm): readonly Stage[] {
+  const begin = () => {
+    const isAsked = requestConvergence(world, swarm);
+    return () => [...isAsked(), ...whatIsMissing(world, swarm)];
+  };
+  return [{ rule: "what is asked for runs", begin }];
+}
 
 /** Activates every node, and updates every service to a healthy spec that fits any node. @returns a function that lists the outstanding requests */
-export function requestConvergence(world: ClusterWorld, swarm: Swarm): () => readonly string[] {
+function requestConvergence(world: ClusterWorld, swarm: Swarm): () => readonly string[] {
   const { ledger } = world;
   const random = new SeededRandom(world.seed, "peace");
   const wishes: Wish[] = [
@@ -137,7 +154,7 @@ function insist(world: ClusterWorld, swarm: Swarm, wishes: readonly Wish[]): () 
 }
 
 /** Lists what has not converged yet, judging by both the store and the tasks that really run. */
-export function whatIsMissing(world: ClusterWorld, swarm: Swarm): readonly string[] {
+function whatIsMissing(world: ClusterWorld, swarm: Swarm): readonly string[] {
   const { ledger } = world;
   const missing: string[] = [];
   for (const { nodeId } of swarm.nodes) {

@@ -21,6 +21,16 @@ export interface HostWatch {
   ended(nodeId: string, task: Task): void;
 }
 
+/** The volumes of a host, as its executor uses them. */
+export interface HostVolumes {
+  /** Creates the volumes that the task lacks. @throws TaskError */
+  prepare(task: Task): void;
+  started(task: Task): void;
+  ended(task: Task): void;
+  removed(taskId: string): void;
+  losePower(): void;
+}
+
 interface Run {
   readonly task: Task;
   readonly listeners: ((exit: TaskExit) => void)[];
@@ -36,6 +46,7 @@ export class FakeHost {
   readonly #random: SeededRandom;
   readonly #watch: HostWatch;
   readonly #flaws: PlantedInCluster;
+  readonly #volumes: HostVolumes | undefined;
   readonly #runs = new Map<string, Run>();
   readonly #exits = new Map<string, TaskExit>();
   readonly #traces = new Set<string>();
@@ -46,7 +57,9 @@ export class FakeHost {
     random: SeededRandom,
     watch: HostWatch,
     flaws: PlantedInCluster,
+    volumes?: HostVolumes,
   ) {
+    this.#volumes = volumes;
     this.#time = time;
     this.#random = random;
     this.#watch = watch;
@@ -69,6 +82,7 @@ export class FakeHost {
 
   losePower(): void {
     for (const id of [...this.#runs.keys()]) this.#end(id, POWER_LOSS);
+    this.#volumes?.losePower();
   }
 
   /** Returns the task records for one agent process. Its writes are ignored once it has died. */
@@ -121,6 +135,7 @@ export class FakeHost {
           this.#traces.add(id);
           if (image.startsWith("missing")) throw new TaskError("there is no such image", true);
           if (random.chance(0.02)) throw new TaskError("not now", false);
+          this.#volumes?.prepare(task);
         }),
       start: () =>
         process.whenDone(random.between(1, 60), () => {
@@ -139,6 +154,7 @@ export class FakeHost {
   }
 
   #begin(task: Task, image: string): void {
+    this.#volumes?.started(task);
     const run: Run = { task, listeners: [] };
     this.#traces.add(task.id);
     this.#runs.set(task.id, run);
@@ -156,6 +172,7 @@ export class FakeHost {
     if (!run) return;
     this.#runs.delete(taskId);
     this.#exits.set(taskId, exit);
+    this.#volumes?.ended(run.task);
     this.#watch.ended(this.nodeId, run.task);
     for (const listener of run.listeners) listener(exit);
   }
@@ -170,6 +187,7 @@ export class FakeHost {
   }
 
   #forget(taskId: string): void {
+    this.#volumes?.removed(taskId);
     this.#traces.delete(taskId);
     this.#exits.delete(taskId);
   }

@@ -8,10 +8,11 @@ import { describeClusterAction } from "./cluster-actions.js";
 import { act } from "./cluster-faults.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { ClusterWorld, EPOCH_MS } from "./cluster-world.js";
-import { removeAll, requestConvergence, whatIsLeft, whatIsMissing } from "./convergence.js";
+import { convergenceStages, removeAll, whatIsLeft } from "./convergence.js";
 import { type PlantedInCluster, SOUND_CLUSTER } from "./planted.js";
 import { Swarm } from "./swarm.js";
 import { virtualTimers } from "./virtual-timers.js";
+import { volumeStages } from "./volumes/volume-ending.js";
 
 export interface ClusterOutcome {
   readonly seed: number;
@@ -92,15 +93,13 @@ async function run(world: ClusterWorld, plan: ClusterPlan) {
   network.weather = HEALTHY_NETWORK;
   swarm.heal();
   const healed = time.now;
-  const isAsked = requestConvergence(world, swarm);
   const { patienceMs } = plan;
-  const missing = await until(world, patienceMs, () =>
-    isWhole(swarm) ? [...isAsked(), ...whatIsMissing(world, swarm)] : [tellState(swarm)],
-  );
-  if (rules.breach) return took;
-  if (missing.length > 0) {
-    rules.broken("what is asked for runs", `not ${patienceMs / 1000} s after the trouble: ${some(missing)}`);
-    return took;
+  for (const { rule, begin } of (world.volumes ? volumeStages : convergenceStages)(world, swarm)) {
+    trace.note("story", `next: ${rule}`);
+    const look = begin();
+    const missing = await until(world, patienceMs, () => (isWhole(swarm) ? look() : [tellState(swarm)]));
+    if (missing.length > 0) rules.broken(rule, `not ${patienceMs / 1000} s after the trouble: ${some(missing)}`);
+    if (rules.breach) return took;
   }
   took.healedInMs = time.now - healed;
   trace.note("story", `all runs after ${Math.round(took.healedInMs)} ms; all is removed`);

@@ -1,6 +1,7 @@
 /** A manager of the simulated cluster: the real components on top of a running Raft member, serving nodes and users. */
 import { Metadata } from "@grpc/grpc-js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
+import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { type CallContext, rememberCallContext } from "../../src/api/server-call.js";
 import { knownNodes } from "../../src/manager/manager.js";
 import { RunningMember } from "../../src/manager/member/running-member.js";
@@ -16,7 +17,7 @@ const REMOTE_PORT = 4242;
 const FINEST_MS = 0.01;
 const SOCKET = "/run/tswarm/control.sock";
 
-type ControlMethod = keyof typeof ControlService;
+const METHODS = { ...ControlService, ...VolumePinsService };
 
 export class SimulatedManager {
   readonly member: RunningMember;
@@ -86,8 +87,8 @@ export class SimulatedManager {
   }
 
   /** Makes a call as if over this host's control socket. Rejects with the call's error, and never settles if the manager dies. */
-  ask<Response>(name: ControlMethod, request: object): Promise<Response> {
-    const { path, requestSerialize, responseSerialize, responseDeserialize } = ControlService[name] as {
+  ask<Response>(name: keyof typeof METHODS, request: object): Promise<Response> {
+    const { path, requestSerialize, responseSerialize, responseDeserialize } = METHODS[name] as {
       readonly path: string;
       readonly requestSerialize: (value: never) => Buffer;
       readonly responseSerialize: (value: never) => Buffer;

@@ -1,5 +1,6 @@
 /** The managers and nodes of a simulated cluster, and the operator who adds and removes them. */
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES, FEATURES_LABEL } from "../../src/api/node-labels.js";
 import { newNode } from "../../src/manager/new-node.js";
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
 import { Cluster } from "../simulation/cluster.js";
@@ -14,6 +15,8 @@ const OPERATOR_INTERVAL_MS = 500;
 
 export class Swarm extends Cluster {
   readonly nodes: AgentHost[] = [];
+  /** Called when the faults end. */
+  readonly beforeHealing = new Set<() => void>();
   readonly #world: ClusterWorld;
   readonly #random: SeededRandom;
   readonly #swarmkit: number;
@@ -27,6 +30,7 @@ export class Swarm extends Cluster {
     this.#random = new SeededRandom(plan.seed, "swarm");
     this.#swarmkit = plan.swarmkit;
     for (let n = 0; n < plan.agents; n++) this.addNode();
+    if (world.volumes) world.volumes.managerClocks = () => this.hosts.map(({ machine }) => machine.clockMs());
     this.#tend();
   }
 
@@ -58,8 +62,12 @@ export class Swarm extends Cluster {
   }
 
   override heal(): void {
+    for (const action of [...this.beforeHealing]) action();
     super.heal();
     for (const node of this.nodes) {
+      // A node that has missed a message finds out from the next one, which only the updates of a cluster without volumes are sure to bring.
+      const { process } = node.machine;
+      if (node.losing > 0 && process && this.#world.volumes) this.#world.lines.sever(process);
       node.losing = 0;
       node.machine.unpause();
       node.machine.setClockRate(1);
@@ -92,7 +100,8 @@ export class Swarm extends Cluster {
   #start(name: string, nodeId: string): void {
     const kind = this.#random.chance(this.#swarmkit) ? "swarmkit" : "tswarm";
     const told = this.hosts.filter(({ hasRun, name: of }) => hasRun || of === "m1").map((host) => host.name);
-    const node = new AgentHost(this.#world, name, nodeId, kind, describeNode(name, this.#random), told);
+    const labels = this.#world.volumes && { [FEATURES_LABEL]: FEATURES.join() };
+    const node = new AgentHost(this.#world, name, nodeId, kind, describeNode(name, this.#random, labels), told);
     this.nodes.push(node);
     node.startLater(this.#random.between(0, 2000));
   }

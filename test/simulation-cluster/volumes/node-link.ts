@@ -1,0 +1,42 @@
+/** The real link and call server of an agent, by which the leader reaches the node's volumes. */
+import type { CallHandler } from "../../../src/agent/access/call-handler.js";
+import { CallServer } from "../../../src/agent/access/call-server.js";
+import { LinkClient, type OpenLink } from "../../../src/agent/link/link-client.js";
+import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
+import type { ManagerPicker } from "../../../src/agent/session/manager-picker.js";
+import { AgentLinkService, ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
+import type { Log } from "../../../src/api/log/log.js";
+import type { SimulatedClient } from "../simulated-grpc.js";
+
+export interface NodeLinkOptions {
+  readonly nodeId: string;
+  readonly hostname: string;
+  readonly handlers: readonly CallHandler[];
+  readonly managers: ManagerPicker;
+  readonly clientOf: (address: string) => SimulatedClient;
+  /** Whether a connection to a manager would be established at present. */
+  readonly reaches: (address: string) => boolean;
+  readonly now: () => number;
+  readonly random: () => number;
+  readonly log: Log;
+}
+
+export function nodeLink(options: NodeLinkOptions): LinkClient {
+  const { nodeId, hostname, handlers, managers, clientOf, reaches, now, random, log } = options;
+  const open = (): OpenLink => {
+    const address = managers.pick(now());
+    const { client } = clientOf(address);
+    const { path, requestSerialize, responseDeserialize } = AgentLinkService.link;
+    return {
+      address,
+      stream: client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize),
+      isConnected: () => reaches(address),
+      connect: () => ({ client, release: () => undefined }),
+      close: (failure) => failure && managers.failed(address, failure, now()),
+    };
+  };
+  const directory = new RelayDirectory({ nodeId, hostname, tunnelAddress: "192.0.2.1" }, async () =>
+    ObserveResult.fromPartial({}),
+  );
+  return new LinkClient({ directory, calls: new CallServer(handlers, log), open, random, log: () => undefined });
+}
