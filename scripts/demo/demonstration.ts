@@ -7,6 +7,7 @@ import type { Shop } from "./shop.js";
 import { deployStack } from "./stack.js";
 import { tamper } from "./tampering.js";
 import { updateUnderLoad } from "./update.js";
+import { keepRows } from "./volume.js";
 
 const STEPS: readonly ((shop: Shop) => void | Promise<void>)[] = [
   formCluster,
@@ -18,6 +19,7 @@ const STEPS: readonly ((shop: Shop) => void | Promise<void>)[] = [
   updateUnderLoad,
   loseLeader,
   tamper,
+  keepRows,
 ];
 
 export async function demonstrate(shop: Shop): Promise<void> {

@@ -1,6 +1,7 @@
 /**
  * The demo: two commands form a cluster of three hosts, containers start on their engines, and a published port answers on every host. Then a
- * container is killed and an image is updated under load, the leader's host fails, and kernel state is changed by hand.
+ * container is killed and an image is updated under load, the leader's host fails, kernel state is changed by hand, and a volume moves with
+ * its service.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";

@@ -6,6 +6,9 @@ import { makeImage } from "../fabric/image.js";
 export const PROGRAMS = resolve(import.meta.dirname, "../../../scripts/demo");
 export const SERVER = [process.execPath, join(PROGRAMS, "web-server.mjs")];
 
+/** A process mounts its volume over a folder that the host has. */
+const ROWS_FOLDER = "/var/local";
+
 export interface Workload {
   readonly noun: "container" | "process";
   readonly plural: string;
@@ -15,6 +18,8 @@ export interface Workload {
   readonly second: readonly string[];
   /** The arguments of `tsctl service create` for an idle client, in which commands are run later. */
   readonly client: readonly string[];
+  /** The arguments of `tsctl service create` for the service that keeps rows in the volume "rows". */
+  readonly rows: readonly string[];
 }
 
 export const CONTAINERS: Workload = {
@@ -23,6 +28,7 @@ export const CONTAINERS: Workload = {
   first: ["--image", "web:1"],
   second: ["--image", "web:2"],
   client: ["--image", "busybox:1", "--", "sleep", "infinity"],
+  rows: ["--mount", "source=rows,target=/data", "--image", "rows:1"],
 };
 
 export const PROCESSES: Workload = {
@@ -31,6 +37,14 @@ export const PROCESSES: Workload = {
   first: ["--env", "VERSION=1", "--", ...SERVER],
   second: ["--env-add", "VERSION=2"],
   client: ["--", "sleep", "infinity"],
+  rows: [
+    "--mount",
+    `source=rows,target=${ROWS_FOLDER}`,
+    "--",
+    process.execPath,
+    join(PROGRAMS, "rows-server.mjs"),
+    ROWS_FOLDER,
+  ],
 };
 
 /** On SIGTERM it still completes the requests in flight. */
@@ -44,7 +58,15 @@ const ANSWER = `#!/bin/sh
 printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\n' "$TASK_NAME $REMOTE_ADDR $VERSION"
 `;
 
-/** Builds the images of both versions of the web server. */
+/** A CGI script that behaves as rows-server.mjs does. */
+const ROWS = `#!/bin/sh
+touch /data/rows
+[ "$REQUEST_METHOD" != POST ] || { head -c "$CONTENT_LENGTH"; echo; } >>/data/rows
+printf 'Content-Type: text/plain\\r\\n\\r\\n'
+cat /data/rows
+`;
+
+/** Builds the images of both versions of the web server, and that of the service with a volume. */
 export function demoImages(): readonly Buffer[] {
   const server = ["1", "2"].map((version) =>
     makeImage({
@@ -57,5 +79,10 @@ export function demoImages(): readonly Buffer[] {
       },
     }),
   );
-  return [makeImage({ tags: ["busybox:1"] }), ...server];
+  const rows = makeImage({
+    tags: ["rows:1"],
+    files: { "/bin/serve": SERVE, "/www/cgi-bin/index.cgi": ROWS },
+    config: { Cmd: ["serve"] },
+  });
+  return [makeImage({ tags: ["busybox:1"] }), ...server, rows];
 }
