@@ -24,6 +24,7 @@ const GROUPS = [
   "process-tasks",
   "containers",
   "volume-move",
+  "database-move",
   "engine-api",
   "scale",
   "tsctl",

@@ -68,6 +68,7 @@ linux.uml user-mode-linux
 docker-registry docker-registry
 cfssl golang-cfssl
 man man-db
+psql postgresql-client
 fish fish
 setfacl acl
 setfattr attr
@@ -138,6 +139,8 @@ test)
   ;;
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;
 esac
+
+case $mode in test | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
 case $mode in test | systems) mkdir -p /lib/modules ;; esac

@@ -35,7 +35,7 @@ import { type FabricHost, HostFabric } from "./host-fabric.js";
 import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
 import { NodeClient } from "./node-client.js";
 import { until } from "./poll.js";
-import { DAEMON, MANAGER } from "./programs.js";
+import { BUILD, DAEMON, programsOf } from "./programs.js";
 import { type Outcome, type Request, tsctlMeanwhile, tsctlNow } from "./tsctl.js";
 
 export interface ClusterOptions {
@@ -48,12 +48,16 @@ export interface ClusterOptions {
   /** Further hosts that are not members of the cluster. */
   readonly clients?: readonly string[];
   readonly subnet?: string;
+  /** An existing folder for the hosts' files, in place of a new temporary one. */
+  readonly directory?: string;
   /** The user that managers run as. */
   readonly managerUser?: string;
   /** The daemon.json of a Docker Engine for each host, {} for the defaults. Without it, hosts have no engine. */
   readonly engines?: EngineSettings;
   /** Additional flags for every tswarmd. */
   readonly daemonArguments?: readonly string[];
+  /** The build folder of another version of tswarm, which all hosts run until {@link Cluster.install}. */
+  readonly build?: string;
   /** The time limit in milliseconds until all nodes are ready. */
   readonly timeoutMs?: number;
 }
@@ -81,12 +85,13 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #fabric: HostFabric;
   readonly #daemons = new Map<string, Daemon>();
+  readonly #builds = new Map<string, string>();
   readonly #children = new Set<ChildProcess>();
   #removing = false;
 
   private constructor(options: ClusterOptions) {
     this.#options = options;
-    this.directory = mkdtempSync(join(tmpdir(), `tswarm-${options.tag}-`));
+    this.directory = options.directory ?? mkdtempSync(join(tmpdir(), `tswarm-${options.tag}-`));
     // Other users may pass through this folder, since managers have folders of their own below it.
     chmodSync(this.directory, 0o711);
     this.engines = new HostEngines(this.directory, options.engines);
@@ -191,6 +196,17 @@ export class Cluster {
     if (this.managers.includes(name)) await this.until(`the manager on ${name} answers`, () => this.#answers(name));
   }
 
+  /** Restarts a host's daemon and manager with the programs of a build folder, as an upgrade of the package does. */
+  async install(name: string, build: string = BUILD): Promise<void> {
+    await this.stopDaemon(name);
+    this.#builds.set(name, build);
+    await this.startDaemon(name);
+  }
+
+  #programs(name: string): ReturnType<typeof programsOf> {
+    return programsOf(this.#builds.get(name) ?? this.#options.build ?? BUILD);
+  }
+
   /** Starts a daemon that is in no cluster yet. */
   async startWaiting(name: string): Promise<void> {
     this.#launch(name, []);
@@ -211,7 +227,7 @@ export class Cluster {
     const logFile = join(this.directory, `${name}.log`);
     this.#setUpEngine(host, stateDir);
     const command = [
-      ...[DAEMON, "-d", stateDir, "--hostname", name, "--listen-control-api", this.socketOf(name)],
+      ...[this.#programs(name).daemon, "-d", stateDir, "--hostname", name, "--listen-control-api", this.socketOf(name)],
       ...["--manager-user", this.#options.managerUser ?? MANAGER_USER],
       ...this.engines.flags(name),
       ...(this.#options.daemonArguments ?? []),
@@ -229,7 +245,13 @@ export class Cluster {
   #setUpEngine(host: FabricHost, stateDir: string): void {
     const flags = this.engines.setupFlags(host.name);
     if (!flags) return;
-    const [program, ...args] = this.engines.command(host, [DAEMON, "engine-setup", "-d", stateDir, ...flags]);
+    const [program, ...args] = this.engines.command(host, [
+      this.#programs(host.name).daemon,
+      "engine-setup",
+      "-d",
+      stateDir,
+      ...flags,
+    ]);
     execFileSync(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
   }
 
@@ -282,7 +304,7 @@ export class Cluster {
   /** Returns the process id of a host's manager; undefined when none runs. */
   managerPid(name: string): number | undefined {
     const daemon = this.#daemons.get(name)?.process.pid;
-    return daemon === undefined ? undefined : childRunning(daemon, MANAGER);
+    return daemon === undefined ? undefined : childRunning(daemon, this.#programs(name).manager);
   }
 
   /** @returns the name of the host whose manager leads, as any manager that answers sees it; undefined while none does */

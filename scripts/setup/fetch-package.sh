@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Extracts a program from a Debian package to build/PACKAGE without installing it: fetch-package.sh PACKAGE PROGRAM. busybox conflicts with
-# busybox-static, which crashes when it resolves names; prometheus would start a service, and depends on fonts.
+# busybox-static, which crashes when it resolves names; prometheus would start a service, and depends on fonts; postgresql-15 would create a
+# database and a user. Its libraries come with postgresql-client and bind9-dnsutils.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 package="$1" program="$2"

@@ -1,5 +1,4 @@
 /** Tests nodes that fail, are cut off, are suspended and return, with three managers, five agents and real processes. */
-import { availableParallelism, loadavg } from "node:os";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { managerRuns } from "../../scripts/fabric/control-client.js";
@@ -12,19 +11,11 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { slotOverlaps } from "./orchestration/lifecycle-events.js";
 import { TaskLifecycles, type TrackedTask } from "./orchestration/task-lifecycles.js";
+import { heartbeatSeconds } from "./with-cluster.js";
 
 const MANAGERS = ["host1", "host2", "host3"];
 const HOSTS = [...MANAGERS, "host4", "host5"];
 const TASKS = 10;
-
-/**
- * Returns a heartbeat period that detects failures sooner than the default without taking a busy machine for a dead one. Three periods of 2 s suffice up to a
- * load of two per processor; a higher load needs longer.
- */
-function heartbeatSeconds(): number {
-  const [load = 0] = loadavg();
-  return Math.min(10, Math.max(2, Math.ceil(load / availableParallelism())));
-}
 
 let cluster: Cluster;
 let operator: Operator;

@@ -1,4 +1,5 @@
 /** Provides hosts for a test, shows their logs when it fails, and removes them afterwards. It also reads the tasks of services by tsctl. */
+import { availableParallelism, loadavg } from "node:os";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { Cluster, type ClusterOptions } from "../../scripts/fabric/cluster.js";
@@ -21,6 +22,15 @@ export async function withCluster(
   } finally {
     await cluster.remove();
   }
+}
+
+/**
+ * Returns a heartbeat period that detects failures sooner than the default without taking a busy machine for a dead one. Three periods of 2 s suffice up to a
+ * load of two per processor; a higher load needs longer.
+ */
+export function heartbeatSeconds(): number {
+  const [load = 0] = loadavg();
+  return Math.min(10, Math.max(2, Math.ceil(load / availableParallelism())));
 }
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
