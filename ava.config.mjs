@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 
 /**
@@ -13,6 +14,7 @@ const SERIES = {
     "orchestration-thousand",
     "service-updates",
     "task-churn",
+    "volume-upgrade",
   ].map((name) => `build/test/cluster/${name}.test.js`),
   systems: ["build/test/systems/**/*.test.js"],
 };
@@ -20,19 +22,27 @@ const SERIES = {
 const DEEPER = [
   "agent/crash/*",
   "agent/dns/mutation",
-  "cluster/address-change",
+  "cluster/{address-change,at-most-one,database}",
   "daemon/flows",
   "native-bindings/*/{codec,message,mutation}",
   "overlay/{crash,plan-convergence}",
   "raft/core/exploration",
   "raft/storage/crash",
-  "{simulation,simulation-orchestration}/simulation",
+  "{simulation,simulation-orchestration,simulation-cluster/volumes}/simulation",
 ].map((name) => `build/test/${name}.test.js`);
 /** The released state folder has private keys, so it is kept beside the repository, and a clone without it leaves its test out. */
 const unavailable = existsSync(new URL("../shared/released", import.meta.url))
   ? []
   : ["build/test/daemon/released-state.test.js"];
 const chosen = process.env.TEST_SERIES;
+
+/** One test builds a release from the repository's history, which a shallow clone lacks. */
+function soakWithoutHistory() {
+  const git = spawnSync("git", ["cat-file", "-e", "b1ce8b26^{commit}"], { cwd: new URL(".", import.meta.url) });
+  if (git.status === 0) return [];
+  console.log("  - the upgrade of a cluster with volumes is not tested: this clone lacks the commit b1ce8b26");
+  return ["!build/test/cluster/volume-upgrade.test.js"];
+}
 
 /** In `npm test`, files that only compute are joined: see scripts/joined/join-tests.ts. */
 const JOINED = "build/test/joined";
@@ -43,6 +53,7 @@ const replaced = process.env.TSWARM_TEST_RUN
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
 const FIRST = [
   "bed/bed",
+  "cluster/database",
   "cluster/net-check",
   "packaging/lifecycle",
   "cluster/ipv6",
@@ -71,7 +82,7 @@ function rank(path) {
 
 export default {
   files: chosen
-    ? [...SERIES[chosen], ...(chosen === "soak" ? DEEPER : [])]
+    ? [...SERIES[chosen], ...(chosen === "soak" ? [...DEEPER, ...soakWithoutHistory()] : [])]
     : [
         "build/test/**/*.test.js",
         ...[...Object.values(SERIES).flat(), ...replaced, ...unavailable].map((path) => `!${path}`),

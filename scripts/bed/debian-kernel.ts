@@ -13,18 +13,27 @@ const IN_REAL_TIME = ["-accel", "tcg,thread=multi", "-smp", "2"];
  * load of the host.
  */
 const BY_INSTRUCTIONS = ["-accel", "tcg,thread=single", "-smp", "1", "-icount", "shift=0,sleep=off"];
+/** As {@link BY_INSTRUCTIONS}, but idle time passes as on the host, so that the time limits of programs hold while they wait for a disk. */
+const BY_INSTRUCTIONS_OR_IDLE = ["-accel", "tcg,thread=single", "-smp", "1", "-icount", "shift=0,sleep=on"];
+const CLOCKS = {
+  "real time": IN_REAL_TIME,
+  instructions: BY_INSTRUCTIONS,
+  "instructions and idle time": BY_INSTRUCTIONS_OR_IDLE,
+};
 /** A string instruction counts once for each byte. Without these CPU features the kernel copies and clears memory by words. */
 const NO_STRING_INSTRUCTIONS = "clearcpuid=erms,rep_good,fsrm";
 
 /**
  * Boots the machine, runs the command in it, and waits until the machine has ended.
  * @param clock what the machine's clock follows
+ * @param disks raw images, which become /dev/vda, /dev/vdb and so on
  */
 export async function runDebianKernel(
   options: MachineOptions,
-  clock: "real time" | "instructions" = "real time",
+  clock: keyof typeof CLOCKS = "real time",
+  disks: readonly string[] = [],
 ): Promise<MachineResult> {
-  const counts = clock === "instructions";
+  const counts = clock !== "real time";
   const { share, project, memoryMb, signal } = options;
   const kernel = `${project}/build/debian-kernel`;
   execFileSync("bash", [`${project}/scripts/bed/debian-kernel.sh`, kernel], { stdio: ["ignore", "ignore", "inherit"] });
@@ -38,13 +47,14 @@ export async function runDebianKernel(
     "bash",
     [
       ...[`${project}/scripts/bed/boot.sh`, "qemu-system-x86_64"],
-      ...["-machine", "q35", "-cpu", "max", "-m", `${memoryMb}`, ...(counts ? BY_INSTRUCTIONS : IN_REAL_TIME)],
+      ...["-machine", "q35", "-cpu", "max", "-m", `${memoryMb}`, ...CLOCKS[clock]],
       ...["-no-reboot", "-display", "none", "-monitor", "none", "-serial", `file:${consolePath}`, "-nic", "none"],
       ...["-kernel", `${kernel}/vmlinuz`, "-initrd", `${kernel}/initrd`],
       "-append",
       `console=ttyS0 quiet panic=-1 ${counts ? NO_STRING_INSTRUCTIONS : ""} BED_MODULES=${kernel}/modules BED_PROJECT=${project}`,
       ...virtfs("/", "files", ",readonly=on"),
       ...virtfs(share, "share"),
+      ...disks.flatMap((disk) => ["-drive", `file=${disk},if=virtio,format=raw`]),
     ],
     { detached: true, stdio: ["pipe", output, output] },
   );

@@ -1,0 +1,28 @@
+/** The last release without volume pins, built once from its own commit. ava.config.mjs leaves its test out where a clone lacks that commit. */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { PROJECT } from "../sources.js";
+
+const COMMIT = "b1ce8b26";
+
+/** @returns the release's build folder */
+export function releasedBuild(): string {
+  const folder = join(PROJECT, "build/released", COMMIT);
+  if (!existsSync(folder)) {
+    const work = `${folder}.work`;
+    rmSync(work, { recursive: true, force: true });
+    mkdirSync(work, { recursive: true });
+    const script = [
+      `git -C "$1" archive ${COMMIT} | tar -x -C "$2"`,
+      'cd "$2"',
+      "npm ci --include=dev --ignore-scripts --no-progress --loglevel=error",
+      "npm run --silent build",
+    ].join("\n");
+    execFileSync("bash", ["-euo", "pipefail", "-c", script, "bash", PROJECT, work], {
+      stdio: ["ignore", "ignore", "inherit"],
+    });
+    renameSync(work, folder);
+  }
+  return join(folder, "build");
+}
