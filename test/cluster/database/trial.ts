@@ -23,8 +23,7 @@ const HOSTS = [...MANAGERS, "host4"];
 /** How long a fault lasts; a long one lasts this much after its node was declared down. A replacement elsewhere starts within that time. */
 const FAULT_MS = { brief: 500, long: 2000 };
 const LIMIT_MS = 90_000;
-/** Matches tsctl's errors while the managers change their leader. The command may or may not have taken effect. */
-const INTERRUPTED = /leader|out of sequence|no answer|did not answer|unavailable/i;
+const MAX_ATTEMPTS = 10;
 
 export interface Setting {
   readonly runtime: Runtime;
@@ -261,16 +260,17 @@ export class Trial {
     return this.#tsctl(this.database.createArguments(this.#release, "--detach"), /already|exists/);
   }
 
-  /** Runs a command, and repeats it when a change of leader has interrupted it. @param done matches the error of a repetition whose work is done */
+  /**
+   * Runs a command, and repeats it when it fails: a change of leader interrupts it, and leaves open whether it has taken effect.
+   * @param done matches the error of a repetition whose work is done
+   */
   async #tsctl(args: readonly string[], done?: RegExp): Promise<void> {
-    let isRepeated = false;
-    await this.#until(`tsctl ${args.slice(0, 2).join(" ")} succeeds`, async () => {
+    for (let attempt = 1; ; attempt++) {
       const { status, stderr } = await this.#try(args);
-      if (status === 0 || (isRepeated && done?.test(stderr))) return true;
-      if (!INTERRUPTED.test(stderr)) throw new Error(`tsctl ${args.slice(0, 2).join(" ")} has failed: ${stderr}`);
-      isRepeated = true;
-      return false;
-    });
+      if (status === 0 || (attempt > 1 && done?.test(stderr))) return;
+      if (attempt === MAX_ATTEMPTS) throw new Error(`tsctl ${args.slice(0, 2).join(" ")} keeps failing: ${stderr}`);
+      await this.#until("a leader answers", async () => (await this.#view.moves()) !== undefined);
+    }
   }
 
   async #try(args: readonly string[]): Promise<Outcome> {
