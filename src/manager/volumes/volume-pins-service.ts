@@ -33,7 +33,7 @@ import type { Transaction } from "../../store/transaction.js";
 import { writing } from "../write-error.js";
 import { checkManagers, outdatedManagers } from "./manager-support.js";
 import { startMove, volumeGroup } from "./move-start.js";
-import { failed } from "./move-steps.js";
+import { failed, isUnderWay } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
 import { forgetCopy, type PinChange, pinTo, release } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
@@ -44,6 +44,9 @@ import type { Surveyor } from "./survey.js";
 import { serviceName } from "./task-demand.js";
 import { allSlots, isTiedTo } from "./users.js";
 import type { VolumeMover } from "./volume-mover.js";
+
+/** How often the nodes are asked for one change of a pin. */
+const MAX_SURVEYS = 3;
 
 export interface VolumePinsOptions {
   readonly store: Store;
@@ -174,8 +177,16 @@ export class VolumePins {
   async #change(name: string, body: (tx: Transaction, change: PinChange) => readonly string[]) {
     const { store, surveyor, random } = this.#options;
     checkName(name);
-    const survey = (await surveyor.survey([name]))(name);
-    return store.update((tx) => body(tx, { name, survey, random, nowMs: store.clock.now() }));
+    for (let attempt = 0; attempt < MAX_SURVEYS; attempt++) {
+      const before = store.view((read) => whereabouts(read, name));
+      const survey = (await surveyor.survey([name]))(name);
+      // A survey waits for its slowest node, and a move may take a copy away meanwhile.
+      const warnings = await store.update((tx) =>
+        whereabouts(tx, name) === before ? body(tx, { name, survey, random, nowMs: store.clock.now() }) : undefined,
+      );
+      if (warnings) return warnings;
+    }
+    throw failedPrecondition(`volume ${name} keeps changing its place: try again`);
   }
 
   #unary<Request, Response>(handler: (request: Request, context: CallContext) => Response | Promise<Response>) {
@@ -186,6 +197,12 @@ export class VolumePins {
 function checkName(name: string): void {
   const problem = volumeNameProblem(name);
   if (problem !== undefined) throw invalidArgument(problem);
+}
+
+/** Returns a text that changes whenever the cluster gives a volume another holder, or a move of it ends or has put a copy away. */
+function whereabouts(read: StoreReader, name: string): string {
+  const ended = MOVES.all(read).filter((move) => !isUnderWay(move) && move.volumes.some((one) => one.name === name));
+  return [PINS.get(read, name)?.nodeId ?? "", ...ended.map(({ id, phase }) => `${id} ${phase}`).sort()].join();
 }
 
 function entryOf(name: string, reason: string | undefined): readonly (readonly [string, string])[] {
