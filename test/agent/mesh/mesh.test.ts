@@ -2,6 +2,7 @@
  * Tests the path of packets through two hosts on the real kernel: published ports, virtual addresses, and responses that return to the client
  * directly.
  */
+import { listenTcp, openNamespace, portOf } from "../../../netns/index.js";
 import { EndpointState, ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { probe } from "../../kernel/probes.js";
@@ -36,6 +37,13 @@ kernelTest(
           );
         }
       }
+      using ingress = openNamespace(second.sandbox("ingress"));
+      const listener = await listenTcp(ingress, { address: "10.0.0.3", port: 0 }, (socket) => {
+        socket.resume().end(`${socket.remoteAddress}`);
+      });
+      const fromIngress = await ask(first.sandbox("ingress"), "tcp", "10.0.0.3", portOf(listener), 1);
+      listener.close();
+      t.deepEqual(fromIngress, ["10.0.0.2"], "ingress sandboxes reach each other, as moves of volumes need");
       const fromProbe = await ask(first.sandbox("probe"), "tcp", "10.0.1.2", 80, 10);
       t.deepEqual(
         [...new Set(fromProbe)].sort(),

@@ -1,9 +1,10 @@
 /** Tests transfers between two nodes that keep volumes in their own folders, with the real rsync and real TLS. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { connect } from "node:net";
-import { join } from "node:path";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
 import { transfersFolder } from "../../../src/agent/volumes/transfer/transfer-context.js";
@@ -30,11 +31,11 @@ async function settled(): Promise<void> {
   await until(() => Date.now() >= (second + 3) * 1000 + 50);
 }
 
-/** Returns the processes that see a folder, in whatever mount namespace they are. */
-function processesWith(move: BedMove): readonly string[] {
+/** Returns the processes that have a folder of this name, or one below it, mounted. */
+function processesWith(folderName: string): readonly string[] {
   return readdirSync("/proc").filter((pid) => {
     try {
-      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/mountinfo`, "utf8").includes(move.name);
+      return /^\d+$/.test(pid) && readFileSync(`/proc/${pid}/mountinfo`, "utf8").includes(`/${folderName}`);
     } catch {
       return false;
     }
@@ -215,13 +216,30 @@ test("discard ends a running copy, and leaves nothing of the move", async (t) =>
   const staging = await stagingOf(move);
   const copy = t.throwsAsync(move.copy("live"));
   await until(() => readdirSync(staging).length > 0);
-  t.notDeepEqual(processesWith(move), []);
+  t.notDeepEqual(processesWith(move.name), []);
   await move.discard();
   await copy;
-  t.deepEqual(processesWith(move), []);
+  t.deepEqual(processesWith(move.name), []);
   t.deepEqual(await move.target.namesLike(move.name), []);
   t.deepEqual(readdirSync(move.data), ["endless"]);
   await t.throwsAsync(move.begin(), { message: /has ended on this node/ });
+});
+
+test("no rsync outlives an agent that is killed", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-killed-"));
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const program = `import { BedMove, BedNode } from ${JSON.stringify(import.meta.resolve("./transfer-bed.js"))};
+    const node = () => new BedNode({ log() {}, teardown() {} });
+    const move = await BedMove.of(node(), node(), "truncate -s 1T endless");
+    await move.begin();
+    await move.copy("live");`;
+  const env = { ...process.env, TMPDIR: folder };
+  const agent = spawn(process.execPath, ["--input-type=module", "--eval", program], { env, stdio: "ignore" });
+  t.teardown(() => agent.kill("SIGKILL"));
+  await until(() => shell(folder, "find . -name '.endless*' 2>/dev/null || :") !== "");
+  t.notDeepEqual(processesWith(basename(folder)), []);
+  agent.kill("SIGKILL");
+  await t.notThrowsAsync(until(() => processesWith(basename(folder)).length === 0));
 });
 
 test("discard removes a committed copy, also after a restart, and never a volume that the move did not create", async (t) => {
