@@ -8,6 +8,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { KEY_LENGTH } from "./move-marks.js";
+import { pump } from "./pump.js";
 
 export const PURPOSES = {
   /** A run that completes the copy: the last one of the final pass. */
@@ -57,16 +58,8 @@ export async function readReport(socket: TLSSocket): Promise<RunReport | undefin
  * would lose the last message, which says why.
  */
 export function relay(socket: TLSSocket, input: Writable, output: Readable): void {
-  socket.pipe(input);
-  output.pipe(socket);
-  input.once("close", () => socket.unpipe(input).resume());
-  output.once("close", () => socket.end());
-  const drop = () => {
-    input.end();
-    output.unpipe(socket).resume();
-  };
-  if (socket.destroyed) drop();
-  else socket.once("close", drop);
+  pump(socket, input);
+  pump(output, socket);
 }
 
 async function readBytes(socket: TLSSocket, count: number): Promise<Buffer | undefined> {
