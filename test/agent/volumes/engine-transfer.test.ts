@@ -36,7 +36,7 @@ for (const [what, from, to] of [
   ["from an engine to a folder", 0, "folder"],
   ["from a folder to an engine", "folder", 1],
 ] as const) {
-  test(`a volume moves ${what}`, async (t) => {
+  test.serial(`a volume moves ${what}`, async (t) => {
     const move = await BedMove.of(nodeWith(t, from), nodeWith(t, to), VARIED_FILES);
     const { source, target, name } = move;
     const before = describeTree(move.data);
@@ -51,25 +51,28 @@ for (const [what, from, to] of [
   });
 }
 
-test("a running container holds up the final pass, and what ended tasks have left does not hold up the renaming", async (t) => {
-  const move = await betweenEngines(t);
-  const { source, name } = move;
-  const bed = engines[0]!;
-  const mounts = [Mount.fromPartial({ type: MountType.VOLUME, source: name, target: "/data" })];
-  const controller = bed.agent().controller(bed.task({ args: ["sleep", "1000000"], mounts }));
-  await controller.prepare(new AbortController().signal, () => {});
-  await controller.start(bed.sandbox);
-  await source.volumes.hold({ taskId: "ended", name: "process.1" }, [draft(name)]);
-  await move.begin();
-  await t.throwsAsync(move.copy("final"), { message: /is still used by web\.1\.task\w+$/ });
-  await controller.terminate();
-  await move.complete();
-  await move.retire();
-  t.deepEqual(await source.namesLike(name), [move.oldCopyName]);
-  await t.notThrowsAsync(Promise.all([controller.remove(), source.volumes.release("ended")]));
-});
+test.serial(
+  "a running container holds up the final pass, and what ended tasks have left does not hold up the renaming",
+  async (t) => {
+    const move = await betweenEngines(t);
+    const { source, name } = move;
+    const bed = engines[0]!;
+    const mounts = [Mount.fromPartial({ type: MountType.VOLUME, source: name, target: "/data" })];
+    const controller = bed.agent().controller(bed.task({ args: ["sleep", "1000000"], mounts }));
+    await controller.prepare(new AbortController().signal, () => {});
+    await controller.start(bed.sandbox);
+    await source.volumes.hold({ taskId: "ended", name: "process.1" }, [draft(name)]);
+    await move.begin();
+    await t.throwsAsync(move.copy("final"), { message: /is still used by web\.1\.task\w+$/ });
+    await controller.terminate();
+    await move.complete();
+    await move.retire();
+    t.deepEqual(await source.namesLike(name), [move.oldCopyName]);
+    await t.notThrowsAsync(Promise.all([controller.remove(), source.volumes.release("ended")]));
+  },
+);
 
-test("driver options, other people's containers and images that cannot be fetched are refused", async (t) => {
+test.serial("driver options, other people's containers and images that cannot be fetched are refused", async (t) => {
   const foreign = await betweenEngines(t);
   engines[0]!.docker("create", "--name", "backup", "--volume", `${foreign.name}:/data`, IMAGE);
   await t.throwsAsync(foreign.begin(), { message: /containers that are not tasks of the cluster \(backup\)/ });
@@ -87,7 +90,7 @@ test("driver options, other people's containers and images that cannot be fetche
 });
 
 for (const crash of ["created the new volume", "moved the data"] as const) {
-  test(`retire continues after a crash when it had ${crash}`, async (t) => {
+  test.serial(`retire continues after a crash when it had ${crash}`, async (t) => {
     const move = await betweenEngines(t);
     await move.begin();
     await move.copy("final");
@@ -100,7 +103,7 @@ for (const crash of ["created the new volume", "moved the data"] as const) {
     t.is(readFileSync(join(mountpoint, "table"), "utf8"), "rows\n");
   });
 
-  test(`discard cleans up after a crash when the commit had ${crash}`, async (t) => {
+  test.serial(`discard cleans up after a crash when the commit had ${crash}`, async (t) => {
     const move = await betweenEngines(t);
     const { target, name, id } = move;
     await move.begin();
@@ -116,7 +119,7 @@ for (const crash of ["created the new volume", "moved the data"] as const) {
   });
 }
 
-test("retire fails while another volume has the old copy's name, and starts anew", async (t) => {
+test.serial("retire fails while another volume has the old copy's name, and starts anew", async (t) => {
   const move = await betweenEngines(t);
   await move.begin();
   await move.copy("final");
@@ -127,7 +130,7 @@ test("retire fails while another volume has the old copy's name, and starts anew
   t.deepEqual(await move.source.namesLike(move.name), [move.oldCopyName]);
 });
 
-test("a staged copy that somebody has pruned is not committed", async (t) => {
+test.serial("a staged copy that somebody has pruned is not committed", async (t) => {
   const move = await betweenEngines(t);
   await move.begin();
   await move.copy("final");

@@ -42,7 +42,7 @@ function processesWith(folderName: string): readonly string[] {
   });
 }
 
-test("a volume arrives with all of its metadata, and the old copy stays under another name", async (t) => {
+test.serial("a volume arrives with all of its metadata, and the old copy stays under another name", async (t) => {
   const move = await newMove(t, VARIED_FILES);
   const { source, target, name } = move;
   const before = describeTree(move.data);
@@ -61,7 +61,7 @@ test("a volume arrives with all of its metadata, and the old copy stays under an
   for (const { stateDir } of [source, target]) t.deepEqual(readdirSync(transfersFolder(stateDir)), []);
 });
 
-test("the final pass finds changes that keep size and time, and sends nothing else", async (t) => {
+test.serial("the final pass finds changes that keep size and time, and sends nothing else", async (t) => {
   const move = await newMove(
     t,
     `${VARIED_FILES}
@@ -107,7 +107,7 @@ test("a page that was dirty in a shared mapping before a pass is sent again when
   t.is(readFileSync(join(await move.complete(), "pages"), "utf8"), "b");
 });
 
-test("live passes tolerate files that come, go and change their type, and the result is exact", async (t) => {
+test.serial("live passes tolerate files that come, go and change their type, and the result is exact", async (t) => {
   const move = await newMove(t);
   const churn = `while :; do for n in 1 2 3 4 5 6 7 8; do
     mkdir -p d$n/e; head -c 300K /dev/urandom >d$n/e/f; ln -f d$n/e/f h$n; rm -rf t$n; mv d$n t$n; : >h$n
