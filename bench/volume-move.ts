@@ -1,6 +1,7 @@
 /**
  * Measures how a container's volume of 2 GB moves between the nodes of a cluster with three managers, while 1 % of its files keep changing: the
- * outage that a client sees, and the speed of the first pass beside plain rsync between the same hosts.
+ * outage that a client sees, and the speed of the first pass beside plain rsync between the same hosts. An argument sets the number of moves
+ * (default: 3).
  */
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -23,6 +24,7 @@ const PORT = 8080;
 const FILES = 2000;
 const FILE_BYTES = 1_000_000;
 const MEGABYTES = (FILES * FILE_BYTES) / 1e6;
+const MOVES = Number(process.argv[2] ?? 3);
 const LOOK_MS = 50;
 const CALL = { timeoutMs: 60_000 };
 const REQUEST_TIMEOUT_MS = 1000;
@@ -65,7 +67,8 @@ async function measure(): Promise<readonly Figure[]> {
   const speeds = { ssh: [] as number[], daemon: [] as number[] };
   const moves: MoveTimes[] = [];
   let elections = 0;
-  for (const [at, from] of HOSTS.entries()) {
+  for (let at = 0; at < MOVES; at++) {
+    const from = HOSTS[at % HOSTS.length]!;
     const to = HOSTS[(at + 1) % HOSTS.length]!;
     for (const by of ["ssh", "daemon"] as const) {
       speeds[by].push(MEGABYTES / (await rsync.seconds(by, dataOn(from), from, to)));
