@@ -25,7 +25,15 @@ const database = new Postgres(cluster.directory, { name: "db", runtime: "contain
 const record = new CommitRecord(cluster, database.port, { pauseMs: COMMIT_PAUSE_MS });
 
 function pgbench(...args: readonly string[]): ChildProcess {
-  const command = [PGBENCH, "--host", cluster.host(database.host).address, "--username", "postgres", ...args];
+  const command = [
+    PGBENCH,
+    "--host",
+    cluster.host(database.host).address,
+    "--username",
+    "postgres",
+    ...args,
+    "postgres",
+  ];
   const [program, ...rest] = inNamespaceCommand(cluster.host(DATABASE_CLIENT).namespace, command);
   return spawn(program!, rest, { stdio: ["ignore", "ignore", "pipe"] });
 }

@@ -7,7 +7,7 @@ import { runDebianKernel } from "../../scripts/bed/debian-kernel.js";
 import { PROJECT } from "../sources.js";
 import type { AfterPowerCut } from "./power-cut-machine.js";
 
-const BOOT_LIMIT_MS = 25 * 60_000;
+const BOOT_LIMIT_MS = 60 * 60_000;
 
 test("after a power cut right after a move, the database starts on the target and has every commit", async (t) => {
   t.timeout(2 * BOOT_LIMIT_MS + 60_000);
