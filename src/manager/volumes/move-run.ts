@@ -220,5 +220,12 @@ function nodeError(move: VolumeMove, { nodeId }: TransferStepRequest, { message 
 function needsCleanUp(move: VolumeMove, { nodeId, volume, step }: TransferStepRequest, read: StoreReader): boolean {
   if (!read.get("node", nodeId)) return false;
   const removesCopy = step?.$case === "retire" || (step?.$case === "discard" && nodeId === move.toNodeId);
-  return !removesCopy || PINS.get(read, volume)?.nodeId !== nodeId;
+  if (!removesCopy || PINS.get(read, volume)?.nodeId !== nodeId) return true;
+  // What a later move has brought is not this one's to discard, so only this one's staging volume goes.
+  const hasBrought = ({ phase, toNodeId, volumes, since }: VolumeMove) =>
+    (phase === Phase.SWITCHED || phase === Phase.DONE) &&
+    toNodeId === nodeId &&
+    timestampMs(since) > timestampMs(move.since) &&
+    volumes.some(({ name }) => name === volume);
+  return step?.$case === "discard" && MOVES.all(read).some(hasBrought);
 }
