@@ -25,9 +25,11 @@ export interface SlotRules {
 export function reconcileSlot(slot: Slot, rules: SlotRules, context: ClusterContext): Outcome {
   const wanted = wantedTasks(slot);
   const current = wanted.at(-1);
-  if (!current) return revive(slot);
-  const done = wanted.find(isJobDone);
+  // A task that was told to stop may complete all the same. Its slot then counts as complete, so its replacement must not run.
+  const done =
+    wanted.find(isJobDone) ?? slot.tasks.find((task) => isJobDone(task) && task.desiredState < TaskState.REMOVE);
   if (done) return oneStep(wanted.filter((task) => task !== done).map(stop));
+  if (!current) return revive(slot);
   if (wanted.length === 1) return reconcileCurrentTask(slot, current, rules, context);
   const older = wanted.slice(0, -1);
   // Older tasks that have ended or have to leave their node no longer count; those on silent nodes may come back.

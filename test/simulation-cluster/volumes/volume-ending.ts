@@ -188,10 +188,9 @@ function unsettledServices(world: ClusterWorld, swarm: Swarm, mayWait: boolean):
     const tasks = [...ledger.tasks.values()].filter(
       (task) =>
         task.serviceId === service.id &&
-        isWanted(task) &&
+        (isWanted(task) || isDone(task)) &&
         task.jobIteration?.index === service.jobStatus?.jobIteration?.index,
     );
-    const isDone = (task: Task) => task.jobIteration !== undefined && stateOf(task) === TaskState.COMPLETE;
     const isUp = (task: Task) => stateOf(task) === TaskState.RUNNING && running.has(task.id) && !task.jobIteration;
     const stuck = tasks.filter((task) => !isDone(task) && !isUp(task) && !(mayWait && remedyFor(task, world, swarm)));
     missing.push(...stuck.map((task) => `${tell(task)}: ${task.status?.err || task.status?.message}`));
@@ -229,4 +228,8 @@ function leftovers(world: ClusterWorld, swarm: Swarm): readonly string[] {
     }
   }
   return left;
+}
+
+function isDone(task: Task): boolean {
+  return task.jobIteration !== undefined && stateOf(task) === TaskState.COMPLETE;
 }
