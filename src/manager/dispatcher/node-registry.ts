@@ -7,6 +7,7 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { permissionDenied } from "../../api/status-error.js";
+import { EXCLUSIVE_LABEL } from "../../api/task-label.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -70,7 +71,7 @@ export class NodeRegistry {
       // Time does not prove that a task has ended, so an exclusive one holds back its replacement until its node is back or removed.
       const task = tx.get("task", id);
       const service = task && tx.get("service", task.serviceId);
-      if (service && isExclusive(tx, service, task.slot)) return;
+      if (service ? isExclusive(tx, service, task.slot) : task?.annotations?.labels[EXCLUSIVE_LABEL]) return;
       this.#orphan(tx, id, "its node has been down for too long");
     });
   }

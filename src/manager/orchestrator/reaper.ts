@@ -37,7 +37,14 @@ function surplusHistory(slot: Slot, historyLimit: number, update: string | undef
     .slice(0, slot.tasks.length - Math.max(limit, least))
     .filter((task) => isOver(task) && isPast(task) && task.desiredState !== TaskState.REMOVE && !counted.has(task))
     .filter((task) => update === undefined || !(isMadeBy(task, update) || hasFailedIn(task, update)))
+    .filter((task) => !completesSlot(task, newest))
     .map(({ id }) => id);
+}
+
+/** Whether the task is the proof that its slot of the job's current run is complete. Without it, the slot would run again. */
+function completesSlot(task: Task, newest: Task): boolean {
+  const isOfThisRun = task.jobIteration !== undefined && task.jobIteration.index === newest.jobIteration?.index;
+  return isOfThisRun && stateOf(task) === TaskState.COMPLETE && stateOf(newest) !== TaskState.COMPLETE;
 }
 
 /** Whether the task is history. The finished tasks of a job are as well, because they are not replaced. */

@@ -75,9 +75,10 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
     );
   }
   const known = pin.nodeId === "" ? pin.copies : [VolumeCopy.fromPartial(pin)];
-  const unconfirmed = known.filter(({ nodeId }) => survey.silent.has(nodeId) && !survey.found.has(nodeId));
-  const found = [...survey.found.keys()].map((nodeId) => ({ nodeId, nodeName: nodeNameOf(tx, nodeId) }));
-  const copies = [...found, ...unconfirmed].map(({ nodeId, nodeName }) => VolumeCopy.fromPartial({ nodeId, nodeName }));
+  const mayHaveCopy = (nodeId: string) =>
+    known.some((copy) => copy.nodeId === nodeId) || isBeingPutAway(tx, name, nodeId);
+  const nodeIds = new Set([...survey.found.keys(), ...[...survey.silent].filter(mayHaveCopy)]);
+  const copies = [...nodeIds].map((nodeId) => VolumeCopy.fromPartial({ nodeId, nodeName: nodeNameOf(tx, nodeId) }));
   const warnings = giveUpUnreachable(tx, users, change);
   // A task whose node lacks the volume so far would create it there, beside the copy that the next task gets.
   for (const { id } of wanted) restartElsewhere(tx, id, `its volume ${name} was released`, change.random, change.nowMs);

@@ -102,3 +102,18 @@ test("scaling from zero waits for the task of another slot", async (t) => {
   await world.settle();
   t.like(world.running("db"), [{ slot: 1 }, undefined]);
 });
+
+test("an at-most-one service that is created again waits for its former task, even after a day", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", AT_MOST_ONE);
+  const { id, nodeId } = world.running("db")[0]!;
+  await world.setNode(nodeId, "down");
+  await world.remove("db");
+  await world.deploy("db", AT_MOST_ONE);
+  await new NodeRegistry(world.store, world.clock).orphanTasks(nodeId);
+  await world.settle();
+  t.like(world.running("db"), [{ id }, undefined]);
+  t.true(world.reason("db")!.startsWith(`waits for task ${id} of the removed service of this name`));
+  await world.setNode(nodeId, "up");
+  t.like(world.running("db"), [{ serviceId: world.idOf("db") }, undefined]);
+});

@@ -1,9 +1,11 @@
 /** Tests the leader's side of moves: their order of steps, what moves along, refusals, failures and changes of leader. */
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
+import { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   RestartPolicy_RestartCondition as Condition,
   NodeRole,
+  TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { StatusError } from "../../../src/api/status-error.js";
@@ -210,4 +212,28 @@ test("during a move, nothing else may change the pin, and no older node may beco
   t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!)), {
     message: "node c runs an older tswarm, which would ignore the move of volume data: upgrade it first",
   });
+});
+
+test("a release after a move does not start on the copy that the source has yet to rename", async (t) => {
+  const world = await withDatabase(t);
+  world.onStep = (request) => nameOf(request) !== "retire";
+  await move(world);
+  await world.setNode("a", "down");
+  await world.setNode("c", "drained");
+  await world.setNode("b", "drained");
+  await world.volumes.pins.release("data");
+  await world.setNode("a", "up");
+  t.regex(world.reason("db")!, /^volume data is to start empty, but no node without an old copy takes the task/);
+});
+
+test("a job that completes while a move stops it does not run again, even without a task history", async (t) => {
+  const world = await withDatabase(t, { mode: { $case: "replicatedJob", value: { totalCompletions: 1 } } });
+  const spec = { orchestration: { taskHistoryRetentionLimit: 0 } };
+  await world.store.update((tx) => tx.create("cluster", Cluster.fromPartial({ id: "cluster", spec })));
+  const [task] = world.running("db");
+  world.slow.add(task!.id);
+  await move(world);
+  await world.report(task!, TaskState.COMPLETE);
+  await world.pass(10_000);
+  t.deepEqual([world.copies(), world.running("db")], [["b"], []]);
 });
