@@ -12,7 +12,8 @@ const HOSTS = ["host1", "host2"];
 /** pgbench's tables take 15 MiB for each unit of its scale. */
 const SCALE = 130;
 const TRANSACTIONS_PER_SECOND = 200;
-const MOVES = 3;
+/** An argument of this program sets another number. */
+const MOVES = Number(process.argv[2] ?? 3);
 const COMMIT_PAUSE_MS = 20;
 
 const cluster = await Cluster.start({
