@@ -142,7 +142,11 @@ function readMount({ source, readonly, volumeOptions }: Mount, sample: Task): Na
   const other = fill(templateContextOf({ ...sample, id: OTHER_ID }, OTHER_NODE));
   if (!name || name !== other) return undefined;
   if (name === inSlot(2)) return () => ({ ...use, name });
-  return (slot) => ({ ...use, name: inSlot(slot), isPerSlot: true });
+  const bySlot = new Map<number, VolumeUse>();
+  return (slot) => {
+    if (!bySlot.has(slot)) bySlot.set(slot, { ...use, name: inSlot(slot), isPerSlot: true });
+    return bySlot.get(slot)!;
+  };
 }
 
 /** Returns a function that fills in a template. It gives an empty text where the template fails: the task's node reports that. */
