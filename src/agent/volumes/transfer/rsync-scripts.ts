@@ -47,6 +47,8 @@ const OPTIONS = [
   // SELinux labels belong to a host's policy. With any such rule, rsync no longer leaves out system.* by itself.
   ...["--filter=-x security.selinux", "--filter=-x system.*"],
   ...["--no-motd", `--timeout=${TIMEOUT_SECONDS}`, "--rsh=sh /bridge"],
+  // Otherwise the bridge writes to a non-blocking socket, and cat fails when the checksums of a large file fill it.
+  "--blocking-io",
 ];
 
 export function senderScript(place: RsyncPlace, selection: Selection): string {
