@@ -116,6 +116,10 @@ export class Swarm extends Cluster {
       const isManaged = ({ name, nodeId }: AgentHost) =>
         name.startsWith("w") || this.hosts.some((host) => host.nodeId === nodeId);
       for (const node of this.nodes.filter((one) => !isManaged(one))) this.retireNode(node);
+      // A host that was given up before it ever ran as a manager has a node, but has had no agent.
+      for (const nodeId of this.#world.ledger.nodes.keys()) {
+        if (![...this.nodes, ...this.hosts].some((one) => one.nodeId === nodeId)) this.#leaving.add(nodeId);
+      }
       this.#removeOne();
     });
   }
