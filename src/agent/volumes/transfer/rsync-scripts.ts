@@ -47,7 +47,9 @@ const OPTIONS = [
   // SELinux labels belong to a host's policy. With any such rule, rsync no longer leaves out system.* by itself.
   ...["--filter=-x security.selinux", "--filter=-x system.*"],
   ...["--no-motd", `--timeout=${TIMEOUT_SECONDS}`, "--rsh=sh /bridge"],
-  // Otherwise the bridge writes to a non-blocking socket, and cat fails when the checksums of a large file fill it.
+  // Searching a database's file for unchanged blocks takes longer than sending it over a LAN, and the file is written whole either way.
+  "--whole-file",
+  // Otherwise the bridge writes to a non-blocking socket, and cat fails when that is full.
   "--blocking-io",
 ];
 
