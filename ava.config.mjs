@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
  */
 const SERIES = {
   soak: [
+    "at-most-one",
     "identity-rotation",
     "identity-storm",
     "leader-loss",
@@ -22,7 +23,7 @@ const SERIES = {
 const DEEPER = [
   "agent/crash/*",
   "agent/dns/mutation",
-  "cluster/{address-change,at-most-one,database}",
+  "cluster/{address-change,database}",
   "daemon/flows",
   "native-bindings/*/{codec,message,mutation}",
   "overlay/{crash,plan-convergence}",

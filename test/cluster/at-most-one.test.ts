@@ -12,7 +12,7 @@ import type { FaultKind } from "./database/sequence.js";
 import { heartbeatSeconds, type TaskRow } from "./with-cluster.js";
 
 const MANAGER = "host1";
-/** An engine is given up only after a minute, so the tests with engines run in `npm run soak` alone. */
+/** An engine is given up only after a minute, so a run of this file outside of `npm run soak` leaves the engines out. */
 const HOSTS = [MANAGER, "frozen", "unheard", ...(IS_SOAK ? ["engine"] : [])];
 const LIMIT_MS = 180_000;
 

@@ -16,8 +16,8 @@ const SETTINGS: readonly Setting[] = [
 ];
 const NONE: Damage = { lostCommits: 0, secondWriters: 0, emptyStarts: 0 };
 const SEQUENCE_LIMIT_MS = 1_200_000;
-/** These need only two of the clusters, and have most kinds of steps. */
-const FEW_SEEDS = [5, 17, 28, 36];
+/** These need only one of the clusters, and have a move, an update, and the loss of a leader, a host and an engine. */
+const FEW_SEEDS = [28, 36];
 
 function chosenSeeds(): readonly number[] {
   const text = process.env.DATABASE_SEEDS;

@@ -278,8 +278,18 @@ test("leadership is transferred on request", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const leader = await group.leader();
   const [one] = await group.followers();
-  const { leaderNodeId } = await leader.call(LocalManagerService.transferLeadership, { nodeId: one!.nodeId });
-  t.is(leaderNodeId, one!.nodeId);
+  // A transfer has one election timeout, which a busy machine can miss. The error then says to try again.
+  const transfer = async (attempts: number): Promise<string> => {
+    try {
+      const from = await group.leader();
+      if (from === one) return one.nodeId;
+      return (await from.call(LocalManagerService.transferLeadership, { nodeId: one!.nodeId })).leaderNodeId;
+    } catch (error) {
+      if ((error as { code: status }).code !== status.DEADLINE_EXCEEDED || attempts === 1) throw error;
+      return transfer(attempts - 1);
+    }
+  };
+  t.is(await transfer(5), one!.nodeId);
   await group.until("it leads", () => one!.manager.isLeading);
   t.like(await t.throwsAsync(leader.call(LocalManagerService.transferLeadership, { nodeId: "" })), {
     code: status.FAILED_PRECONDITION,

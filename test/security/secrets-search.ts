@@ -121,7 +121,7 @@ export function everythingIn(folder: string): readonly FoundFile[] {
     }
     const kind = entry.isDirectory() ? "folder" : entry.isFile() ? "file" : "other";
     found.push({ path, mode, kind });
-    if (kind === "folder") found.push(...everythingIn(path));
+    if (kind === "folder") for (const inner of everythingIn(path)) found.push(inner);
   }
   return found;
 }
