@@ -16,7 +16,9 @@ const SERIES = {
     "service-updates",
     "task-churn",
     "volume-upgrade",
-  ].map((name) => `build/test/cluster/${name}.test.js`),
+  ]
+    .map((name) => `build/test/cluster/${name}.test.js`)
+    .concat("build/test/deployments/*.test.js"),
   systems: ["build/test/systems/**/*.test.js"],
 };
 /** `npm test` tries a few of their seeds and cases, `npm run soak` many: see test/soak.ts. */
