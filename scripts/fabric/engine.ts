@@ -1,6 +1,6 @@
 /**
- * Runs a Docker Engine on a host of the fabric: the machine's dockerd with separate folders, by default with Docker's default settings. It ends with
- * the process that started it.
+ * Runs a Docker Engine on a host of the fabric: the dockerd of {@link chosenEngine} with separate folders, by default with Docker's default
+ * settings. It ends with the process that started it.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -9,6 +9,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } f
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { askEngine } from "./engine-api.js";
+import { chosenEngine, enginePath } from "./engine-choice.js";
 import { EngineHost } from "./engine-host.js";
 import { LoadAwareDeadline } from "./poll.js";
 
@@ -58,7 +59,7 @@ export class Engine {
     this.pidFile = join(folder, "docker.pid");
     this.logFile = join(folder, "dockerd.log");
     mkdirSync(join(folder, "etc"), { recursive: true });
-    writeFileSync(this.configFile, `${JSON.stringify(options.settings ?? {}, null, 2)}\n`);
+    writeFileSync(this.configFile, `${JSON.stringify({ ...storeSettings(), ...options.settings }, null, 2)}\n`);
     this.#host = new EngineHost(namespace, folder, name);
   }
 
@@ -144,7 +145,7 @@ export class Engine {
       stdio: ["ignore", log, log],
       // The variable makes dockerd prefer loaded images, so that no registry is contacted.
       // A containerd that is slow to stop dumps its goroutine stacks into the folder for temporary files.
-      env: { ...process.env, DOCKER_SERVICE_PREFER_OFFLINE_IMAGE: "1", TMPDIR: folder },
+      env: { ...process.env, PATH: enginePath(), DOCKER_SERVICE_PREFER_OFFLINE_IMAGE: "1", TMPDIR: folder },
     });
     closeSync(log);
     this.#process = child;
@@ -179,4 +180,10 @@ export class Engine {
   #lastLines(): string {
     return readFileSync(this.logFile, "utf8").trimEnd().split("\n").slice(-LOG_LINES).join("\n");
   }
+}
+
+function storeSettings(): EngineSettings {
+  const { release, store } = chosenEngine();
+  // The default of the later engines depends on their version.
+  return release === "bookworm" ? {} : { features: { "containerd-snapshotter": store === "containerd" } };
 }

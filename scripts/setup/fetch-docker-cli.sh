@@ -10,16 +10,8 @@ major="$(docker --version 2>/dev/null | sed -nE 's/^Docker version ([0-9]+)\..*/
 
 work="$(mktemp -d "$PWD/build/docker-cli-XXXXXX")"
 trap 'rm -rf "$work"' EXIT
-# apt downloads as an unprivileged user, who has to reach the folder.
-chmod 755 "$work"
-mkdir -p "$work/lists/partial" "$work/cache/archives/partial"
-mirror="$(awk '/^URIs:/ { print $2; exit } $1 == "deb" { print $2; exit }' /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list 2>/dev/null || true)"
-echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror:-http://deb.debian.org/debian} forky main" >"$work/sources.list"
-apt=(apt-get -qq -o "Dir::Etc::SourceList=$work/sources.list" -o Dir::Etc::SourceParts=/dev/null
-  -o "Dir::State::Lists=$work/lists" -o "Dir::Cache=$work/cache")
+bash scripts/setup/download-from-release.sh forky "$work" docker-cli
 cd "$work"
-{ "${apt[@]}" update && "${apt[@]}" download docker-cli; } 2>apt.log ||
-  { cat apt.log >&2; echo "setup: the package docker-cli cannot be downloaded" >&2; exit 1; }
 dpkg-deb --extract docker-cli_*.deb docker-cli
 rm -rf ../docker-cli
 mv docker-cli ..

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Downloads packages of another Debian release, and leaves the machine's own lists of packages alone.
+#
+# usage: download-from-release.sh RELEASE FOLDER PACKAGE...
+set -euo pipefail
+release=$1 folder=$2
+shift 2
+# apt downloads as an unprivileged user, who has to reach the folder.
+chmod 755 "$folder"
+mkdir -p "$folder/lists/partial" "$folder/cache/archives/partial"
+mirror="$(awk '/^URIs:/ { print $2; exit } $1 == "deb" { print $2; exit }' /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list 2>/dev/null || true)"
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror:-http://deb.debian.org/debian} $release main" >"$folder/sources.list"
+apt=(apt-get -qq -o "Dir::Etc::SourceList=$folder/sources.list" -o Dir::Etc::SourceParts=/dev/null
+  -o "Dir::State::Lists=$folder/lists" -o "Dir::Cache=$folder/cache")
+cd "$folder"
+{ "${apt[@]}" update && "${apt[@]}" download "$@"; } 2>apt.log ||
+  { cat apt.log >&2; echo "setup: $* cannot be downloaded from Debian $release" >&2; exit 1; }
