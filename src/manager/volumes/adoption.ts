@@ -5,18 +5,9 @@ import { VolumeCopy_Kind as CopyKind, VolumeCopy, type VolumePin } from "../../a
 import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { RecordWriter } from "../resource-records.js";
 import { isWanted, stateOf } from "../task-life.js";
-import {
-  heldBy,
-  including,
-  KEPT_START_FIRST,
-  MOVES,
-  named,
-  newPin,
-  nodeNameOf,
-  PINS,
-  type RecordWriter,
-} from "./records.js";
+import { heldBy, including, KEPT_START_FIRST, MOVES, named, newPin, nodeNameOf, PINS } from "./records.js";
 import { isUnpinned, pinnedUses, startsFirst } from "./slot-rules.js";
 import { pinnedFor, serviceName } from "./task-demand.js";
 

@@ -6,6 +6,7 @@ import { failedPrecondition, notFound, resourceExhausted } from "../../api/statu
 import { timestampOf } from "../../api/time.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { placementView, plannedTask } from "../scheduler/plan-placement.js";
 import { VolumePlacement } from "../scheduler/volume-placement.js";
@@ -13,7 +14,7 @@ import { isWanted } from "../task-life.js";
 import { knowsPins } from "./manager-support.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
-import { hostnameOf, MOVES, PINS, type RecordWriter } from "./records.js";
+import { hostnameOf, MOVES, PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
 import { serviceName } from "./task-demand.js";

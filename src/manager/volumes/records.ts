@@ -1,76 +1,8 @@
-/** Stores pins and moves as Resource objects. Managers of earlier releases keep those without reading them, but could not decode a new kind of object. */
+/** The records of volumes in the store: pins and moves. */
 import type { Node, Resource } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeMove, VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { Transaction } from "../../store/transaction.js";
-
-/** The part of a transaction that records need, so that a plan can be tried out on an overlay. */
-export type RecordWriter = StoreReader & Pick<Transaction, "create" | "update" | "remove">;
-
-interface Codec<Value> {
-  encode(value: Value): { finish(): Uint8Array };
-  decode(bytes: Uint8Array): Value;
-}
-
-/** The records of one kind, by their keys. */
-export class Records<Value> {
-  readonly kind: string;
-  readonly #typeUrl: string;
-  readonly #codec: Codec<Value>;
-  readonly #keyOf: (value: Value) => string;
-  readonly #decoded = new WeakMap<Uint8Array, Value>();
-
-  constructor(kind: string, typeName: string, codec: Codec<Value>, keyOf: (value: Value) => string) {
-    this.kind = kind;
-    this.#typeUrl = `type.googleapis.com/${typeName}`;
-    this.#codec = codec;
-    this.#keyOf = keyOf;
-  }
-
-  idOf(key: string): string {
-    return `${this.kind}/${key}`;
-  }
-
-  /** Returns a record. The result is the same object for as long as the record is unchanged. */
-  get(read: StoreReader, key: string): Value | undefined {
-    const resource = read.get("resource", this.idOf(key));
-    return resource && this.of(resource);
-  }
-
-  all(read: StoreReader): readonly Value[] {
-    return read.find("resource", "kind", this.kind).map((resource) => this.of(resource));
-  }
-
-  of({ payload }: Resource): Value {
-    const bytes = payload!.value;
-    let value = this.#decoded.get(bytes);
-    if (value === undefined) {
-      value = this.#codec.decode(bytes);
-      this.#decoded.set(bytes, value);
-    }
-    return value;
-  }
-
-  /** Creates or replaces a record. Nothing is written when it is stored like this already. */
-  put(tx: RecordWriter, value: Value): void {
-    const id = this.idOf(this.#keyOf(value));
-    const payload = { typeUrl: this.#typeUrl, value: Buffer.from(this.#codec.encode(value).finish()) };
-    const before = tx.get("resource", id);
-    if (before && payload.value.equals(before.payload!.value)) return;
-    this.#decoded.set(payload.value, value);
-    if (before) {
-      tx.update("resource", { ...before, payload });
-      return;
-    }
-    // Names of objects are unique whatever their case, and names of volumes are not.
-    const name = id.replace(/[A-Z]/g, "^$&");
-    tx.create("resource", { id, meta: undefined, annotations: named(name), kind: this.kind, payload });
-  }
-
-  remove(tx: RecordWriter, key: string): void {
-    if (tx.get("resource", this.idOf(key))) tx.remove("resource", this.idOf(key));
-  }
-}
+import { type Codec, Records } from "../resource-records.js";
 
 export const PINS = new Records("tswarm.volume-pin", "tswarm.v1.VolumePin", VolumePin, ({ name }) => name);
 export const MOVES = new Records("tswarm.volume-move", "tswarm.v1.VolumeMove", VolumeMove, ({ id }) => id);

@@ -11,9 +11,10 @@ import {
   volumeUses,
 } from "../../model/volume-use.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import type { RecordWriter } from "../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../task-life.js";
 import { formerTaskReason, frozenReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
-import { heldBy, including, MOVES, newPin, nodeNameOf, PINS, type RecordWriter } from "./records.js";
+import { heldBy, including, MOVES, newPin, nodeNameOf, PINS } from "./records.js";
 import { isExclusive } from "./slot-rules.js";
 
 /** A volume that binds a task, with its pin. */
