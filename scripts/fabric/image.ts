@@ -21,7 +21,7 @@ export interface ImageOptions {
   /** The names of the image, "name:tag". */
   readonly tags: readonly string[];
   /** The additional files by their path in the image. Scripts are executable. */
-  readonly files?: Readonly<Record<string, string>>;
+  readonly files?: Readonly<Record<string, string | Buffer>>;
   /** The image's configuration, with the keys of the OCI image specification: Cmd, Env, Entrypoint, User, Healthcheck … */
   readonly config?: ImageConfig;
 }
@@ -54,8 +54,11 @@ const PASSWD = "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bi
 
 let base: Buffer | undefined;
 
-/** @returns an archive in the format of `docker save` */
-export function makeImage(options: ImageOptions): Buffer {
+/** @returns the layers of an image as tar archives, and its configuration as JSON */
+export function imageParts(options: Omit<ImageOptions, "tags">): {
+  readonly layers: readonly Buffer[];
+  readonly description: string;
+} {
   base ??= archive(fillBase);
   const added = Object.entries(options.files ?? {});
   const layers = [base];
@@ -74,6 +77,12 @@ export function makeImage(options: ImageOptions): Buffer {
     config: { Cmd: ["sh"], ...config, Env: [...path, ...Env] },
     rootfs: { type: "layers", diff_ids: layers.map((one) => `sha256:${sha256(one)}`) },
   });
+  return { layers, description };
+}
+
+/** @returns an archive in the format of `docker save` */
+export function makeImage(options: ImageOptions): Buffer {
+  const { layers, description } = imageParts(options);
   const names = layers.map((one) => `${sha256(one)}.tar`);
   const configName = `${sha256(description)}.json`;
   return archive((root) => {
@@ -106,10 +115,10 @@ function librariesOf(program: string): readonly string[] {
   return [...stdout.matchAll(/(\/\S+) \(0x/g)].map(([, path]) => path!);
 }
 
-function write(root: string, path: string, text: string): void {
+function write(root: string, path: string, content: string | Buffer): void {
   const file = join(root, path);
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, text, { mode: text.startsWith("#!") ? 0o755 : 0o644 });
+  writeFileSync(file, content, { mode: typeof content === "string" && content.startsWith("#!") ? 0o755 : 0o644 });
 }
 
 /** Returns a reproducible tar archive of a temporary folder that `fill` fills. */
