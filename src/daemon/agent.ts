@@ -190,7 +190,11 @@ export class Agent {
       namespacePath: (sandboxId) => namespacePath(sandboxNamespace(nodeId, sandboxId)),
       isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
       silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
-      expand: (task) => this.attachments?.described(task) ?? expandTask(task, templateNode),
+      expand: (task) => {
+        // In this order, because the settings of a container of `docker run` are not templates.
+        const expanded = expandTask(task, templateNode);
+        return this.attachments?.described(expanded) ?? expanded;
+      },
       containerPorts: (task) => this.attachments?.portsOf(task),
       now: Date.now,
       log,

@@ -27,6 +27,8 @@ export interface SandboxTask {
   readonly id: string;
   readonly name: string;
   readonly hostname: string;
+  /** The IPv4 address of the task's own names where it is on no network that has names. */
+  readonly ownAddress?: string | undefined;
   /** The task's own name servers, for names that the cluster does not know; the host's when absent. */
   readonly nameServers?: readonly string[];
   readonly attachments: readonly {
@@ -87,11 +89,11 @@ export class SandboxNames {
     this.#ipv6First = [...this.#networks.filter(hasIpv6), ...this.#networks.filter((network) => !hasIpv6(network))];
     const attachmentOn = (network: NamedNetwork | undefined) =>
       task.attachments.find(({ networkId }) => networkId === network?.id);
-    const { addressPrefix } = attachmentOn(this.#networks[0]) ?? {};
-    if (addressPrefix === undefined) return;
+    const address = attachmentOn(this.#networks[0])?.addressPrefix ?? task.ownAddress;
+    if (address === undefined) return;
     const { addressPrefix6 } = attachmentOn(this.#ipv6First[0]) ?? {};
     const records = {
-      four: recordSet([bareAddress(addressPrefix)], TASK_TTL_SECONDS, 4),
+      four: recordSet([bareAddress(address)], TASK_TTL_SECONDS, 4),
       six: addressPrefix6 === undefined ? NO_RECORDS : recordSet([bareAddress(addressPrefix6)], TASK_TTL_SECONDS, 6),
     };
     for (const name of [task.name, task.hostname]) if (name !== "") this.#own.set(nameKey(name), records);

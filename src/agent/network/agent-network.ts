@@ -16,6 +16,7 @@ import type { DataPlaneClient } from "./data-plane-client.js";
 import type { DataPlaneChange, DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
 import { ENCRYPTION } from "./encrypted-networks.js";
 import type { RowOwner } from "./endpoint-rows.js";
+import { savedGatewayAddress } from "./gateway-addresses.js";
 import { ipv6Blocker } from "./ipv6-support.js";
 import { JoinedNetworks } from "./joined-networks.js";
 import { type LocalTask, type PublishedPort, readTask } from "./local-task.js";
@@ -30,7 +31,7 @@ import { type SandboxSockets, untilListening, untilServed } from "./task-readine
 /** The resolver as the network uses it: it answers inside sandboxes. */
 export interface SandboxResolver {
   add(sandbox: {
-    readonly task: LocalTask;
+    readonly task: LocalTask & { readonly ownAddress?: string };
     readonly namespacePath: string;
     readonly networks: readonly NetworkFacts[];
   }): Promise<void>;
@@ -168,12 +169,15 @@ export class AgentNetwork implements TaskNetwork {
     await this.#addNames(local);
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
       await this.#publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
+    } else if (known.task.hostname !== local.hostname) {
+      // An earlier version has published the template of the hostname.
+      await this.#publish(local.id, known.state, 0);
     }
     return {
       namespacePath: namespacePath(local.id),
       hostname: local.hostname,
       resolvConf: resolvConf(task, hostResolverConfig()),
-      hosts: hostsFile(task, local.hostname, ownAddresses(local)),
+      hosts: hostsFile(task, local.hostname, this.#ownAddresses(local)),
     };
   }
 
@@ -269,7 +273,18 @@ export class AgentNetwork implements TaskNetwork {
 
   #addNames(task: LocalTask): Promise<void> {
     const networks = task.attachments.flatMap((one) => this.#networks.all.get(one.networkId) ?? []);
-    return this.#options.names.add({ task, namespacePath: this.#options.namespacePath(task.id), networks });
+    const [ownAddress] = this.#ownAddresses(task);
+    const { names, namespacePath } = this.#options;
+    return names.add({ task: { ...task, ownAddress }, namespacePath: namespacePath(task.id), networks });
+  }
+
+  /** Returns what the task's hostname stands for, as in Docker: its addresses on its last network, or else on the gateway bridge. */
+  #ownAddresses({ id, attachments }: LocalTask): readonly string[] {
+    const last = attachments.at(-1);
+    const addresses = last
+      ? [last.addressPrefix, last.addressPrefix6]
+      : [savedGatewayAddress(this.#options.stateDir, id)];
+    return addresses.flatMap((address) => (address === undefined ? [] : [bareAddress(address)]));
   }
 
   /** Sends a change to the data plane that nobody waits for. */
@@ -293,10 +308,4 @@ export class AgentNetwork implements TaskNetwork {
     const { revision } = this.#rows;
     return { tasks: [...this.#tasks.values()], networks: [...all.values()], ...(ingress ? { ingress } : {}), revision };
   }
-}
-
-/** Returns the task's addresses on its last network, which Docker writes into the file as well. */
-function ownAddresses({ attachments }: LocalTask): readonly string[] {
-  const { addressPrefix, addressPrefix6 } = attachments.at(-1) ?? {};
-  return [addressPrefix, addressPrefix6].flatMap((prefix) => (prefix === undefined ? [] : [bareAddress(prefix)]));
 }

@@ -9,7 +9,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { enterHostMountNamespace, isUnitProcess } from "../daemon-unit.js";
 import { DataPlane } from "./data-plane.js";
 import type { DataPlaneOptions, DataPlaneProblem, FromDataPlane, ToDataPlane } from "./data-plane-protocol.js";
-import { GatewayAddresses } from "./gateway-addresses.js";
+import { GatewayAddresses, gatewayAddressesFile } from "./gateway-addresses.js";
 import { chooseBridgeSubnet, openKernel } from "./kernel.js";
 import { NetworkKeyStore } from "./network-key-store.js";
 import { observeNode } from "./observation.js";
@@ -52,7 +52,7 @@ function start(): void {
   setPriority(0, NICE);
   if (isUnitProcess()) enterHostMountNamespace();
   const kernel = openKernel(options);
-  const addresses = new GatewayAddresses(join(options.stateDir, "network", "gateway.json"), () =>
+  const addresses = new GatewayAddresses(gatewayAddressesFile(options.stateDir), () =>
     chooseBridgeSubnet(options.bridgeName),
   );
   const keys = new NetworkKeyStore(join(options.stateDir, "network", "keys.json"), (line) =>

@@ -3,7 +3,7 @@
  * allocates them itself. They are kept in a file, because a sandbox outlives the agent.
  */
 import { mkdirSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { formatIpv4 } from "../../../native-bindings/address-text.js";
 import { bareAddress, overlaps, rangeOf } from "../../model/address.js";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
@@ -32,7 +32,7 @@ export class GatewayAddresses {
    */
   constructor(file: string, chooseSubnet: () => string) {
     this.#file = file;
-    const stored = readStateFile(file, (text) => JSON.parse(text.toString()) as Stored);
+    const stored = readStored(file);
     this.#subnet = stored?.subnet ?? chooseSubnet();
     this.#bySandbox = new Map(Object.entries(stored?.addresses ?? {}));
     if (!stored) this.#store();
@@ -96,6 +96,21 @@ export class GatewayAddresses {
     replaceStateFileSync(this.#file, `${JSON.stringify(stored)}\n`);
     this.#isChanged = false;
   }
+}
+
+/** Returns the file in which a node keeps the addresses. */
+export function gatewayAddressesFile(stateDir: string): string {
+  return join(stateDir, "network", "gateway.json");
+}
+
+/** Returns the bare address of a sandbox that exists, for threads other than the data plane's; undefined when it has none. */
+export function savedGatewayAddress(stateDir: string, sandboxId: string): string | undefined {
+  const prefix = readStored(gatewayAddressesFile(stateDir))?.addresses[sandboxId];
+  return prefix && bareAddress(prefix);
+}
+
+function readStored(file: string): Stored | undefined {
+  return readStateFile(file, (text) => JSON.parse(text.toString()) as Stored);
 }
 
 /** The candidates for the bridge's subnet, which are those of Docker's local pools: 172.18.0.0/16 … 172.31.0.0/16. */

@@ -89,6 +89,41 @@ check("docker steers the swarm at the same address, and shows its tasks as conta
   t.is(docker("network", "rm", "shop"), "shop");
 });
 
+check("containers and processes resolve their own hostname and their peers', from a template too", async (t) => {
+  cluster.control(["network", "create", "names"]);
+  const lookUp = "set -- $(busybox nslookup -type=a $0 | grep -v 127.0.0.11 | grep Address); echo $0 $2";
+  const script = `hosts=$(grep -w $(hostname) /etc/hosts); echo $(sh -c '${lookUp}' $(hostname)) $hosts; exec sleep 1000000`;
+  const hostname = ["--hostname", "{{.Service.Name}}-{{.Task.Slot}}"];
+  const container = ["--no-resolve-image", "--image", IMAGE];
+  const program = ["--env", `PATH=${join(import.meta.dirname, "../../../busybox/bin")}:/usr/bin:/bin`];
+  const services = {
+    box: [...container, "--network", "names"],
+    lonebox: container,
+    program: [...program, "--network", "names"],
+    loneprogram: program,
+  };
+  for (const [name, flags] of Object.entries(services)) {
+    cluster.control(["service", "create", "-d", "--name", name, ...hostname, ...flags, "--", "sh", "-c", script]);
+  }
+  const said = new Map<string, string>();
+  for (const name of Object.keys(services)) {
+    const line = () => cluster.control(["service", "logs", "--raw", name]).trim();
+    await until(`${name} has looked itself up`, () => line() !== "" && cluster.runningTasks(name) === 1);
+    said.set(name, line());
+    t.regex(line(), new RegExp(`^${name}-1 ([\\d.]+) \\1 ${name}-1$`), "by DNS and in /etc/hosts");
+  }
+  for (const [name, peer] of [
+    ["box", "program"],
+    ["program", "box"],
+  ] as const) {
+    const found = cluster.control(["exec", `${name}.1`, "--", "sh", "-c", lookUp, `${peer}-1`]).trim();
+    t.is(found, said.get(peer)!.split(" ", 2).join(" "));
+  }
+  cluster.control(["service", "rm", ...Object.keys(services)]);
+  await until("the containers are gone", () => docker("ps", "--all", "--quiet", "--filter", "name=box") === "");
+  await until("the network is removed", () => cluster.outcome(["network", "rm", "names"]).status === 0);
+});
+
 check("/info and /version have both halves, and events of both come in one stream", async (t) => {
   const form = "{{.Swarm.LocalNodeState}} {{.Swarm.Nodes}} {{.Driver}} {{.Images}}";
   t.regex(docker("info", "--format", form), /^active 1 overlay2 [1-9]/);
