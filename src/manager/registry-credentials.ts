@@ -1,7 +1,8 @@
 /**
  * Passwords of registries are sent to the nodes that run a service, and never to clients. A client that changes a service sends it back without them;
- * as in Docker, they are then kept while the image comes from the same registry.
+ * as in Docker, they are then kept while the image comes from the same registry. They are not part of what rolls back.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { parseImage } from "../model/image-reference.js";
@@ -31,8 +32,20 @@ export function redactTask(task: Task): Task {
 export function withKnownCredentials(asked: ServiceSpec, current: ServiceSpec | undefined): ServiceSpec {
   const [container, known] = [containerOf(asked.task), containerOf(current?.task)];
   if (!container || container.pullOptions || !known?.pullOptions) return asked;
-  if (parseImage(container.image)?.domain !== parseImage(known.image)?.domain) return asked;
-  return { ...asked, task: { ...asked.task!, ...withPullOptions(container, known.pullOptions) } };
+  return withCredentialsOf(asked, current);
+}
+
+/** Replaces the credentials of a specification with those of a newer one, if that has any for the same registry. */
+export function withCredentialsOf(spec: ServiceSpec, newer: ServiceSpec | undefined): ServiceSpec {
+  const [container, known] = [containerOf(spec.task), containerOf(newer?.task)];
+  if (!container || !known?.pullOptions) return spec;
+  if (parseImage(container.image)?.domain !== parseImage(known.image)?.domain) return spec;
+  return { ...spec, task: { ...spec.task!, ...withPullOptions(container, known.pullOptions) } };
+}
+
+/** Returns whether two specifications are equal apart from their credentials. */
+export function differInCredentialsOnly(a: ServiceSpec, b: ServiceSpec): boolean {
+  return isDeepStrictEqual(redactSpec(a), redactSpec(b));
 }
 
 function redactSpec(spec: ServiceSpec): ServiceSpec {

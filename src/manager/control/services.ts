@@ -15,24 +15,26 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  type NetworkAttachmentConfig,
-  UpdateStatus_UpdateState as UpdateState,
-} from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../api/status-error.js";
-import { timestampOf } from "../../api/time.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { runtimeName } from "../../model/workload.js";
+import { containerOf, runtimeName } from "../../model/workload.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
-import { redactService, withKnownCredentials } from "../registry-credentials.js";
+import {
+  differInCredentialsOnly,
+  redactService,
+  withCredentialsOf,
+  withKnownCredentials,
+} from "../registry-credentials.js";
 import { withReferences } from "../task-references.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
+import { refreshed, rolledBack, updated } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
 import { checkPortConflicts, checkRemoteLogin } from "./validation/endpoint-spec.js";
 import { checkFilesExist } from "./validation/file-references.js";
@@ -121,26 +123,21 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
     if (!asked) throw failedPrecondition(`service ${name} does not have a previous spec`);
     if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
     if (asked.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
-    const spec = checkReferences(serviceId, isRollback ? asked : withKnownCredentials(asked, service.spec), tx);
-    const updated: Service = {
-      ...atVersion(service, serviceVersion),
-      spec,
-      specVersion: isRollback ? service.previousSpecVersion : service.meta?.version,
-      previousSpec: service.spec,
-      previousSpecVersion: service.specVersion,
-      updateStatus: isRollback
-        ? {
-            state: UpdateState.ROLLBACK_STARTED,
-            startedAt: timestampOf(store.clock.now()),
-            completedAt: undefined,
-            message: "manually requested rollback",
-          }
-        : undefined,
-      jobStatus: nextJobStatus({ spec }, service, store.clock.now()),
-    };
-    tx.update("service", updated);
+    const spec = checkReferences(serviceId, withCredentials(asked, request, service), tx);
+    const nowMs = store.clock.now();
+    const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
+    const isRefresh = !isRollback && hasCredentials && differInCredentialsOnly(spec, service.spec!);
+    const revise = isRollback ? rolledBack : isRefresh ? refreshed : updated;
+    const jobStatus = nextJobStatus({ spec }, service, nowMs);
+    tx.update("service", atVersion({ ...revise(service, spec, nowMs), jobStatus }, serviceVersion));
   });
   return { service: shownService(store, serviceId) };
+}
+
+/** Adds the newest credentials that are known for the registry of the specification's image. */
+function withCredentials(asked: ServiceSpec, request: UpdateServiceRequest, service: Service): ServiceSpec {
+  if (request.rollback === Rollback.PREVIOUS) return [service.spec, request.spec].reduce(withCredentialsOf, asked);
+  return [service.spec, service.previousSpec].reduce(withKnownCredentials, asked);
 }
 
 function shownService(store: Store, id: string): Service | undefined {

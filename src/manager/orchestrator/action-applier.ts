@@ -4,6 +4,7 @@ import { TaskState, type UpdateStatus } from "../../api/generated/docker/swarmki
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
+import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
 import { defaultLogDriver, newTask } from "./new-task.js";
@@ -102,7 +103,7 @@ function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus
   if (!service?.previousSpec) return;
   tx.update("service", {
     ...service,
-    spec: service.previousSpec,
+    spec: withCredentialsOf(service.previousSpec, service.spec),
     specVersion: service.previousSpecVersion,
     previousSpec: undefined,
     previousSpecVersion: undefined,

@@ -7,8 +7,8 @@ import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/con
 import { stateOf } from "../task-life.js";
 import { specOf } from "./new-task.js";
 
-/** How two specifications differ: not at all, only in their placement, only in their pull options, or in anything else. */
-type Difference = "equal" | "placement" | "pull" | "different";
+/** How two specifications differ: not at all, only in their placement, only in their pull options, in both, or in anything else. */
+type Difference = "equal" | "placement" | "pull" | "placement and pull" | "different";
 
 /** Compares tasks with one service. Each specification is compared once, not once per task. */
 export class DirtyCheck {
@@ -34,8 +34,9 @@ export class DirtyCheck {
     if (difference === "different" || !this.#sameEndpoint(task.endpoint?.spec)) return true;
     if (difference === "equal") return false;
     // Once the image is pulled, it does not matter which registry credentials were used.
-    if (difference === "pull") return stateOf(task) < TaskState.READY || stateOf(task) > TaskState.RUNNING;
-    return node !== undefined && !nodeMatches(this.#constraints, node);
+    const hasImage = stateOf(task) >= TaskState.READY && stateOf(task) <= TaskState.RUNNING;
+    if (difference !== "placement" && !hasImage) return true;
+    return difference !== "pull" && node !== undefined && !nodeMatches(this.#constraints, node);
   }
 
   #compare(spec: TaskSpec | undefined): Difference {
@@ -60,8 +61,10 @@ export class DirtyCheck {
 function compareSpecs(a: TaskSpec | undefined, b: TaskSpec): Difference {
   if (a === b || isDeepStrictEqual(a, b)) return "equal";
   if (!a) return "different";
-  if (isDeepStrictEqual({ ...a, placement: undefined }, { ...b, placement: undefined })) return "placement";
-  return isDeepStrictEqual(withoutPull(a), withoutPull(b)) ? "pull" : "different";
+  const [placeless, other] = [a, b].map((spec) => ({ ...spec, placement: undefined })) as [TaskSpec, TaskSpec];
+  if (isDeepStrictEqual(placeless, other)) return "placement";
+  if (!isDeepStrictEqual(withoutPull(placeless), withoutPull(other))) return "different";
+  return isDeepStrictEqual(a.placement, b.placement) ? "pull" : "placement and pull";
 }
 
 function withoutPull(spec: TaskSpec): TaskSpec {

@@ -358,6 +358,16 @@ test("another password for the registry replaces only what is not pulled yet", (
   t.deepEqual(lines(reconcile(one, [old(1), old(2, { state: "PREPARING" })])), ["update in progress"]);
 });
 
+test("after a change of the password, a placement that still fits replaces nothing", (t) => {
+  const task = taskSpec("one", {
+    runtime: { $case: "container", value: { image: "one", pullOptions: { registryAuth: "secret" } } },
+    placement: { constraints: ["node.id!=c"] },
+  });
+  const one = replicated(2, { task }, 9);
+  t.deepEqual(lines(reconcile(one, [old(1), old(2)])), []);
+  t.deepEqual(lines(reconcile(one, [old(1), old(2, { node: "c" })])), ["update in progress"]);
+});
+
 test("a forced update replaces unchanged tasks", (t) => {
   const forced = replicated(1, { task: taskSpec("one", { forceUpdate: 1 }) }, 9);
   t.deepEqual(lines(reconcile(forced, [old(1)])), ["update in progress"]);

@@ -4,10 +4,11 @@ import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { networkOfNode } from "../../../api/node-local-networks.js";
 import { SECRETS_FOLDER } from "../../../api/process-rules.js";
-import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../api/spec-labels.js";
+import { NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../api/spec-labels.js";
 import { taskLabel, taskName } from "../../../api/task-label.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { parseImage } from "../../../model/image-reference.js";
+import { namedImages } from "../../../model/service-images.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { containerOf } from "../../../model/workload.js";
 import { TaskError } from "../contract.js";
@@ -77,11 +78,11 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
 }
 
 /** Lists the images to pull. Credentials are passed on only for images from the registry that they belong to. */
-export function imagesOf({ image, mounts, labels, pullOptions }: ContainerSpec): ImageRequest[] {
+export function imagesOf(spec: ContainerSpec): ImageRequest[] {
+  const { image, labels, pullOptions } = spec;
   const policy = POLICIES.find((one) => one === labels[PULL_LABEL]) ?? "missing";
   const domain = parseImage(image)?.domain;
-  const mounted = mounts.filter(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER);
-  return [image, ...mounted.map(({ source }) => source)].map((one) => ({
+  return namedImages(spec).map((one) => ({
     image: one,
     auth: parseImage(one)?.domain === domain ? (pullOptions?.registryAuth ?? "") : "",
     policy,
