@@ -28,6 +28,7 @@ const GROUPS = [
   "engine-api",
   "scale",
   "tsctl",
+  "stack-deploy",
 ];
 
 const asked = process.argv.slice(2);

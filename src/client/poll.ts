@@ -16,6 +16,8 @@ export interface PollOptions {
 const POLL_MS = 50;
 /** The maximum ratio of an attempt's duration to the pause after it, so that a slow manager is polled less often. */
 const MAX_LOAD = 0.25;
+/** The longest pause for the sake of that ratio, since a pause delays the result. Only an attempt that takes longer is followed by a longer one. */
+const MAX_PAUSE_MS = 200;
 
 /**
  * Polls until a result is there.
@@ -36,7 +38,7 @@ export async function poll<T>(
     const result = await abortable(attempt(), signal);
     if (result !== undefined) return result;
     if (now() >= deadlineMs) return undefined;
-    const pauseMs = Math.min(Math.max(POLL_MS, (now() - beganMs) / MAX_LOAD), dueMs());
+    const pauseMs = Math.max(0, Math.min(pauseAfter(now() - beganMs), dueMs(), deadlineMs - now()));
     await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
   }
 }
@@ -50,10 +52,16 @@ export async function pollOrFail<T>(
   options: PollOptions,
   attempt: () => Promise<T | undefined>,
   timeoutMessage: (time: string) => string,
+  dueMs?: () => number,
 ): Promise<T> {
-  const result = await poll(options, attempt);
+  const result = await poll(options, attempt, dueMs);
   if (result === undefined) throw new ClientError(timeoutMessage(`${(options.waitTimeoutMs ?? 0) / 1000} s`));
   return result;
+}
+
+/** Returns the pause after an attempt that took so long, in milliseconds. */
+export function pauseAfter(attemptMs: number): number {
+  return Math.max(POLL_MS, Math.min(attemptMs / MAX_LOAD, MAX_PAUSE_MS), attemptMs);
 }
 
 function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {

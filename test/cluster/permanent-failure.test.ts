@@ -2,10 +2,24 @@
 import test from "ava";
 import { withCluster } from "./with-cluster.js";
 
+/** Restarts at once. The long verification keeps a node that reports late from making a task look stable. */
+const QUICK = ["--restart-delay", "50ms", "--verify", "1m", "--timeout", "1m"];
+
 const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
   ["once", ["--restart-condition", "none", "--", "false"], /is not restarted: its restart condition is none\n$/],
   ["done", ["--restart-condition", "on-failure", "--", "true"], /has come to its end.*mode replicated-job\)\n$/],
   ["gone", ["--restart-delay", "100ms", "--", "no-such-program"], /refused 3 times: .*no-such-program/],
+  [
+    "crash",
+    [...QUICK, "--", "false"],
+    /service crash does not come to run: task crash\.1 failed \d times: .*exit \(1\)/,
+  ],
+  ["ends", [...QUICK, "--", "true"], /task ends\.1 ended \d times with status 0: .*mode replicated-job/],
+  [
+    "retried",
+    [...QUICK, "--mode", "replicated-job", "--", "false"],
+    /job retried does not complete: .* failed \d times/,
+  ],
   [
     "tries",
     ["--restart-max-attempts", "2", "--restart-delay", "10ms", "--", "false"],
@@ -27,6 +41,7 @@ test("a command stops waiting when convergence is impossible, and reports why", 
       const { status, stderr } = cluster.outcome(["service", "create", "--name", name, ...words]);
       t.is(status, 1, name);
       t.regex(stderr, expected, name);
+      cluster.control(["service", "rm", name]);
     }
   });
 });

@@ -26,8 +26,7 @@ export function assess(view: ServiceView): Progress {
   const mode = service.spec?.mode;
   const wanted = mode?.$case === "replicated" ? mode.value.replicas : slots.length > 0 ? slots.length : undefined;
   const stopping = stoppingTasks(view);
-  const state = service.updateStatus?.state ?? UpdateState.UNKNOWN;
-  const busy = state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED;
+  const busy = isUpdating(service);
   return {
     slots,
     running,
@@ -37,6 +36,11 @@ export function assess(view: ServiceView): Progress {
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
     failure: failureOf(service, rollbackWanted) ?? (busy ? undefined : convergenceFailure(view)),
   };
+}
+
+/** Whether an update or a rollback is in progress. */
+export function isUpdating({ updateStatus }: Service): boolean {
+  return updateStatus?.state === UpdateState.UPDATING || updateStatus?.state === UpdateState.ROLLBACK_STARTED;
 }
 
 function serves({ status }: Task): boolean {

@@ -2,12 +2,14 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isJob } from "../../model/service-spec.js";
 import { atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
-import { listNodes, listTasks, nodeName } from "../objects.js";
+import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
 import { type PollOptions, poll } from "../poll.js";
-import { assess } from "./assess.js";
+import { assess, isUpdating } from "./assess.js";
+import { FailedAttempts } from "./failed-attempts.js";
 import { isStopping, type Progress, type ServiceView } from "./view.js";
 
 /** The service to wait for. */
@@ -29,7 +31,7 @@ export interface ConvergenceOptions extends PollOptions {
 /**
  * Waits until a service has converged and has stayed converged for a while.
  * @returns its progress at the end; undefined when it took too long
- * @throws ClientError when the cluster gave up, or the service was removed; the signal's reason when it was aborted
+ * @throws ClientError when the cluster gave up, when tasks keep failing, or when the service was removed; the signal's reason when it was aborted
  */
 export async function untilConverged(
   connection: Connection,
@@ -39,15 +41,30 @@ export async function untilConverged(
   let convergedAtMs: number | undefined;
   const leftMs = () =>
     convergedAtMs === undefined ? Number.POSITIVE_INFINITY : convergedAtMs + verifyMs - polling.now();
+  const attempts = new FailedAttempts();
   const attempt = async () => {
-    const progress = assess(await view(connection, awaited, nodeNames));
-    if (progress.failure !== undefined) throw new ClientError(progress.failure);
+    const seen = await view(connection, awaited, nodeNames);
+    const progress = assess(seen);
+    // A task may fail and be replaced between two polls.
+    if (attempts.note(seen)) convergedAtMs = undefined;
+    const failure = progress.failure ?? repeatedFailure(seen, attempts);
+    if (failure !== undefined) throw new ClientError(failure);
     if (polling.signal.aborted) return undefined;
     onProgress?.(progress);
     convergedAtMs = progress.converged ? (convergedAtMs ?? polling.now()) : undefined;
     return leftMs() <= 0 ? progress : undefined;
   };
   return poll(polling, attempt, leftMs);
+}
+
+/** Says why a service keeps failing. While an update is in progress, its failure action decides instead. */
+function repeatedFailure(seen: ServiceView, attempts: FailedAttempts): string | undefined {
+  const { service } = seen;
+  const reason = isUpdating(service) ? undefined : attempts.reason(seen);
+  if (reason === undefined) return undefined;
+  const name = serviceName(service);
+  const what = isJob(service.spec) ? `job ${name} does not complete` : `service ${name} does not come to run`;
+  return `${what}: ${reason}; the cluster goes on trying`;
 }
 
 /** Reads a service and everything that its progress depends on. */

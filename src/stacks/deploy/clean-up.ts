@@ -13,6 +13,7 @@ import type { Plan, StackObject } from "./plan.js";
  * @param isAll whether networks, secrets and configs that are not in the file any more count, too
  */
 export async function findUnused(connection: Connection, plan: Plan, isAll: boolean): Promise<readonly StackObject[]> {
+  if (plan.payloads.length === 0 && !isAll) return [];
   const [services, secrets, configs] = await Promise.all([
     listServices(connection),
     listSecrets(connection),

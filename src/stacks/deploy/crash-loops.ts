@@ -2,17 +2,18 @@
  * Detects crash loops. A service often fails until its dependencies are ready, so failures count only once no other service of the stack is still
  * starting.
  */
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type Progress, type ServiceView, slotKey } from "../../client/convergence/view.js";
-import { taskName } from "../../client/objects.js";
-
-/** The number of failures of one slot after which the service counts as failed. One or two may be transient; each further one costs a restart delay. */
-const MAX_FAILURES = 3;
+import { FailedAttempts } from "../../client/convergence/failed-attempts.js";
+import type { Progress, ServiceView } from "../../client/convergence/view.js";
 
 export class CrashLoops {
-  /** The ids of failed tasks that do not count. */
-  readonly #ignored = new Set<string>();
+  /** The failures of each service, by its id. */
+  readonly #attempts = new Map<string, FailedAttempts>();
+  #hasNewFailure = false;
+
+  /** Whether the last call of {@link find} saw a task that had failed since the call before. */
+  get hasNewFailure(): boolean {
+    return this.#hasNewFailure;
+  }
 
   /**
    * Looks for a service that fails again and again.
@@ -22,34 +23,22 @@ export class CrashLoops {
   find<T extends { readonly view: ServiceView; readonly progress: Progress }>(
     services: readonly T[],
   ): { readonly service: T; readonly reason: string } | undefined {
-    const candidates = services.map((service) => ({
-      service,
-      progress: service.progress,
-      failed: failedTasks(service.view),
-    }));
-    if (candidates.some(({ progress, failed }) => !progress.converged && failed.length === 0)) {
-      for (const { failed } of candidates) for (const { id } of failed) this.#ignored.add(id);
+    const candidates = services.map((service) => ({ service, attempts: this.#attemptsOf(service.view) }));
+    this.#hasNewFailure = candidates.filter(({ service, attempts }) => attempts.note(service.view)).length > 0;
+    if (candidates.some(({ service, attempts }) => !service.progress.converged && !attempts.hasFailed)) {
+      for (const { attempts } of candidates) attempts.forgive();
       return undefined;
     }
-    for (const { service, progress, failed } of candidates) {
-      const counted = failed.filter(({ id }) => !this.#ignored.has(id));
-      const slot = progress.converged ? undefined : counted.find((task) => countOf(counted, task) >= MAX_FAILURES);
-      if (slot) {
-        const reason = slot.status?.err || "no reason";
-        return {
-          service,
-          reason: `task ${taskName(slot)} failed ${MAX_FAILURES} times: ${reason}`,
-        };
-      }
+    for (const { service, attempts } of candidates) {
+      const reason = attempts.reason(service.view);
+      if (reason !== undefined) return { service, reason };
     }
     return undefined;
   }
-}
 
-function failedTasks({ tasks, upToDate }: ServiceView): readonly Task[] {
-  return tasks.filter(({ id, status }) => upToDate.has(id) && status?.state === TaskState.FAILED);
-}
-
-function countOf(tasks: readonly Task[], task: Task): number {
-  return tasks.filter((other) => slotKey(other) === slotKey(task)).length;
+  #attemptsOf({ service: { id } }: ServiceView): FailedAttempts {
+    const attempts = this.#attempts.get(id) ?? new FailedAttempts();
+    this.#attempts.set(id, attempts);
+    return attempts;
+  }
 }

@@ -2,6 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
+import { FailedAttempts } from "../../client/convergence/failed-attempts.js";
 import { pollOrFail } from "../../client/poll.js";
 import { remove } from "./clean-up.js";
 import { type Change, untilRemovedTasksStop } from "./deploy.js";
@@ -40,17 +41,20 @@ async function untilAsBefore(
   services: readonly Service[],
   options: Pick<RolloutOptions, "now" | "signal" | "waitTimeoutMs">,
 ): Promise<void> {
+  const attempts = new Map(services.map(({ id }) => [id, new FailedAttempts()]));
   await pollOrFail(
     options,
     async () => {
       const view = await readStackView(connection, stack);
-      const isDone = services.every(({ id }) => {
+      const awaited = [...attempts].filter(([id, failed]) => {
         const service = view.services.get(id);
+        if (!service) return false;
+        failed.note(service);
+        const { converged, failure } = progressOf({ ...service, rollbackWanted: true });
         // A service that did not run before the deployment either ends the waiting, too.
-        const progress = service && progressOf({ ...service, rollbackWanted: true });
-        return !progress || progress.converged || progress.failure !== undefined;
+        return !converged && failure === undefined && failed.reason(service) === undefined;
       });
-      return isDone || undefined;
+      return awaited.length === 0 || undefined;
     },
     (time) => `the services of ${stack} have their earlier specifications again, and do not run within ${time}`,
   );

@@ -81,6 +81,8 @@ export class Rollout {
   readonly #failedBefore = new Set<string>();
   /** The services that failed and are only optional dependencies; by their names in the file. */
   readonly #givenUp = new Set<string>();
+  /** The versions in which services were last compared with those specifications, which is the costly part of a poll; by their ids. */
+  readonly #checkedVersions = new Map<string, number | undefined>();
   readonly #crashLoops = new CrashLoops();
   #hasBegun = false;
   #convergedAtMs: number | undefined;
@@ -110,6 +112,7 @@ export class Rollout {
       if (live.spec) this.#appliedSpecs.set(wanted.name, live.spec);
     }
     let states: readonly ServiceState[] = [];
+    let isNew = false;
     await pollOrFail(
       this.#options,
       async () => {
@@ -118,12 +121,14 @@ export class Rollout {
         this.#checkFailures(assessed);
         states = this.#statesOf(assessed);
         if (!this.#options.detach || !this.#isApplied) this.#options.progress(states);
-        const isNew = await this.#applyNext(states);
+        isNew = await this.#applyNext(states);
         if (this.#options.detach && this.#isApplied) return true;
         // What was just changed is only visible in the next poll.
         return !isNew && this.#isApplied && this.#haveConverged(states) ? true : undefined;
       },
       (time) => `the stack ${this.#stack} has not converged within ${time}: ${pendingText(states)}`,
+      // The time that writes took says nothing about the cost of a poll.
+      () => (isNew ? 0 : this.#verifyLeftMs()),
     );
   }
 
@@ -141,7 +146,11 @@ export class Rollout {
       const service = view.services.get(id);
       if (!service) throw new ClientError(`the service ${plan.name} was removed while it was waited for`);
       const applied = this.#appliedSpecs.get(plan.wanted.name);
-      if (applied) checkService(plan.name, applied, service, this.#naming);
+      const version = service.service.meta?.version?.index;
+      if (applied && (version === undefined || this.#checkedVersions.get(id) !== version)) {
+        checkService(plan.name, applied, service, this.#naming);
+        this.#checkedVersions.set(id, version);
+      }
       // An earlier update that was rolled back is what the file asks for, when nothing had to be changed.
       const progress = progressOf({ ...service, rollbackWanted: plan.action === "keep" });
       assessed.set(plan.wanted.name, { plan, view: service, progress });
@@ -155,10 +164,11 @@ export class Rollout {
 
   /** Checks the services for permanent failures and crash loops. @throws RolloutError when a service that matters fails to start */
   #checkFailures(assessed: ReadonlyMap<string, AssessedService>): void {
+    const awaited = this.#awaited();
     // What did not run before must not keep others from being changed, perhaps to its benefit.
     const counted = [...assessed.values()].filter(
       ({ plan }) =>
-        this.#isAwaited(plan) ||
+        awaited.has(plan.wanted.name) ||
         (!this.#options.detach && (this.#isApplied || !this.#failedBefore.has(plan.wanted.name))),
     );
     for (const one of counted) if (one.progress.failure !== undefined) this.#giveUp(one, one.progress.failure);
@@ -236,17 +246,23 @@ export class Rollout {
   }
 
   #haveConverged(states: readonly ServiceState[]): boolean {
-    const { now, verifyMs } = this.#options;
     const isDone = states.every(({ progress }) => progress?.converged === true);
-    this.#convergedAtMs = isDone ? (this.#convergedAtMs ?? now()) : undefined;
-    return this.#convergedAtMs !== undefined && now() - this.#convergedAtMs >= verifyMs;
+    // A task may fail and be replaced between two polls.
+    if (!isDone || this.#crashLoops.hasNewFailure) this.#convergedAtMs = undefined;
+    if (isDone) this.#convergedAtMs ??= this.#options.now();
+    return this.#verifyLeftMs() <= 0;
   }
 
-  /** Tells whether services that have not been applied yet depend on this one. */
-  #isAwaited({ wanted: { name } }: ServicePlan): boolean {
-    return this.#plans.some(
-      ({ wanted }) => !this.#applied.has(wanted.name) && wanted.dependsOn.some(({ service }) => service === name),
-    );
+  /** Returns how long the services still have to stay converged; Infinity while they have not converged. */
+  #verifyLeftMs(): number {
+    const { now, verifyMs } = this.#options;
+    return this.#convergedAtMs === undefined ? Number.POSITIVE_INFINITY : this.#convergedAtMs + verifyMs - now();
+  }
+
+  /** Returns the names of the services on which those depend that have not been applied yet. */
+  #awaited(): ReadonlySet<string> {
+    const waiting = this.#plans.filter(({ wanted }) => !this.#applied.has(wanted.name));
+    return new Set(waiting.flatMap(({ wanted }) => wanted.dependsOn.map(({ service }) => service)));
   }
 }
 

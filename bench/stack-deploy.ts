@@ -1,0 +1,79 @@
+/**
+ * Measures how long `tsctl stack deploy` goes on after the last task runs and the time of --verify has passed.
+ * STACK_SIZES=10,100 chooses the numbers of services.
+ */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Cluster } from "../scripts/fabric/cluster.js";
+import { timestampMs } from "../src/api/time.js";
+import { openConnection } from "../src/client/connection.js";
+import { listTasks } from "../src/client/objects.js";
+import { type Figure, printFigures, spread } from "./table.js";
+
+const SIZES = (process.env.STACK_SIZES ?? "3,1000").split(",").map(Number);
+const RUNS = 3;
+/** The default of --verify. */
+const VERIFY_MS = 1000;
+
+const cluster = await Cluster.start({
+  tag: `b${process.pid % 100000}`,
+  hosts: ["host1"],
+  daemonArguments: ["--engine-socket", "off"],
+});
+const leave = () => void cluster.remove().then(() => process.exit(130));
+process.once("SIGINT", leave);
+process.once("SIGTERM", leave);
+try {
+  const figures: Figure[] = [];
+  for (const size of SIZES) {
+    const runs: Run[] = [];
+    for (let run = 0; run < RUNS; run++) runs.push(await deploy(size));
+    const of = (key: keyof Run) =>
+      spread(
+        runs.map((run) => run[key]),
+        0,
+      );
+    figures.push(
+      { what: `${size} services: start of stack deploy → the last task runs, ms`, value: of("runningMs") },
+      { what: `${size} services: verified → stack deploy has returned, ms`, value: of("lateMs"), beside: "bar ≤ 1000" },
+    );
+  }
+  printFigures(figures);
+} finally {
+  await cluster.remove();
+}
+
+interface Run {
+  readonly runningMs: number;
+  readonly lateMs: number;
+}
+
+async function deploy(size: number): Promise<Run> {
+  const file = join(cluster.directory, "compose.yaml");
+  // A network has addresses for about a hundred services with one task each.
+  const networks = Array.from({ length: Math.ceil(size / 100) }, (_, at) => [`net${at}`, {}] as const);
+  const services = Array.from({ length: size }, (_, at) => [
+    `web${at}`,
+    { "x-tswarm-process": true, command: ["sleep", "infinity"], networks: [`net${Math.floor(at / 100)}`] },
+  ]);
+  writeFileSync(
+    file,
+    JSON.stringify({ services: Object.fromEntries(services), networks: Object.fromEntries(networks) }),
+  );
+  const startedMs = Date.now();
+  await cluster.controlMeanwhile(["stack", "deploy", "--quiet", "-c", file, "shop"]);
+  const returnedMs = Date.now();
+  const lastMs = await lastTaskRanMs();
+  await cluster.controlMeanwhile(["stack", "rm", "shop"]);
+  return { runningMs: lastMs - startedMs, lateMs: returnedMs - lastMs - VERIFY_MS };
+}
+
+/** Returns when the last task began to run, as its node reported it. */
+async function lastTaskRanMs(): Promise<number> {
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
+  try {
+    return Math.max(...(await listTasks(connection)).map(({ status }) => timestampMs(status?.timestamp)));
+  } finally {
+    connection.close();
+  }
+}
