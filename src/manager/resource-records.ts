@@ -63,11 +63,20 @@ export class Records<Value> {
     }
     // Names of objects are unique whatever their case, and names of volumes are not.
     const name = id.replace(/[A-Z]/g, "^$&");
-    const annotations = { name, labels: {}, indices: [] };
-    tx.create("resource", { id, meta: undefined, annotations, kind: this.kind, payload });
+    tx.create("resource", { id, meta: undefined, annotations: named(name), kind: this.kind, payload });
   }
 
   remove(tx: RecordWriter, key: string): void {
     if (tx.get("resource", this.idOf(key))) tx.remove("resource", this.idOf(key));
   }
+}
+
+/** Declares a kind of record, as SwarmKit's store demands before the first one is written. */
+export function addExtension(tx: RecordWriter, kind: string): void {
+  if (tx.get("extension", kind)) return;
+  tx.create("extension", { id: kind, meta: undefined, annotations: named(kind), description: "" });
+}
+
+function named(name: string): NonNullable<Resource["annotations"]> {
+  return { name, labels: {}, indices: [] };
 }

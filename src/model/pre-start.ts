@@ -1,12 +1,15 @@
 /** Reads and writes the service label with the steps that run before the tasks of a new version start. This module is pure. */
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { imageProblem, parseImage } from "./image-reference.js";
+import { isJob } from "./service-spec.js";
 import { splitWords } from "./text/split-words.js";
 
 /** Its value is one command line, or a JSON list of steps with the keys of Compose's `pre_start`. */
 export const PRE_START_LABEL = "tswarm.pre-start";
 /** The label of the job that runs a service's steps. Its value is the id of that service. */
 export const PRE_START_OF_LABEL = "tswarm.pre-start.of";
+/** While steps hold an update back, the message of its status begins with these words. */
+export const PRE_START_MESSAGE = "pre-start step";
 export const MAX_PRE_START_STEPS = 16;
 
 export interface PreStartStep {
@@ -28,6 +31,18 @@ const KEYS = "command, image, user, working_dir, privileged and environment";
 
 export function preStartLabel(spec: ServiceSpec | undefined): string | undefined {
   return spec?.annotations?.labels[PRE_START_LABEL];
+}
+
+/** Returns the steps of a service. A job has none, nor has a label that cannot be read, which an earlier release may have stored. */
+export function stepsOf(spec: ServiceSpec | undefined): readonly PreStartStep[] {
+  const text = preStartLabel(spec);
+  if (text === undefined || isJob(spec)) return [];
+  try {
+    return readPreStart(text);
+  } catch (error) {
+    if (error instanceof PreStartError) return [];
+    throw error;
+  }
 }
 
 /** Returns the value of the label. */

@@ -31,6 +31,8 @@ export interface ControlContext {
   readonly authorities: Authorities;
   /** Refuses what a specification asks of volumes in vain; see ServiceChecks. The id is empty for a new service. */
   readonly checkVolumes?: (serviceId: string, spec: ServiceSpec) => Promise<void> | undefined;
+  /** The id of this manager's node. */
+  readonly nodeId?: string;
   /** Ports that no service may publish. */
   readonly clusterPorts: readonly ClusterPort[];
   readonly log: Log;

@@ -17,8 +17,8 @@ import { NodeRole, NodeStatus_State as NodeState, TaskState } from "../../api/ge
 import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
+import { checkPromotion } from "../manager-support.js";
 import { hasEnded, statusAt } from "../task-life.js";
-import { checkPromotion } from "../volumes/manager-support.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";

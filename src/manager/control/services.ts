@@ -31,6 +31,9 @@ import {
   withCredentialsOf,
   withKnownCredentials,
 } from "../registry-credentials.js";
+import { holdForSteps } from "../pre-start/pending-runs.js";
+import { checkSteps } from "../pre-start/step-checks.js";
+import { removeSteps } from "../pre-start/step-runner.js";
 import { withReferences } from "../task-references.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
@@ -80,11 +83,13 @@ async function createService(
   const { store, random } = context;
   if (!asked) throw invalidArgument("invalid argument: the specification of the service is missing");
   checkServiceSpec(asked, context.clusterPorts);
+  store.view((read) => checkSteps(read, "", asked, context.nodeId));
   await context.checkVolumes?.("", asked);
   const id = newObjectId(random);
   await store.update((tx) => {
     const spec = checkReferences(id, asked, tx);
-    tx.create("service", newService(id, spec, store.clock.now()));
+    const nowMs = store.clock.now();
+    tx.create("service", holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs));
   });
   return { service: shownService(store, id) };
 }
@@ -112,6 +117,7 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
   if (rollback === Rollback.NONE) {
     if (!request.spec) throw invalidArgument("invalid argument: the specification of the service is missing");
     checkServiceSpec(request.spec, context.clusterPorts);
+    store.view((read) => checkSteps(read, serviceId, request.spec!, context.nodeId));
     await context.checkVolumes?.(serviceId, request.spec);
   }
   await store.update((tx) => {
@@ -129,7 +135,8 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
     const isRefresh = !isRollback && hasCredentials && differInCredentialsOnly(spec, service.spec!);
     const revise = isRollback ? rolledBack : isRefresh ? refreshed : updated;
     const jobStatus = nextJobStatus({ spec }, service, nowMs);
-    tx.update("service", atVersion({ ...revise(service, spec, nowMs), jobStatus }, serviceVersion));
+    const revised = atVersion({ ...revise(service, spec, nowMs), jobStatus }, serviceVersion);
+    tx.update("service", isRollback ? revised : holdForSteps(tx, revised, service, nowMs));
   });
   return { service: shownService(store, serviceId) };
 }
@@ -152,7 +159,9 @@ async function removeService(
 ): Promise<RemoveServiceResponse> {
   checkId("service", serviceId);
   await store.update((tx) => {
-    if (!tx.get("service", serviceId)) throw notFound(`service ${serviceId} not found`);
+    const service = tx.get("service", serviceId);
+    if (!service) throw notFound(`service ${serviceId} not found`);
+    removeSteps(tx, service);
     tx.remove("service", serviceId);
   });
   return {};

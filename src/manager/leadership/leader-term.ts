@@ -28,6 +28,7 @@ import { ManagerStatusReconciler } from "../membership/manager-status-reconciler
 import { MembershipService } from "../membership/membership-service.js";
 import { RoleManager } from "../membership/role-manager.js";
 import { ServiceOrchestrator } from "../orchestrator/service-orchestrator.js";
+import { StepRunner } from "../pre-start/step-runner.js";
 import { ResourceAllocator } from "../resource-allocator/resource-allocator.js";
 import { ConstraintEnforcer } from "../scheduler/constraint-enforcer.js";
 import { Planner, type Planning } from "../scheduler/planner-service.js";
@@ -163,6 +164,7 @@ export class LeaderTerm implements Term {
     const work = loop(
       // The constraint enforcer comes first, so that the reason is written on a task before the task is replaced.
       new ConstraintEnforcer(store),
+      new StepRunner(store, random),
       new ServiceOrchestrator({ store, clock, random }),
       new Allocator({ store, clock, subnetSources: subnetSources(store), log }),
       scheduler,

@@ -182,6 +182,7 @@ export class RunningMember {
         readBarrier: () => raft.readBarrier(),
         leaderlessMs: () => raft.leaderlessMs,
       },
+      nodeId: this.#options.nodeId,
       authorities: this.#external,
       checkVolumes: (serviceId, spec) => this.term?.volumeChecks.refuse(serviceId, spec),
       // The VXLAN port was chosen when the cluster was created, and may differ from this manager's flag.

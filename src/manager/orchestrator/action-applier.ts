@@ -1,10 +1,12 @@
 /** Performs the orchestrators' actions on the store. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type UpdateStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { withCredentialsOf } from "../registry-credentials.js";
+import { taskSource } from "../pre-start/task-source.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
 import { defaultLogDriver, newTask } from "./new-task.js";
@@ -25,7 +27,8 @@ export class ActionApplier {
   #act(tx: Transaction, serviceId: string, action: Action): void {
     switch (action.kind) {
       case "create": {
-        const service = tx.get("service", serviceId);
+        const stored = tx.get("service", serviceId);
+        const service = stored && taskSource(tx, stored, action);
         if (!service) return;
         tx.create(
           "task",

@@ -146,6 +146,8 @@ export class ServiceReconciler {
     this.#dirty.clear();
     const service = this.#service;
     if (!service) return { steps: yield* this.#endSlots(keys), timers: [] };
+    const isHeldBack = cluster.isHeldBack?.(service) ?? false;
+    if (isHeldBack && this.#table.size === 0) return { steps: [], timers: [] };
     const constraints = service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS;
     const view = { ...cluster, constraints, volumes: cluster.volumesOf?.(service) };
     const rules = new ServiceRules(service, (id) => view.node(id), this.#rules);
@@ -156,7 +158,7 @@ export class ServiceReconciler {
     const count = yield* this.#scale(rules, view);
     if (count.isPartial) this.#isDue = true;
     for (const slot of count.removed) handled.add(slot);
-    const steps: Step[] = [...count.steps, ...this.#replace(rules, view, handled, timers)];
+    const steps: Step[] = [...count.steps, ...(isHeldBack ? [] : this.#replace(rules, view, handled, timers))];
     yield* this.#reconcileSlots(keys, rules, view, handled, steps, timers);
     return { steps, timers: soonest(timers) };
   }

@@ -1,6 +1,7 @@
 import type { Cluster, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isHeldBack } from "../pre-start/task-source.js";
 import { type SlotVolumes, slotVolumes } from "../volumes/slot-rules.js";
 import type { ClusterContext } from "./slot.js";
 
@@ -12,6 +13,8 @@ export interface ServiceStoreView extends ClusterContext {
   tasksOf(serviceId: string): readonly Task[];
   nodes(): readonly Node[];
   volumesOf?(service: Service): SlotVolumes | undefined;
+  /** Whether the service's specification waits for its pre-start steps. */
+  isHeldBack?(service: Service): boolean;
 }
 
 /** SwarmKit's default for the number of tasks that a slot keeps. */
@@ -28,6 +31,7 @@ export function serviceStoreView(store: Store, nowMs: number): ServiceStoreView 
     task: (id) => view((read) => read.get("task", id)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
     volumesOf: (service) => slotVolumes(service, view),
+    isHeldBack: (service) => view((read) => isHeldBack(read, service)),
   };
 }
 

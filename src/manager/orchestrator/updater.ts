@@ -67,7 +67,7 @@ function continueUpdate(service: Service, settings: UpdateSettings, tally: Updat
   // The ratio is a single-precision float on the wire, so it is compared at that precision.
   if (isMonitored && tally.failed > 0 && Math.fround(tally.failed / tally.total) > maxFailureRatio) {
     const reason = `due to failure or early termination of task ${tally.lastFailure}`;
-    return { start: 0, change: fail(service, settings, reason, nowMs) };
+    return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
   }
   if (tally.old === 0 && tally.underWay === 0) {
     const monitorMs = delayMs >= settings.monitorMs ? delayMs + 1000 : settings.monitorMs;
@@ -81,7 +81,7 @@ function continueUpdate(service: Service, settings: UpdateSettings, tally: Updat
   const lateMs = sinceMs + deadlineMs;
   if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
   const reason = `for lack of progress in ${deadlineText(deadlineMs)}: ${describeBlocker(awaited)}`;
-  return { start: 0, change: fail(service, settings, reason, nowMs) };
+  return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
 }
 
 /**
@@ -104,7 +104,7 @@ function describeBlocker({ id, status, desiredState }: Task): string {
  * Pauses or rolls back an update that has failed.
  * @param reason the text that follows "update paused"
  */
-function fail(service: Service, { failureAction }: UpdateSettings, reason: string, nowMs: number): Action {
+export function failUpdate(service: Service, { failureAction }: UpdateSettings, reason: string, nowMs: number): Action {
   const status = service.updateStatus!;
   if (status.state === UpdateState.ROLLBACK_STARTED) {
     // A rollback is never rolled back.

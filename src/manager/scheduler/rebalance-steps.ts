@@ -1,4 +1,5 @@
 /** Determines how many moves of a service are under way and which of its tasks may move, and writes moves to the store. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   TaskState,
@@ -10,6 +11,7 @@ import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
+import { taskSource } from "../pre-start/task-source.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { evict } from "./eviction.js";
 import type { Move } from "./rebalance.js";
@@ -129,6 +131,10 @@ export function writeMove(tx: Transaction, move: Move, service: Service, random:
   const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
   tx.create(
     "task",
-    newTask(current, { ...place, labels: { [MOVED_FROM]: move.from }, logDriver: defaultLogDriver(tx) }, nowMs),
+    newTask(
+      taskSource(tx, current, task)!,
+      { ...place, labels: { [MOVED_FROM]: move.from }, logDriver: defaultLogDriver(tx) },
+      nowMs,
+    ),
   );
 }

@@ -5,9 +5,9 @@ import { VolumeCopy_Kind as CopyKind, VolumeCopy, type VolumePin } from "../../a
 import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { RecordWriter } from "../resource-records.js";
+import { addExtension, type RecordWriter } from "../resource-records.js";
 import { isWanted, stateOf } from "../task-life.js";
-import { heldBy, including, KEPT_START_FIRST, MOVES, named, newPin, nodeNameOf, PINS } from "./records.js";
+import { heldBy, including, KEPT_START_FIRST, MOVES, newPin, nodeNameOf, PINS } from "./records.js";
 import { isUnpinned, pinnedUses, startsFirst } from "./slot-rules.js";
 import { pinnedFor, serviceName } from "./task-demand.js";
 
@@ -32,11 +32,6 @@ async function introducePins(store: Store): Promise<void> {
   if (overlapping.length === 0) return;
   await store.batch(overlapping, (tx, { id }) => KEPT_START_FIRST.put(tx, id));
   await store.update((tx) => addExtension(tx, PINS.kind));
-}
-
-function addExtension(tx: RecordWriter, kind: string): void {
-  if (tx.get("extension", kind)) return;
-  tx.create("extension", { id: kind, meta: undefined, annotations: named(kind), description: "" });
 }
 
 /** Updates the pins of a task's volumes. */

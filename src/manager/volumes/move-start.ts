@@ -6,12 +6,12 @@ import { failedPrecondition, notFound, resourceExhausted } from "../../api/statu
 import { timestampOf } from "../../api/time.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
+import { knowsPins } from "../manager-support.js";
 import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { placementView, plannedTask } from "../scheduler/plan-placement.js";
 import { VolumePlacement } from "../scheduler/volume-placement.js";
 import { isWanted } from "../task-life.js";
-import { knowsPins } from "./manager-support.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
 import { hostnameOf, MOVES, PINS } from "./records.js";

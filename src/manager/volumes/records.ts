@@ -1,5 +1,5 @@
 /** The records of volumes in the store: pins and moves. */
-import type { Node, Resource } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeMove, VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { StoreReader } from "../../store/tables.js";
 import { type Codec, Records } from "../resource-records.js";
@@ -13,10 +13,6 @@ const TEXT: Codec<string> = {
 };
 /** The ids of the services that were stored with start-first before volumes were pinned, and keep that order. */
 export const KEPT_START_FIRST = new Records("tswarm.kept-start-first", "tswarm.v1.ServiceId", TEXT, (id) => id);
-
-export function named(name: string): NonNullable<Resource["annotations"]> {
-  return { name, labels: {}, indices: [] };
-}
 
 export function newPin(name: string): VolumePin {
   return VolumePin.fromPartial({ name });

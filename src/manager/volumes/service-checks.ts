@@ -12,8 +12,8 @@ import {
 } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
+import { checkManagers } from "../manager-support.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
-import { checkManagers } from "./manager-support.js";
 import { serviceWarnings } from "./service-warnings.js";
 import type { Surveyor } from "./survey.js";
 import { slotsOf } from "./users.js";
@@ -44,7 +44,7 @@ export class ServiceChecks {
     const stored = store.view((read) => read.get("service", serviceId));
     checkLabels(spec, stored?.spec);
     if (atMostOneSetting(spec) === true && atMostOneSetting(stored?.spec) !== true) {
-      store.view((read) => checkManagers(read, this.#selfId, `the label ${AT_MOST_ONE_LABEL}=true`));
+      store.view((read) => checkManagers(read, this.#selfId, "volume-pins", `the label ${AT_MOST_ONE_LABEL}=true`));
     }
     if (!namesVolumes(spec.task)) return undefined;
     const changed = store.view((read) => changedDefinitions(proposed(stored, spec), stored, read));

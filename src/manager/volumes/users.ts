@@ -1,4 +1,5 @@
 /** Finds the services and tasks that use volumes, and stops such tasks. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
@@ -6,6 +7,7 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
+import { taskSource } from "../pre-start/task-source.js";
 import { evict } from "../scheduler/eviction.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { PINS } from "./records.js";
@@ -82,5 +84,5 @@ export function restartElsewhere(
     return;
   }
   const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
-  tx.create("task", newTask(service, { ...place, logDriver: defaultLogDriver(tx) }, nowMs));
+  tx.create("task", newTask(taskSource(tx, service, task)!, { ...place, logDriver: defaultLogDriver(tx) }, nowMs));
 }

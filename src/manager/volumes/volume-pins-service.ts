@@ -30,8 +30,8 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { checkManagers, outdatedManagers } from "../manager-support.js";
 import { writing } from "../write-error.js";
-import { checkManagers, outdatedManagers } from "./manager-support.js";
 import { startMove, volumeGroup } from "./move-start.js";
 import { failed, isUnderWay } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
@@ -115,7 +115,7 @@ export class VolumePins {
       ),
       moves: MOVES.all(read),
       startFirstServices: overlappingServices(read),
-      outdatedManagers: outdatedManagers(read, nodeId),
+      outdatedManagers: outdatedManagers(read, nodeId, "volume-pins"),
     }));
   }
 
@@ -144,7 +144,7 @@ export class VolumePins {
   async startMove({ name, toNodeId }: StartMoveRequest): Promise<StartMoveResponse> {
     const { store, random, surveyor, nodeId } = this.#options;
     checkName(name);
-    store.view((read) => checkManagers(read, nodeId, "moving a volume"));
+    store.view((read) => checkManagers(read, nodeId, "volume-pins", "moving a volume"));
     const survey = await surveyor.survey(store.view((read) => volumeGroup(read, name).names));
     const id = newObjectId(random);
     const move = await store.update((tx) => {

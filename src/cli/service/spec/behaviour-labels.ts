@@ -2,10 +2,13 @@
 
 import type { Command } from "commander";
 import { PLATFORMS_LABEL } from "../../../api/spec-labels.js";
+import { PRE_START_LABEL, writePreStart } from "../../../model/pre-start.js";
 import { AT_MOST_ONE_LABEL, PER_NODE, PINNED, VOLUME_SCOPE_LABEL } from "../../../model/volume-use.js";
+import { repeated } from "../../command-maker.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
 import { durationMs, formatDuration, parseDuration } from "../../values/duration.js";
+import { parseWords } from "../../values/shell-words.js";
 import { type NamedValues, withChanges } from "./named-values.js";
 import { parsePlatforms, platformText } from "./platforms.js";
 
@@ -42,6 +45,15 @@ export function addVolumeFlags(command: Command): void {
     .option("--no-at-most-one", "let an old and a new task overlap, even on a pinned volume");
 }
 
+/** Adds the flag for commands that must succeed before a version's tasks start. */
+export function addPreStartFlag(command: Command): void {
+  command.option(
+    "--pre-start <command>",
+    'run this once before the tasks of each new version, such as a migration (may be repeated; "" for none)',
+    repeated,
+  );
+}
+
 /** Reads the flags of this module, and --platform. @throws UsageError */
 export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) => Record<string, string> {
   const platforms = flags.has("--platform") ? parsePlatforms(flags.texts("--platform"), "--platform") : undefined;
@@ -50,6 +62,7 @@ export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) =>
     [STRATEGY_LABEL]: flags.value("--placement-strategy", oneOf("spread", "binpack")),
     [VOLUME_SCOPE_LABEL]: flags.value("--volume-scope", oneOf(PINNED, PER_NODE)),
     [AT_MOST_ONE_LABEL]: flags.switched("--at-most-one")?.toString(),
+    [PRE_START_LABEL]: readSteps(flags),
     [PLATFORMS_LABEL]: platforms === "any" ? "" : platforms?.map(platformText).join(","),
   };
   return (labels) => withChanges(labels, changes);
@@ -59,4 +72,10 @@ export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) =>
 function parseDeadline(text: string, flag: string): string {
   const ms = durationMs(parseDuration(text, flag));
   return ms === 0 ? "0" : formatDuration({ seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 });
+}
+
+/** Returns the label for --pre-start: undefined without the flag, and empty to remove the steps. */
+function readSteps(flags: FlagReader): string | undefined {
+  const commands = flags.valuesIfGiven("--pre-start", parseWords)?.filter((words) => words.length > 0);
+  return commands && (commands.length > 0 ? writePreStart(commands.map((command) => ({ command }))) : "");
 }

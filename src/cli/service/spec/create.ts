@@ -11,7 +11,7 @@ import { readEnvFile } from "../../values/env-file.js";
 import { parseEnv, parseLabels } from "../../values/pair.js";
 import { parsePublish } from "../../values/port.js";
 import { type NetworkFlag, parseName, parseNetworkFlag } from "../../values/text.js";
-import { readBehaviourLabels } from "./behaviour-labels.js";
+import { addPreStartFlag, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
@@ -70,6 +70,7 @@ export function addCreateFlags(command: Command): void {
     .option("-e, --env <name=value>", "environment variable; NAME alone takes tsctl's own (may be repeated)", repeated)
     .option("--env-file <path>", "file with environment variables, one a line (may be repeated)", repeated);
   addCommandFlags(command);
+  addPreStartFlag(command);
   addContainerFlags(command, "create");
   addFileFlags(command, "create");
   addRightsFlags(command, "create");

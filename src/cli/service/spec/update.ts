@@ -10,7 +10,7 @@ import { oneOf } from "../../values/amount.js";
 import { parseEnv } from "../../values/pair.js";
 import { parsePortSelector, parsePublish } from "../../values/port.js";
 import { type NetworkFlag, parseNetworkFlag } from "../../values/text.js";
-import { readBehaviourLabels } from "./behaviour-labels.js";
+import { addPreStartFlag, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
@@ -82,6 +82,7 @@ export function addChangeFlags(command: Command): void {
     .option("--env-add <name=value>", "add or change an environment variable (may be repeated)", repeated)
     .option("--env-rm <name>", "remove an environment variable (may be repeated)", repeated);
   addCommandFlags(command);
+  addPreStartFlag(command);
   addListEditFlags(command);
   addContainerFlags(command, "update");
   addFileFlags(command, "update");

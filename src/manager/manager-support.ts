@@ -1,0 +1,61 @@
+/**
+ * Guards the features that a leader of an earlier release would ignore unsafely: it would start a second writer, start tasks during a move, or
+ * skip a migration.
+ */
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import { type Feature, hasFeature } from "../api/node-labels.js";
+import { failedPrecondition } from "../api/status-error.js";
+import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
+import type { StoreReader } from "../store/tables.js";
+import { isUnderWay } from "./volumes/move-steps.js";
+import { hostnameOf, MOVES } from "./volumes/records.js";
+import { serviceName } from "./volumes/task-demand.js";
+
+export function knowsPins(node: Node | undefined): boolean {
+  return hasFeature(node?.description, "volume-pins");
+}
+
+/** Lists the host names of the managers, and of the nodes about to become managers, that lack a feature. @param selfId this manager's node */
+export function outdatedManagers(read: StoreReader, selfId: string, feature: Feature): readonly string[] {
+  const isManager = ({ role, spec }: Node) => role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
+  const others = read.all("node").filter((node) => isManager(node) && node.id !== selfId);
+  return others
+    .filter(({ description }) => !hasFeature(description, feature))
+    .map(hostnameOf)
+    .sort();
+}
+
+/** @param what the feature, as the subject of a sentence @throws StatusError (FAILED_PRECONDITION) */
+export function checkManagers(read: StoreReader, selfId: string, feature: Feature, what: string): void {
+  const outdated = outdatedManagers(read, selfId, feature);
+  if (outdated.length === 0) return;
+  throw failedPrecondition(
+    `${what} needs this release of tswarm on all managers: upgrade ${outdated.join(", ")} first`,
+  );
+}
+
+/** Refuses to promote a node of an earlier release while such a feature is in use. @throws StatusError (FAILED_PRECONDITION) */
+export function checkPromotion(read: StoreReader, node: Node): void {
+  if (!node.description) return;
+  const what =
+    (knowsPins(node) ? undefined : useOfPins(read)) ??
+    (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read));
+  if (what === undefined) return;
+  throw failedPrecondition(
+    `node ${hostnameOf(node)} runs an older tswarm, which would ignore ${what}: upgrade it first`,
+  );
+}
+
+function useOfPins(read: StoreReader): string | undefined {
+  const service = read.all("service").find(({ spec }) => atMostOneSetting(spec) === true);
+  if (service) return `the label ${AT_MOST_ONE_LABEL} of service ${serviceName(service)}`;
+  const move = MOVES.all(read).find(isUnderWay);
+  return move && `the move of volume ${move.volumes[0]?.name}`;
+}
+
+function useOfSteps(read: StoreReader): string | undefined {
+  const service = read.all("service").find(({ spec }) => stepsOf(spec).length > 0);
+  return service && `the label ${PRE_START_LABEL} of service ${serviceName(service)}`;
+}

@@ -1,0 +1,46 @@
+/** Checks the pre-start steps of a specification. Only steps that differ from those of the stored service can be refused. */
+
+import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { invalidArgument, StatusError } from "../../api/status-error.js";
+import { PRE_START_LABEL, PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
+import { isJob } from "../../model/service-spec.js";
+import { containerOf } from "../../model/workload.js";
+import type { StoreReader } from "../../store/tables.js";
+import { checkRuntime } from "../control/validation/runtime-spec.js";
+import { checkManagers } from "../manager-support.js";
+import { stepTask } from "./step-job.js";
+
+/**
+ * @param serviceId empty for a new service
+ * @param selfId this manager's node
+ * @throws StatusError: INVALID_ARGUMENT, or FAILED_PRECONDITION while a manager would skip the steps
+ */
+export function checkSteps(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
+  const text = preStartLabel(spec);
+  if (text === undefined || text === preStartLabel(read.get("service", serviceId)?.spec)) return;
+  try {
+    const steps = readPreStart(text);
+    if (steps.length > 0 && isJob(spec)) throw new PreStartError("a job has no steps: let its own command run them");
+    const service = { ...Service.fromPartial({}), spec };
+    for (const [at, step] of steps.entries()) {
+      if (!containerOf(spec.task) && (step.image !== undefined || step.privileged)) {
+        throw new PreStartError(
+          `step ${at + 1}: image and privileged are for containers, and this service runs a process`,
+        );
+      }
+      checkStep(() => checkRuntime(stepTask(service, step)), at);
+    }
+    if (steps.length > 0) checkManagers(read, selfId, "pre-start", `the label ${PRE_START_LABEL}`);
+  } catch (error) {
+    throw error instanceof PreStartError ? invalidArgument(`label ${PRE_START_LABEL}: ${error.message}`) : error;
+  }
+}
+
+function checkStep(check: () => void, at: number): void {
+  try {
+    check();
+  } catch (error) {
+    throw error instanceof StatusError ? new PreStartError(`step ${at + 1}: ${error.message}`) : error;
+  }
+}

@@ -1,0 +1,126 @@
+/** Decides what to do next about a service's pre-start steps. The functions are pure. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  NodeStatus_State as NodeState,
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../../api/time.js";
+import { PRE_START_MESSAGE, stepsOf } from "../../model/pre-start.js";
+import { iterationOf } from "../orchestrator/new-task.js";
+import { deadlineText, progressDeadlineMs } from "../orchestrator/progress-deadline.js";
+import { mayRestart } from "../orchestrator/restart.js";
+import { changedMs, createdMs } from "../orchestrator/slot.js";
+import { hasEnded, stateOf } from "../task-life.js";
+import { serviceName } from "../volumes/task-demand.js";
+import type { PendingRun } from "./pending-runs.js";
+
+export interface StepFacts {
+  readonly service: Service;
+  readonly run: PendingRun | undefined;
+  readonly job: Service | undefined;
+  /** The tasks of the job, oldest first. */
+  readonly tasks: readonly Task[];
+  readonly nowMs: number;
+  node(id: string): Node | undefined;
+}
+
+export type StepDecision =
+  | { readonly kind: "wait"; readonly message?: string; readonly untilMs?: number }
+  /** Starts the step that follows those that have passed. */
+  | { readonly kind: "start"; readonly passed: number }
+  /** All steps have passed, and the service's tasks may be created. */
+  | { readonly kind: "release" }
+  /** The update has failed. A step that has not ended goes on, and is waited for if the update is resumed. */
+  | { readonly kind: "fail"; readonly reason: string; readonly hasEnded: boolean }
+  /** Keeps a step that is no longer wanted from beginning. */
+  | { readonly kind: "cancel" }
+  | { readonly kind: "remove-job" };
+
+const IDLE: StepDecision = { kind: "wait" };
+
+export function decideStep(facts: StepFacts): StepDecision {
+  const { service, run, job } = facts;
+  const state = service.updateStatus?.state;
+  if (!run || state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED) return decideIdle(facts);
+  const step = `${PRE_START_MESSAGE} ${run.passed + 1} of ${stepsOf(service.spec).length}`;
+  if (run.started && run.started.jobId !== job?.id) {
+    return { kind: "fail", reason: `because the job of ${step} was removed`, hasEnded: true };
+  }
+  if (job && isEnabled(job) && run.started?.iteration === iterationOf(job)) return follow(facts, run, job, step);
+  // Stopping a migration halfway does more harm than waiting for it.
+  const earlier = facts.tasks.find((task) => hasBegun(task, facts));
+  if (!earlier) return { kind: "start", passed: run.passed };
+  const why = `a step of an earlier version still runs; "service rm ${serviceName(job!)}" stops it`;
+  return waitUntilLate(facts, 0, `${step} waits: ${why}`, why);
+}
+
+/** Decides while no step is to run. The job of a failed version stays, for its logs. */
+function decideIdle(facts: StepFacts): StepDecision {
+  const { service, job, tasks } = facts;
+  if (!job || tasks.some((task) => hasBegun(task, facts))) return IDLE;
+  const wasRolledBack = (service.updateStatus?.state ?? 0) >= UpdateState.ROLLBACK_STARTED;
+  if (stepsOf(service.spec).length === 0 && !wasRolledBack) return { kind: "remove-job" };
+  return isEnabled(job) && !hasFinished(ownTasks(job, tasks)) ? { kind: "cancel" } : IDLE;
+}
+
+/** Follows the step that was started. */
+function follow(facts: StepFacts, run: PendingRun, job: Service, step: string): StepDecision {
+  const own = ownTasks(job, facts.tasks);
+  const last = own.at(-1);
+  if (own.some((task) => stateOf(task) === TaskState.COMPLETE)) {
+    const passed = run.passed + 1;
+    return passed < stepsOf(facts.service.spec).length ? { kind: "start", passed } : { kind: "release" };
+  }
+  const logs = `see "service logs ${serviceName(job)}"`;
+  if (last && isLost(last, facts)) return { kind: "start", passed: run.passed };
+  if (last && hasFinished(own)) {
+    const advice = stateOf(last) === TaskState.FAILED ? `; ${logs}` : "";
+    return { kind: "fail", reason: `because ${step} failed: ${last.status?.err}${advice}`, hasEnded: true };
+  }
+  const err = last && !hasEnded(last) ? last.status?.err : "";
+  const isRunning = last !== undefined && hasBegun(last, facts);
+  // A pull reports as it goes, and may take as long as it needs.
+  const progressMs = last ? (err ? createdMs(last) : changedMs(last)) : timestampMs(job.jobStatus?.lastExecution);
+  const why = isRunning ? `${step} still runs; ${logs}` : `${step} has not started${err ? `: ${err}` : ""}`;
+  const message = err ? `${step} waits: ${err}` : `${step} runs as ${serviceName(job)}`;
+  return waitUntilLate(facts, progressMs, message, why);
+}
+
+function waitUntilLate({ service, nowMs }: StepFacts, progressMs: number, message: string, why: string): StepDecision {
+  const deadlineMs = progressDeadlineMs(service);
+  const untilMs = Math.max(progressMs, timestampMs(service.updateStatus?.startedAt)) + deadlineMs;
+  if (nowMs < untilMs) return { kind: "wait", message, untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
+  return { kind: "fail", reason: `for lack of progress in ${deadlineText(deadlineMs)}: ${why}`, hasEnded: false };
+}
+
+function ownTasks(job: Service, tasks: readonly Task[]): readonly Task[] {
+  return tasks.filter(({ jobIteration }) => jobIteration?.index === iterationOf(job));
+}
+
+/** Whether the job will create no further task in this run. */
+function hasFinished(own: readonly Task[]): boolean {
+  const last = own.at(-1);
+  return last !== undefined && hasEnded(last) && !mayRestart({ number: 1, nodeId: "", tasks: own }, last);
+}
+
+function isEnabled({ spec }: Service): boolean {
+  return spec?.mode?.$case === "replicatedJob" && spec.mode.value.totalCompletions > 0;
+}
+
+/** Whether the step's command runs now. */
+function hasBegun(task: Task, facts: StepFacts): boolean {
+  return stateOf(task) >= TaskState.STARTING && !hasEnded(task) && !isNodeSilent(task, facts);
+}
+
+/** Whether the step was cut short by the loss or the drain of its node, so that its result is unknown. */
+function isLost(task: Task, facts: StepFacts): boolean {
+  const state = stateOf(task);
+  if (state === TaskState.SHUTDOWN || state === TaskState.ORPHANED) return true;
+  return state >= TaskState.STARTING && !hasEnded(task) && isNodeSilent(task, facts);
+}
+
+function isNodeSilent({ nodeId }: Task, facts: StepFacts): boolean {
+  const node = facts.node(nodeId);
+  return node === undefined || node.status?.state === NodeState.DOWN;
+}
