@@ -25,15 +25,15 @@ import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
+import { holdForSteps } from "../pre-start/pending-runs.js";
+import { checkSteps } from "../pre-start/step-checks.js";
+import { removeSteps } from "../pre-start/step-runner.js";
 import {
   differInCredentialsOnly,
   redactService,
   withCredentialsOf,
   withKnownCredentials,
 } from "../registry-credentials.js";
-import { holdForSteps } from "../pre-start/pending-runs.js";
-import { checkSteps } from "../pre-start/step-checks.js";
-import { removeSteps } from "../pre-start/step-runner.js";
 import { withReferences } from "../task-references.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";

@@ -5,8 +5,8 @@ import { TaskState, type UpdateStatus } from "../../api/generated/docker/swarmki
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
-import { withCredentialsOf } from "../registry-credentials.js";
 import { taskSource } from "../pre-start/task-source.js";
+import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
 import { defaultLogDriver, newTask } from "./new-task.js";

@@ -15,8 +15,8 @@ import { addExtension, type Codec, Records, type RecordWriter } from "../resourc
 
 /** The steps of one version. */
 export interface PendingRun {
-  /** The numbers of the specifications that have these steps and tasks. They differ only in such things as the number of replicas. */
-  readonly versions: readonly number[];
+  /** The number of the specification. */
+  readonly version: number;
   /** How many steps have passed. */
   readonly passed: number;
   /** The run of the job that performs the next step, once it was started. */
@@ -37,13 +37,13 @@ export const PENDING_RUNS = new Records("tswarm.pre-start", "tswarm.v1.PendingRu
 
 /** Returns the run that holds back the service's present version, if there is one. */
 export function pendingRun(read: StoreReader, service: Service): PendingRun | undefined {
-  const run = runsOf(read, service).find(({ versions }) => versions.includes(versionOf(service)));
+  const run = runsOf(read, service).find(({ version }) => version === versionOf(service));
   return run && stepsOf(service.spec).length > 0 ? run : undefined;
 }
 
 /** Replaces the run of the service's present version. @param run undefined when all steps have passed */
 export function saveRun(tx: RecordWriter, service: Service, run: PendingRun | undefined): void {
-  const others = runsOf(tx, service).filter(({ versions }) => !versions.includes(versionOf(service)));
+  const others = runsOf(tx, service).filter(({ version }) => version !== versionOf(service));
   save(tx, service, run ? [...others, run] : others);
 }
 
@@ -52,17 +52,31 @@ export function saveRun(tx: RecordWriter, service: Service, run: PendingRun | un
  * @param before the service as it was; undefined for a new one
  * @returns the service to store
  */
-export function holdForSteps(tx: RecordWriter, service: Service, before: Service | undefined, nowMs: number): Service {
+export function holdForSteps(tx: RecordWriter, sent: Service, before: Service | undefined, nowMs: number): Service {
+  if (before && versionOf(before) === versionOf(sent)) return sent;
+  const earlier = before && pendingRun(tx, before);
+  // A rollback should lead to the version that runs, not to one that never did.
+  const service = earlier
+    ? { ...sent, previousSpec: before.previousSpec, previousSpecVersion: before.previousSpecVersion }
+    : sent;
   const steps = stepsOf(service.spec);
-  if (steps.length === 0) return service;
-  const isSame = before !== undefined && isDeepStrictEqual(subjectOf(before), subjectOf(service));
-  const earlier = isSame ? pendingRun(tx, before) : undefined;
-  if (isSame && !earlier) return service;
-  const run = { passed: 0, ...earlier, versions: [...(earlier?.versions ?? []), versionOf(service)] };
-  save(tx, service, [...runsOf(tx, service).filter((one) => one !== earlier), run]);
+  const isLike = (other: Service): boolean => isDeepStrictEqual(subjectOf(other), subjectOf(service));
+  const known = before ? [before, ...previousOf(before)] : [];
+  if (steps.length === 0 || known.some((other) => isLike(other) && !pendingRun(tx, other))) {
+    save(tx, service, runsOf(tx, service));
+    return service;
+  }
+  const run = { passed: 0, ...(earlier && isLike(before) ? earlier : {}), version: versionOf(service) };
+  saveRun(tx, service, run);
   const message = `${PRE_START_MESSAGE} ${run.passed + 1} of ${steps.length} is next`;
   const startedAt = timestampOf(nowMs);
   return { ...service, updateStatus: { state: UpdateState.UPDATING, startedAt, completedAt: undefined, message } };
+}
+
+/** Returns the service with its previous specification, if it has one. Some clients roll back by sending that specification again. */
+function previousOf(service: Service): readonly Service[] {
+  const { previousSpec: spec, previousSpecVersion: specVersion } = service;
+  return spec ? [{ ...service, spec, specVersion }] : [];
 }
 
 /** Returns what the steps run once for: themselves, and the tasks wherever they are placed and however their image is pulled. */
@@ -77,10 +91,8 @@ function subjectOf(service: Service): readonly [readonly PreStartStep[], TaskSpe
 
 /** Stores the runs of the present and the previous specification; the service cannot return to any other. */
 function save(tx: RecordWriter, service: Service, runs: readonly PendingRun[]): void {
-  const reachable = [versionOf(service), service.previousSpec && (service.previousSpecVersion?.index ?? 0)];
-  const kept = runs
-    .map((run) => ({ ...run, versions: run.versions.filter((version) => reachable.includes(version)) }))
-    .filter(({ versions }) => versions.length > 0);
+  const reachable = [service, ...previousOf(service)].map(versionOf);
+  const kept = runs.filter(({ version }) => reachable.includes(version));
   if (kept.length === 0) {
     PENDING_RUNS.remove(tx, service.id);
     return;

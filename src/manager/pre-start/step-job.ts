@@ -2,6 +2,7 @@
  * Builds the job that runs a pre-start step. A step is not a task of its service, because nodes would then balance requests to it and list it
  * in DNS.
  */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   ContainerSpec,
@@ -18,6 +19,7 @@ import {
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
 import { parseImage } from "../../model/image-reference.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
+import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
 import { PER_NODE, slotUser, VOLUME_SCOPE_LABEL, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
@@ -125,6 +127,7 @@ function stepContainer(container: ContainerSpec, step: PreStartStep): ContainerS
   const common = { ...container, labels, command: [], args: step.command ?? [], openStdin: false };
   if (step.image === undefined) return common;
   const image = parseImage(step.image);
+  delete labels[IMAGE_IDS_LABEL];
   // A node may have an older image under this tag.
   if (image?.digest === undefined) labels[PULL_LABEL] ??= "always";
   const pullOptions = image?.domain === parseImage(container.image)?.domain ? container.pullOptions : undefined;

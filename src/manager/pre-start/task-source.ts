@@ -1,8 +1,10 @@
 /** Chooses the specification of a new task while pre-start steps hold back that of its service. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { preStartLabel } from "../../model/pre-start.js";
 import type { StoreReader } from "../../store/tables.js";
 import { createdMs } from "../orchestrator/slot.js";
+import { withCredentialsOf } from "../registry-credentials.js";
 import { pendingRun } from "./pending-runs.js";
 
 export function isHeldBack(read: StoreReader, service: Service): boolean {
@@ -31,7 +33,7 @@ export function taskSource(
     networks: [],
     endpoint: last.endpoint?.spec,
   };
-  return { ...service, spec, specVersion: last.specVersion };
+  return { ...service, spec: withCredentialsOf(spec, service.spec), specVersion: last.specVersion };
 }
 
 function newest(tasks: readonly Task[]): Task | undefined {

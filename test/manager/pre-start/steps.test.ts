@@ -194,6 +194,22 @@ test("the failure action rollback restores the old version without replacing a t
   t.deepEqual(one.steps, ["v2 migrate"]);
 });
 
+test("a version that never ran is no target of a rollback, and sending the previous version again is one", async (t) => {
+  const one = await App.create(t, app("v1", ["migrate"]));
+  await one.end("v1 migrate", TaskState.COMPLETE);
+  await one.untilAllRun("v1");
+  for (const version of ["v2", "v3"]) {
+    await one.update(app(version, ["migrate"]));
+    await one.end(`${version} migrate`, TaskState.FAILED);
+  }
+  t.deepEqual(containerOf(one.cluster.service(one.id)?.previousSpec?.task)?.env, ["v1"]);
+  await one.update(app("v1", ["migrate"]));
+  await one.cluster.manager.idle();
+  t.is(one.status, "");
+  t.deepEqual(one.steps, ["v1 migrate", "v2 migrate", "v3 migrate"]);
+  t.deepEqual(one.versions, ["v1", "v1"]);
+});
+
 test("a rollback to a version whose steps never passed runs them", async (t) => {
   const one = await App.updating(t);
   await one.end("v2 migrate", TaskState.FAILED);
