@@ -1,5 +1,7 @@
 /** Reads and writes the service label with the steps that run before the tasks of a new version start. This module is pure. */
+import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { imageProblem, parseImage } from "./image-reference.js";
 import { isJob } from "./service-spec.js";
 import { splitWords } from "./text/split-words.js";
@@ -43,6 +45,15 @@ export function stepsOf(spec: ServiceSpec | undefined): readonly PreStartStep[] 
     if (error instanceof PreStartError) return [];
     throw error;
   }
+}
+
+/** Returns what the status of a service says about the step that its update waits for; undefined when it waits for none. */
+export function awaitedStep({ updateStatus }: Service): string | undefined {
+  return updateStatus?.message.startsWith(PRE_START_MESSAGE) ? updateStatus.message : undefined;
+}
+
+export function isPausedByStep({ updateStatus }: Service): boolean {
+  return updateStatus?.state === UpdateState.PAUSED && updateStatus.message.includes(PRE_START_MESSAGE);
 }
 
 /** Returns the value of the label. */

@@ -1,11 +1,12 @@
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { PRE_START_MESSAGE } from "../../model/pre-start.js";
 import { ConcurrentChangeError } from "../../stacks/deploy/concurrent-changes.js";
 import { type DeployOptions, deploy, prune } from "../../stacks/deploy/deploy.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
 import { RolloutError } from "../../stacks/deploy/rollout.js";
-import { lastLines, type TaskFailure } from "../../stacks/deploy/task-failure.js";
+import { lastLines, stepFailure, type TaskFailure } from "../../stacks/deploy/task-failure.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -126,7 +127,9 @@ const LOG_LINES = 10;
 
 /** Shows what the failed task has written last. @returns the reason with the task and its node */
 async function explain(invocation: Invocation, connection: Connection, error: ClientError): Promise<string> {
-  const task = error instanceof RolloutError ? error.task : undefined;
+  if (!(error instanceof RolloutError)) return error.message;
+  const isStep = error.message.includes(PRE_START_MESSAGE);
+  const task = isStep ? await stepFailure(connection, error.service) : error.task;
   if (!task) return error.message;
   const { terminal } = invocation;
   const nodeOf = await namesOf(invocation, connection, "node", [task.nodeId]);
@@ -136,7 +139,7 @@ async function explain(invocation: Invocation, connection: Connection, error: Cl
     terminal.writeError(`the last lines of task ${visible(task.name)}${where}:\n`);
     for (const line of lines) terminal.writeError(`  ${visible(line)}\n`);
   }
-  return `${error.message}${detail(error.message, task, where)}`;
+  return isStep ? error.message : `${error.message}${detail(error.message, task, where)}`;
 }
 
 /** Adds what the message does not say yet. */

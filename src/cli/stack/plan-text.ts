@@ -1,4 +1,5 @@
 /** Describes the plan of a deployment for people and for programs. */
+import { isPausedByStep } from "../../model/pre-start.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
 import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-change.js";
 import { visible } from "../render/table.js";
@@ -26,9 +27,12 @@ export function planText(plan: Plan, isPruned: boolean): string {
   return lines.map((line) => `${visible(line)}\n`).join("");
 }
 
-function serviceLines({ name, action, changes }: ServicePlan): readonly string[] {
+function serviceLines({ name, live, action, changes }: ServicePlan): readonly string[] {
   if (action === "keep") return [];
   if (action === "create") return [`create service ${name}`];
+  if (changes.length === 0 && live && isPausedByStep(live)) {
+    return [`update service ${name}: its pre-start step is tried again`];
+  }
   const effect = replacesTasks(changes) ? "its tasks are replaced" : "no task is replaced";
   const fields = changes.map((change) => `  ${changeText(change)}`);
   return [`update service ${name}: ${effect}`, ...(fields.length > 0 ? fields : ["  credentials of the registry"])];

@@ -1,5 +1,6 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { awaitedStep } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -33,6 +34,7 @@ export function assess(view: ServiceView): Progress {
     serving: new Set(counted.filter(serves).map(slotKey)).size,
     wanted,
     stopping,
+    ...(awaitedStep(service) ? { step: awaitedStep(service) } : {}),
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
     failure: failureOf(service, rollbackWanted) ?? (busy ? undefined : convergenceFailure(view)),
   };

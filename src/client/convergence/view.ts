@@ -29,6 +29,8 @@ export interface Progress {
   readonly wanted: number | undefined;
   /** The number of tasks that shall stop and have not stopped yet. */
   readonly stopping: number;
+  /** The pre-start step that the tasks wait for, in words. */
+  readonly step?: string | undefined;
   /** Whether everything that was requested runs, and nothing else. */
   readonly converged: boolean;
   /** The reason why the cluster gave up, so that the service will not converge. */

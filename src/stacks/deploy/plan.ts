@@ -1,7 +1,9 @@
 /** Compares a stack with the cluster and plans what a deployment does. The module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
+import { isPausedByStep } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
 import type { Stack, StackService } from "../stack.js";
@@ -66,7 +68,7 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
     if (!present?.spec) return { wanted, name, live: undefined, action: "create", changes: [] };
     const after = mergedSpec(present.spec, withIds(wanted.spec, references), naming, !wanted.hasReplicas);
     const changes = changesBetween(present.spec, after, naming);
-    const isChanged = changes.length > 0 || hasNewCredentials(present.spec, wanted.spec);
+    const isChanged = changes.length > 0 || hasNewCredentials(present.spec, wanted.spec) || isPausedByStep(present);
     return { wanted, name, live: present, action: isChanged ? "update" : "keep", changes };
   });
   const networks = stack.networks.map((spec) => ({

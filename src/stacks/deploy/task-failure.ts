@@ -1,4 +1,5 @@
 /** Finds the task that shows best why a service does not run, and what it has written last. */
+
 import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -6,7 +7,8 @@ import { tailOf } from "../../api/logs/log-protocol.js";
 import type { Connection } from "../../client/connection.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
-import { createdMs, taskName } from "../../client/objects.js";
+import { createdMs, listServices, listTasks, taskName } from "../../client/objects.js";
+import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 
 export interface TaskFailure {
   readonly id: string;
@@ -24,6 +26,16 @@ export function taskFailure({ tasks }: Pick<ServiceView, "tasks">): TaskFailure 
   if (!newest) return undefined;
   const { id, nodeId, status } = newest;
   return { id, name: taskName(newest), nodeId, reason: status?.err || status?.message || "" };
+}
+
+/** Returns the task of a service's last pre-start step, if that has failed. */
+export async function stepFailure(connection: Connection, serviceName: string): Promise<TaskFailure | undefined> {
+  const [service] = await listServices(connection, { names: [serviceName] });
+  const [job] = service ? await listServices(connection, { labels: { [PRE_START_OF_LABEL]: service.id } }) : [];
+  if (!job) return undefined;
+  const tasks = await listTasks(connection, { serviceIds: [job.id] });
+  const iteration = job.jobStatus?.jobIteration?.index;
+  return taskFailure({ tasks: tasks.filter(({ jobIteration }) => jobIteration?.index === iteration) });
 }
 
 /** Returns the last lines that a task has written; none when they cannot be read, since the failure itself matters more. */

@@ -44,7 +44,8 @@ export function progressLines(
 }
 
 /** Says in a few words how far a service is. */
-export function progressText({ running, serving, completed, wanted, stopping }: Progress): string {
+export function progressText({ running, serving, completed, wanted, stopping, step }: Progress): string {
+  if (step !== undefined) return visible(step);
   const total = wanted === undefined ? "no node takes a task so far" : totalText(running, serving, completed, wanted);
   return stopping > 0 ? `${total}, ${stopping} stopping` : total;
 }
