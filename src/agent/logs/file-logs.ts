@@ -7,7 +7,7 @@ import type { OutputFile } from "./output-file.js";
 import { type OutputLine, OutputReader, type ReadFrom } from "./output-reader.js";
 import type { OutputRecorder } from "./output-recorder.js";
 import { splitTail } from "./tail-split.js";
-import type { LogRequest, LogSource, TaskLogs } from "./task-logs.js";
+import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "./task-logs.js";
 
 export class FileLogs implements TaskLogs {
   readonly #outputs: OutputRecorder;
@@ -88,8 +88,18 @@ export class FileSource implements LogSource {
   }
 
   async fill(): Promise<void> {
-    const { lane, follow } = this.#options;
+    const { lane, task, nodeId } = this.#options;
     if (lane.isFilled || lane.isClosed) return;
+    try {
+      await this.#fill();
+    } catch (error) {
+      lane.offer([unreadableNotice(task, nodeId, (error as Error).message)]);
+      lane.close();
+    }
+  }
+
+  async #fill(): Promise<void> {
+    const { lane, follow } = this.#options;
     const reader = await this.#open();
     if (!reader) {
       if (!follow || this.#isTaskOver) lane.close();

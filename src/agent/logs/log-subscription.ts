@@ -53,7 +53,7 @@ export class LogSubscription {
 
   /**
    * Resolves when everything is published, or when the signal is aborted.
-   * @throws Error when the manager accepts no more, or a file cannot be read
+   * @throws Error when the manager accepts no more
    */
   async run(signal: AbortSignal): Promise<void> {
     signal.addEventListener("abort", this.wake, { once: true });

@@ -1,7 +1,9 @@
 /** What the readers of logs need from a runtime: the output of its tasks, as sources that are merged into one order. */
 import type { LogMessage, LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { notice } from "../../api/logs/log-protocol.js";
 import type { MergeLane } from "../../api/logs/ordered-merge.js";
+import { taskLabel } from "../../api/task-label.js";
 
 export interface LogRequest {
   readonly task: Task;
@@ -37,4 +39,11 @@ export interface TaskLogs {
   /** Returns whether there is, or may be, output of the task. */
   knows(taskId: string): boolean;
   open(request: LogRequest): readonly LogSource[];
+}
+
+/** Returns the notice with which the source of one task ends when it fails. The logs of the node's other tasks go on. */
+export function unreadableNotice(task: Task, nodeId: string, reason: string): LogMessage {
+  const text = `task ${taskLabel(task)} (${task.id}): its log cannot be read: ${reason}`;
+  // Managers refuse a node's whole stream for a message whose task is not of the given service.
+  return notice({ serviceId: task.serviceId, nodeId, taskId: task.id }, text, Date.now());
 }

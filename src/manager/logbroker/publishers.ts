@@ -85,7 +85,7 @@ export class Publishers {
   async #take(lane: NodeLogSource, messages: readonly LogMessage[], over: Promise<never>): Promise<void> {
     const { passOn, say } = this.#deps;
     lane.silentMs = 0;
-    for (const { context } of messages) this.#check(lane, context!);
+    for (const message of messages) this.#check(lane, message);
     for (const message of messages)
       if (isNotice(message)) say(message.context, message.data.toString("utf8", 0, MAX_NOTICE_BYTES));
     const lines = lane.fresh(messages.filter((message) => !isNotice(message)));
@@ -100,10 +100,13 @@ export class Publishers {
   }
 
   /** Checks that a node publishes only for the selected ones of its own tasks. @throws StatusError */
-  #check(lane: NodeLogSource, { taskId, serviceId, nodeId }: LogContext): void {
+  #check(lane: NodeLogSource, message: LogMessage): void {
+    const { taskId, nodeId, serviceId: said } = message.context!;
     if (taskId === "") return;
     const { store, selector } = this.#deps;
     const task = lane.task(taskId) ?? store.view((read) => read.get("task", taskId));
+    // Agents of earlier releases name no service in the notice that a task's log cannot be read.
+    const serviceId = isNotice(message) && said === "" ? (task?.serviceId ?? "") : said;
     const isOwn = task
       ? task.nodeId === nodeId && task.serviceId === serviceId && isSelected(selector, task)
       : lane.hasService(serviceId) && isNamed(selector, { taskId, serviceId, nodeId });

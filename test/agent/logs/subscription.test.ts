@@ -107,6 +107,20 @@ async function bed(t: ExecutionContext): Promise<Bed> {
   return world;
 }
 
+test("a file that cannot be read is reported, and the logs of other tasks go on", async (t) => {
+  const world = await bed(t);
+  world.tasks = [taskOf("t1", "web"), taskOf("t2", "web")];
+  await world.write("t1", "stdout", "lost\n");
+  await world.write("t2", "stdout", "a\n");
+  const { path } = world.outputs.file("t1", "stdout")!;
+  rmSync(path);
+  mkdirSync(path);
+  const { published, done } = world.subscribe({ selector: { serviceIds: ["web"] } });
+  await done;
+  t.regex(published.lines.join(""), /^a\ntask .*t1.*: its log cannot be read: EISDIR/);
+  t.true(published.isClosed);
+});
+
 test("both streams of all selected tasks come in one order, and then the end", async (t) => {
   const world = await bed(t);
   world.tasks = [

@@ -1,10 +1,9 @@
 /** Serves the logs of containers, which are read from the engine only while a client wants them. */
 import { type LogMessage, LogStream } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { notice } from "../../../api/logs/log-protocol.js";
 import type { MergeLane } from "../../../api/logs/ordered-merge.js";
 import { ResumePoint } from "../../../api/logs/resume-point.js";
 import { nanosOf } from "../../../api/time.js";
-import type { LogRequest, LogSource, TaskLogs } from "../../logs/task-logs.js";
+import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../../logs/task-logs.js";
 import type { EngineClient } from "./engine-client.js";
 import type { EngineContainers } from "./engine-containers.js";
 import { isStatus, NO_ANSWER } from "./engine-error.js";
@@ -40,6 +39,8 @@ const IDLE_TIMEOUT_MS = 60_000;
 const RETRY_DELAY_MS = 1000;
 /** By how much the two streams of a container may be out of order: a log that is read again is read from so long before its newest line. */
 const OVERLAP_NANOS = 500_000_000n;
+
+const NO_READABLE_LOG = "its log driver keeps none there: json-file, local and journald do (--log-driver)";
 
 /** Both output streams of one container, in the order in which it wrote them. */
 class ContainerLogSource implements LogSource {
@@ -94,7 +95,9 @@ class ContainerLogSource implements LogSource {
       else lane.close();
     } catch (error) {
       if (this.#request.follow && isStatus(error, NO_ANSWER, 503)) this.#tryLater();
-      else this.#giveUp((error as Error).message);
+      // The container was removed after it was inspected, or is being removed.
+      else if (isStatus(error, 404, 409)) lane.close();
+      else this.#giveUp(isStatus(error, 501) ? NO_READABLE_LOG : (error as Error).message);
     }
   }
 
@@ -147,9 +150,8 @@ class ContainerLogSource implements LogSource {
   /** Reports the reason once, and does not retry. */
   #giveUp(reason: string): void {
     const { nodeId, task } = this.#request;
-    const text = `task ${task.id}: its log cannot be read on node ${nodeId}: ${reason}`;
     this.#isOver = true;
-    this.#lane.offer([notice({ serviceId: "", nodeId, taskId: task.id }, text, Date.now())]);
+    this.#lane.offer([unreadableNotice(task, nodeId, reason)]);
   }
 
   /** Reads the state of the task's container. @returns undefined when there is none */
