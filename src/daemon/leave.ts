@@ -3,6 +3,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { unlinkNode } from "../agent/runtime/docker/oci-runtime.js";
+import { PINNED_IMAGES } from "../agent/runtime/docker/pinned-images.js";
 import { TASK_VOLUMES } from "../agent/volumes/node-volumes.js";
 import type { Log } from "../api/log/log.js";
 import { clearHost } from "./clear-host.js";
@@ -10,7 +11,7 @@ import { type Membership, otherManagers, removeMembership, unmarkJoining } from 
 import type { StateDirectory } from "./state-directory.js";
 
 /** The parts of the state folder that belong to the membership in a cluster. Volumes do not: they are the users' data. */
-const PARTS = ["worker", "tasks", TASK_VOLUMES, "network", "manager", "certificates"];
+const PARTS = ["worker", "tasks", TASK_VOLUMES, "network", "manager", "certificates", PINNED_IMAGES];
 
 /**
  * Checks that a node whose daemon does not run may leave.

@@ -15,6 +15,8 @@ test("the cause of a failed container start is extracted from the engine's messa
   t.is(startFailure(said), 'exec: "foo": executable file not found in $PATH');
 });
 
+const RESOLVE = 'failed to resolve reference "r.example/a:9"';
+const HEAD = `${RESOLVE}: unexpected status from HEAD request to https://r.example/v2/a/manifests/9`;
 const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   [
     'Get "https://r.example/v2/a/manifests/1": no basic auth credentials',
@@ -39,9 +41,36 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
     /cannot be reached from this node: dial tcp: lookup registry-1.docker.io: no such host$/,
   ],
   ["toomanyrequests: You have reached your pull rate limit.", /pulled: toomanyrequests: You have reached/],
+  ["unauthorized: authentication required", /refuses: unauthorized: authentication required: "docker login"/],
+  ["received unexpected HTTP status: 503 Service Unavailable", /its registry has a fault: 503 Service Unavailable$/],
+  [
+    'Get "https://r.example/v2/": x509: certificate signed by unknown authority',
+    /does not trust its registry: x509: certificate signed by unknown authority: .*certs\.d/,
+  ],
+  // The remaining messages are those of the containerd image store.
+  [`${HEAD}: 401 Unauthorized`, /the registry refuses: 401 Unauthorized: "docker login"/],
+  [`unknown: ${HEAD}: 403 Forbidden`, /the registry refuses: 403 Forbidden: "docker login"/],
+  [`unknown: ${HEAD}: 429 Too Many Requests`, /limits the rate of pulls: wait/],
+  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry has a fault: 503 Service Unavailable$/],
+  [
+    `${RESOLVE}: pull access denied, repository does not exist or may require authorization: authorization failed: no basic auth credentials`,
+    /the registry refuses: no basic auth credentials: "docker login"/,
+  ],
+  [
+    `error from registry: ${RESOLVE}: failed to authorize: failed to fetch anonymous token: unexpected status from GET request to https://r.example/token: 401 Unauthorized`,
+    /the registry refuses: 401 Unauthorized: "docker login"/,
+  ],
+  ["error from registry: denied\ndenied", /the registry refuses: denied denied: "docker login"/],
+  [`${RESOLVE}: r.example/a:9: not found`, /has no such image/],
+  ['failed to resolve reference "r.example/unauthorized:9": r.example/unauthorized:9: not found', /has no such image/],
+  ["no match for platform in manifest: not found", /built for other platforms, and not for this node's: build it/],
+  [
+    "no matching manifest for linux/amd64 in the manifest list entries: no match for platform in manifest: not found",
+    /not for this node's, linux\/amd64: build it/,
+  ],
 ];
 for (const [said, told] of PULLS) {
-  test(`an image that cannot be pulled: ${said.slice(0, 40)}…`, (t) => {
+  test(`an image that cannot be pulled: ${JSON.stringify(said)}`, (t) => {
     const text = pullFailure("a:9", said);
     t.regex(text, told);
     t.regex(text, /^image a:9 cannot be pulled: /);

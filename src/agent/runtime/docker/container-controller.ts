@@ -1,5 +1,6 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
 import { totalmem } from "node:os";
+import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Privilege } from "../../../api/spec-labels.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
@@ -35,6 +36,7 @@ import type { EngineClient } from "./engine-client.js";
 import type { ContainerCondition, EngineContainers } from "./engine-containers.js";
 import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails } from "./engine-types.js";
+import { withImageNames } from "./image-names.js";
 import type { ImageStore } from "./image-store.js";
 
 export interface ContainerDependencies {
@@ -80,9 +82,10 @@ export class ContainerController implements TaskController {
     payloadData(this.#task.payloads, this.#payloads, this.#task.label);
     await this.#withTaskErrors(async () => {
       if (await this.#find()) return;
-      for (const image of this.#task.images) await this.#deps.images.ensure(image, signal, progress);
+      const names = new Map<string, string>();
+      for (const one of this.#task.images) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
       signal.throwIfAborted();
-      await this.#deps.creations.run(() => this.#create());
+      await this.#deps.creations.run(() => this.#create(withImageNames(this.#task.spec, names)));
     });
   }
 
@@ -213,8 +216,8 @@ export class ContainerController implements TaskController {
     this.#fail(`this node does not allow ${what}: start tswarmd with --allow ${refused} to change that`);
   }
 
-  async #create(): Promise<void> {
-    const { name, network, task, spec, label } = this.#task;
+  async #create(spec: ContainerSpec): Promise<void> {
+    const { name, network, task, label } = this.#task;
     const user = { taskId: task.id, name };
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, spec.mounts));

@@ -35,6 +35,8 @@ export interface DockerExecutorOptions {
   readonly onRemoved?: (containerId: string) => void;
   /** The timeout after which an engine that does not answer counts as hung. Default: 10,000. */
   readonly engineTimeoutMs?: number;
+  /** The time without data from the registry after which a pull fails. Default: 60,000. */
+  readonly pullTimeoutMs?: number;
   readonly clock?: Clock;
   readonly random?: () => number;
   readonly log: Log;
@@ -86,7 +88,7 @@ export class DockerExecutor implements Executor {
     this.#deps = {
       client: this.#client,
       containers: new EngineContainers(this.#client, this.#watch, nodeId, clock),
-      images: new ImageStore(this.#client, log),
+      images: new ImageStore(this.#client, log, options.pullTimeoutMs, options.stateDir),
       creations: new Semaphore(MAX_CONCURRENT_CREATIONS),
       clock,
       allowed,
@@ -98,6 +100,10 @@ export class DockerExecutor implements Executor {
   /** The containers of the engine, also those that belong to no task. */
   get containers(): EngineContainers {
     return this.#deps.containers;
+  }
+
+  get images(): ImageStore {
+    return this.#deps.images;
   }
 
   start(): void {

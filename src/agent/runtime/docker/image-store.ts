@@ -1,15 +1,19 @@
 /**
  * Pulls images onto the engine. Tasks that want the same image share one pull. The number of pulls at once is limited, independently of the
- * starts of tasks. A pull that receives nothing for a while is aborted and counts as failed.
+ * starts of tasks. A pull that does not advance for a while is aborted and counts as failed.
  */
 
+import { join } from "node:path";
 import { formatBytes } from "../../../api/format.js";
 import type { Log } from "../../../api/log/log.js";
+import { familiarText, parseImage, withDigest } from "../../../model/image-reference.js";
 import { Semaphore } from "../../concurrency.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
+import { PINNED_IMAGES, PinnedImages } from "./pinned-images.js";
 import { pullFailure } from "./pull-failure.js";
 import { PullProgress } from "./pull-progress.js";
+import { PullWatch } from "./pull-watch.js";
 
 export interface ImageRequest {
   /** The image as the specification names it, such as "nginx:1.27@sha256:…". */
@@ -17,6 +21,11 @@ export interface ImageRequest {
   /** The credentials for the registry in the form of the X-Registry-Auth header; empty for none. */
   readonly auth: string;
   readonly policy: "always" | "missing" | "never";
+}
+
+interface PullRequest extends ImageRequest {
+  /** Whether the node has an image that will do. Such a pull waits neither for other pulls, nor long for the registry's first answer. */
+  readonly isOptional: boolean;
 }
 
 interface Pull {
@@ -27,6 +36,8 @@ interface Pull {
 
 /** The limit on concurrent pulls. They share the node's bandwidth, so more would only make each of them finish later. */
 const MAX_CONCURRENT_PULLS = 3;
+/** How long an optional pull waits for the registry's first answer. */
+const OPTIONAL_ANSWER_MS = 10_000;
 /** The status of a failed pull, as a gateway would use it: the engine answers, but did not receive what it requested. */
 const PULL_FAILED = 502;
 
@@ -34,38 +45,81 @@ export class ImageStore {
   readonly #client: EngineClient;
   readonly #log: Log;
   readonly #stalledMs: number;
+  readonly #watch: PullWatch;
+  readonly #pinned: PinnedImages;
   readonly #slots = new Semaphore(MAX_CONCURRENT_PULLS);
   readonly #pulls = new Map<string, Pull>();
 
   /**
    * Creates the store. The default stall timeout of a minute tolerates a slow registry, but frees the slot of a dead pull.
    * @param stalledMs after so long without data from the registry, a pull is aborted
+   * @param stateDir the folder in which it remembers the digests of tags
    */
-  constructor(client: EngineClient, log: Log, stalledMs = 60_000) {
+  constructor(client: EngineClient, log: Log, stalledMs = 60_000, stateDir?: string) {
     this.#client = client;
     this.#log = log;
     this.#stalledMs = stalledMs;
+    this.#watch = new PullWatch(stalledMs);
+    this.#pinned = new PinnedImages(stateDir && join(stateDir, PINNED_IMAGES), log);
   }
 
   /**
-   * Resolves when the engine has the image. If it cannot be pulled, the engine's existing copy is used.
+   * Resolves when the engine has the image. If it cannot be pulled, the engine's existing copy is used, or else the image that the node has by digest
+   * for the same tag.
    * @param signal ends the wait, and aborts the pull unless others wait for the same image
+   * @returns the name by which the engine finds the image
    * @throws EngineError, or the reason of the signal
    */
-  async ensure(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {
-    const isPresent = await this.#isPresent(request.image);
-    if (isPresent && request.policy !== "always") return;
-    if (request.policy === "never") {
+  async ensure(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<string> {
+    const name = await this.#obtain(request, signal, progress);
+    this.#pinned.add(request.image);
+    return name;
+  }
+
+  /**
+   * Returns the name by which the engine finds an image; undefined when it lacks the image. The containerd image store finds a digest by the name of its
+   * repository only while some tag or pull stands for it, and otherwise as the image's id.
+   * @throws EngineError
+   */
+  async find(image: string): Promise<string | undefined> {
+    if (await this.#isPresent(image)) return image;
+    const digest = parseImage(image)?.digest;
+    return digest !== undefined && (await this.#isPresent(digest)) ? digest : undefined;
+  }
+
+  /**
+   * Returns a tag with the newest digest that this node has used for it and still has: "app:1@sha256:…" for "app:1".
+   * @throws EngineError
+   */
+  async lastPinned(image: string): Promise<string | undefined> {
+    for (const digest of this.#pinned.digestsOf(image)) {
+      const pinned = familiarText(withDigest(parseImage(image)!, digest));
+      if (await this.find(pinned)) return pinned;
+    }
+    return undefined;
+  }
+
+  async #obtain(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<string> {
+    const { image, policy } = request;
+    const present = await this.find(image);
+    // The content of a digest never changes.
+    if (present && (policy !== "always" || image.includes("@"))) return present;
+    const pinned = present ? undefined : await this.lastPinned(image);
+    const spare = pinned ? await this.find(pinned) : present;
+    if (policy === "never") {
+      if (spare) return spare;
       throw new EngineError(
-        `image ${request.image} is not on this node, and is never pulled: "docker load" it there, or update the service with --pull missing`,
+        `image ${image} is not on this node, and is never pulled: "docker load" it there, or update the service with --pull missing`,
         404,
       );
     }
     try {
-      await this.#joinPull(request, signal, progress);
+      await this.#joinPull({ ...request, isOptional: spare !== undefined && policy === "missing" }, signal, progress);
+      return image;
     } catch (error) {
-      if (!isPresent || signal.aborted) throw error;
-      this.#log(`${(error as Error).message}: what this node has of it is used`, "warning");
+      if (!spare || signal.aborted) throw error;
+      this.#log(`${(error as Error).message}: ${pinned ?? "what this node has of it"} is used`, "warning");
+      return spare;
     }
   }
 
@@ -79,7 +133,7 @@ export class ImageStore {
     }
   }
 
-  async #joinPull(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {
+  async #joinPull(request: PullRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {
     signal.throwIfAborted();
     const key = `${request.image} ${request.auth}`;
     const pull = this.#pulls.get(key) ?? this.#begin(key, request);
@@ -101,16 +155,17 @@ export class ImageStore {
     }
   }
 
-  #begin(key: string, request: ImageRequest): Pull {
+  #begin(key: string, request: PullRequest): Pull {
     const over = new AbortController();
     const listeners = new Set<(text: string) => void>();
     const reportProgress = (text: string) => {
       for (const listener of listeners) listener(text);
     };
-    const done = this.#slots.run(async () => {
+    const run = async () => {
       over.signal.throwIfAborted();
       await this.#pull(request, over, reportProgress);
-    });
+    };
+    const done = request.isOptional ? run() : this.#slots.run(run);
     const pull = { done, over, listeners };
     this.#pulls.set(key, pull);
     const forget = () => {
@@ -121,7 +176,7 @@ export class ImageStore {
   }
 
   async #pull(
-    { image, auth }: ImageRequest,
+    { image, auth, isOptional }: PullRequest,
     over: AbortController,
     reportProgress: (text: string) => void,
   ): Promise<void> {
@@ -129,8 +184,10 @@ export class ImageStore {
     const [name, tag] = splitReference(image);
     const progress = new PullProgress();
     const stalled = new AbortController();
-    const stall = () => stalled.abort(new EngineError(`nothing came for ${stalledMs / 1000} seconds`, PULL_FAILED));
-    const stallTimer = setTimeout(stall, stalledMs);
+    const watched = this.#watch.watch(
+      (reason) => stalled.abort(new EngineError(reason, PULL_FAILED)),
+      isOptional ? Math.min(OPTIONAL_ANSWER_MS, stalledMs) : stalledMs,
+    );
     try {
       const answer = await this.#client.stream({
         method: "POST",
@@ -142,12 +199,11 @@ export class ImageStore {
       });
       answer.setEncoding("utf8");
       for await (const part of answer as AsyncIterable<string>) {
-        stallTimer.refresh();
-        progress.add(part);
+        const hasAdvanced = progress.add(part);
         if (progress.error !== undefined) throw new EngineError(progress.error, PULL_FAILED);
-        const { doneBytes, totalBytes } = progress;
-        const howFar = totalBytes > 0 ? `: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : "";
-        reportProgress(`pulling ${image}${howFar}`);
+        if (!hasAdvanced) continue;
+        watched.advanced(progress.phase);
+        reportProgress(`pulling ${image}${howFar(progress)}`);
       }
     } catch (thrown) {
       if (over.signal.aborted) throw over.signal.reason;
@@ -156,9 +212,14 @@ export class ImageStore {
       if (error instanceof EngineError) throw new EngineError(pullFailure(image, error.message), PULL_FAILED);
       throw new EngineError(`pulling ${image} broke off: ${(error as Error).message}`, NO_ANSWER);
     } finally {
-      clearTimeout(stallTimer);
+      watched.end();
     }
   }
+}
+
+function howFar({ phase, doneBytes, totalBytes }: PullProgress): string {
+  if (phase === "queued") return ": waits behind the layers of other images";
+  return totalBytes > 0 ? `: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : "";
 }
 
 /**

@@ -1,33 +1,54 @@
 /** Explains why an image cannot be pulled, in one line that names the image and says what to do. This module is pure. */
 
-/** Patterns that find the cause in the messages of engines and registries, with the text to show for each. The first match counts. */
+const LOG_IN = `"docker login", then "tsctl service update --with-registry-auth" lets nodes in`;
+
+/**
+ * Patterns that find the cause in the messages of engines and registries, with the text to show for each. The first match counts. The classic image store
+ * passes on the registry's words, the containerd store mostly the HTTP status.
+ */
 const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => string])[] = [
-  [
-    /no basic auth credentials|authentication required|unauthorized.*|pull access denied for [^,]*|denied: requested access.*/,
-    (cause) =>
-      `the registry refuses: ${cause}: "docker login", then "tsctl service update --with-registry-auth" lets nodes in`,
-  ],
-  [
-    /manifest unknown|repository name not known|not found/,
-    () => "its registry has no such image: check its name and tag",
-  ],
   [
     /(?<=no matching manifest for )\S+/,
     (platform) => `it was built for other platforms, and not for this node's, ${platform}: build it for that one too`,
+  ],
+  [
+    /no match for platform/,
+    () => "it was built for other platforms, and not for this node's: build it for that one too",
+  ],
+  [
+    /\btoomanyrequests: .*|429 Too Many Requests|pull rate limit/i,
+    (cause) => `${cause}: its registry limits the rate of pulls: wait, or log in and use --with-registry-auth`,
+  ],
+  // Docker Hub answers so for a repository that does not exist, too.
+  [/pull access denied for [^,]*/, (cause) => `the registry refuses: ${cause}: ${LOG_IN}, unless its name is wrong`],
+  [
+    /no basic auth credentials|(?:^|(?<=: ))(?:unauthorized|denied)(?=$|:? ).*|401 Unauthorized|403 Forbidden|authentication required|requested access to the resource is denied|insufficient_scope/i,
+    (cause) => `the registry refuses: ${cause}: ${LOG_IN}`,
+  ],
+  [
+    /manifest unknown|repository name not known|not found/i,
+    () => "its registry has no such image: check its name and tag",
   ],
   [
     /server gave HTTP response to HTTPS client/,
     () =>
       `its registry speaks no TLS: only those that "insecure-registries" in the engine's daemon.json names may do so`,
   ],
-  [/no space left on device/, (cause) => `${cause}: "docker image prune --all" on the node removes unused images`],
   [
-    /(?:dial |lookup |net\/http: |context deadline exceeded|EOF$|i\/o timeout).*/,
+    /x509: .*/,
+    (cause) =>
+      `the engine does not trust its registry: ${cause}: check the certificate, and put that of its CA in /etc/docker/certs.d/REGISTRY/ca.crt on the node`,
+  ],
+  [/no space left on device/, (cause) => `${cause}: "docker image prune --all" on the node removes unused images`],
+  [/(?<=: )5\d\d [A-Z][\w ]+/, (status) => `its registry has a fault: ${status}`],
+  [
+    /(?:dial |lookup |net\/http: |context deadline exceeded|EOF$|i\/o timeout|connection reset by peer).*/,
     (cause) => `its registry cannot be reached from this node: ${cause}`,
   ],
 ];
 
-export function pullFailure(image: string, message: string): string {
+export function pullFailure(image: string, said: string): string {
+  const message = said.replace(/\s+/g, " ").trim();
   for (const [pattern, explain] of CAUSES) {
     const [cause] = pattern.exec(message) ?? [];
     if (cause !== undefined) return `image ${image} cannot be pulled: ${explain(cause)}`;

@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test, { type ExecutionContext } from "ava";
+import { chosenEngine } from "../../../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
 import { TaskError } from "../../../../src/agent/runtime/contract.js";
@@ -21,7 +22,7 @@ let registry: RegistryBed;
 let way: RegistryProxy;
 test.before(async (t) => {
   t.timeout(300_000);
-  bed = await EngineBed.start();
+  bed = await EngineBed.start({ "max-concurrent-downloads": 1 });
   registry = await RegistryBed.start();
   way = await RegistryProxy.open(bed.namespace, registry.address);
 });
@@ -33,6 +34,7 @@ test.after.always(async () => {
 
 const never = new AbortController().signal;
 const MEBIBYTE = 1024 * 1024;
+const HALF_WAY = 1.5 * MEBIBYTE;
 
 function check(title: string, body: (t: ExecutionContext) => Promise<void>): void {
   test.serial(title, async (t) => {
@@ -41,15 +43,42 @@ function check(title: string, body: (t: ExecutionContext) => Promise<void>): voi
   });
 }
 
-/** Pushes a new image with a layer that the engine does not have. @returns its name */
+/** Runs the docker CLI without blocking, because the registry proxy runs in this process. */
+async function docker(...args: readonly string[]): Promise<string> {
+  return (await promisify(execFile)("docker", ["--host", `unix://${bed.engine.socket}`, ...args])).stdout;
+}
+
+/** Pushes an image with a layer that the engine does not have. The file /data begins with its version. @returns its digest */
+async function push(image: string, version = "", config = bed.folder): Promise<string> {
+  // The containerd image store counts a download in whole mebibytes.
+  const data = Buffer.concat([Buffer.from(`${version}\n`), randomBytes(2 * MEBIBYTE)]);
+  await bed.engine.load(makeImage({ tags: [image], files: { "/data": data } }));
+  const said = await docker("--config", config, "push", image);
+  bed.docker("rmi", image);
+  return /digest: (\S+)/.exec(said)![1]!;
+}
+
+/** Pushes a new image. @returns its name */
 async function published(to = way, config = bed.folder): Promise<string> {
   const image = `${to.address}/${randomBytes(4).toString("hex")}:1`;
-  await bed.engine.load(makeImage({ tags: [image], files: { "/data": randomBytes(MEBIBYTE).toString("latin1") } }));
-  // The push must be asynchronous, because the registry proxy runs in this process.
-  const docker = ["--host", `unix://${bed.engine.socket}`, "--config", config];
-  await promisify(execFile)("docker", [...docker, "push", "--quiet", image]);
-  bed.docker("rmi", image);
+  await push(image, "", config);
   return image;
+}
+
+function storeWith(t: ExecutionContext, stalledMs?: number): ImageStore {
+  return new ImageStore(new EngineClient(bed.engine.socket), (line) => t.log(line), stalledMs);
+}
+
+/** Runs a task on a new agent. @returns the version of the image that it has run */
+async function versionRun(image: string, pull = "missing", pullTimeoutMs = 60_000): Promise<string> {
+  const task = bed.task({ image, args: ["head", "-n1", "/data"], labels: { "com.tswarm.pull": pull } });
+  const controller = bed.agent(undefined, { pullTimeoutMs }).controller(task);
+  await controller.prepare(never, () => {});
+  const { containerId } = await controller.start(bed.sandbox);
+  await controller.wait();
+  const version = bed.docker("logs", containerId!);
+  await controller.remove();
+  return version;
 }
 
 async function failure(t: ExecutionContext, image: string, fields: object = {}): Promise<string> {
@@ -82,10 +111,7 @@ check("an image for another platform is reported as such", async (t) => {
   await registry.push("one", "1", [arm!]);
   await registry.push("two", "1", [arm!, mainframe!]);
   t.regex(await failure(t, `${way.address}/one:1`), /its image was built for linux\/arm64, and this node is linux\//);
-  t.regex(
-    await failure(t, `${way.address}/two:1`),
-    /it was built for other platforms, and not for this node's, linux\//,
-  );
+  t.regex(await failure(t, `${way.address}/two:1`), /it was built for other platforms, and not for this node's/);
 });
 
 check("a registry that asks for a password gets the service's", async (t) => {
@@ -103,6 +129,11 @@ check("a registry that asks for a password gets the service's", async (t) => {
   t.regex(await failure(t, image), /the registry refuses: no basic auth credentials: "docker login", then/);
   const credentials = { username: USER, password: PASSWORD, serverAddress: wayIn.address };
   const auth = registryAuth({ ...credentials, identityToken: "", registryToken: "" });
+  const expired = registryAuth({ ...credentials, password: "expired", identityToken: "", registryToken: "" });
+  t.regex(
+    await failure(t, image, { pullOptions: { registryAuth: expired } }),
+    /the registry refuses: .*unauthorized.*: "docker login", then/i,
+  );
   const controller = bed.agent().controller(bed.task({ image, pullOptions: { registryAuth: auth } }));
   await controller.prepare(never, () => {});
   await controller.remove();
@@ -114,7 +145,7 @@ check("tasks that want the same image share one pull, and it ends when none want
   t.teardown(() => proxy.stop());
   const executor = bed.agent((line) => t.log(line), { socketPath: proxy.socket });
   t.teardown(() => way.heal());
-  const stalled = way.stallAfter(MEBIBYTE / 2);
+  const stalled = way.stallAfter(HALF_WAY);
   const reason = new Error("not wanted any more");
   const waits = [1, 2].map(() => {
     const over = new AbortController();
@@ -135,41 +166,98 @@ check("tasks that want the same image share one pull, and it ends when none want
     t.is(await done, reason);
   }
   // The engine abandons the pull too.
-  await until("the engine cancels the pull", () =>
-    /Not continuing with pull .* context canceled/.test(readFileSync(bed.engine.logFile, "utf8")),
-  );
+  await until("the engine cancels the pull", () => /context canceled/.test(readFileSync(bed.engine.logFile, "utf8")));
   way.heal();
   const later = executor.controller(bed.task({ image }));
   await later.prepare(never, () => {});
   await later.remove();
 });
 
-check("a pull that stalls half-way fails after a while", async (t) => {
+check("a pull that stalls half-way fails after a while, though the engine may repeat its numbers", async (t) => {
   const image = await published();
-  const store = new ImageStore(new EngineClient(bed.engine.socket), (line) => t.log(line), 2000);
+  const request = { image, auth: "", policy: "missing" } as const;
   t.teardown(() => way.heal());
-  void way.stallAfter(MEBIBYTE / 2);
+  void way.stallAfter(HALF_WAY);
   await t.throwsAsync(
-    store.ensure({ image, auth: "", policy: "missing" }, never, () => {}),
-    {
-      message: `image ${image} cannot be pulled: nothing came for 2 seconds`,
-    },
+    storeWith(t, 2000).ensure(request, never, () => {}),
+    { message: `image ${image} cannot be pulled: nothing came for 2 seconds` },
   );
   way.heal();
-  await store.ensure({ image, auth: "", policy: "missing" }, never, () => {});
+  await storeWith(t).ensure(request, never, () => {});
   // The local image is used when the pull fails.
   void way.stallAfter(0);
-  await store.ensure({ image, auth: "", policy: "always" }, never, () => {});
+  t.is(await storeWith(t, 500).ensure({ ...request, policy: "always" }, never, () => {}), image);
+});
+
+check("a pull may wait behind the layers of another image for longer than a download may stall", async (t) => {
+  const limitMs = 4000;
+  const other = await RegistryProxy.open(bed.namespace, registry.address);
+  t.teardown(() => other.close());
+  const [first, image] = [await published(other), await published()];
+  const stalled = other.stallAfter(HALF_WAY);
+  const over = new AbortController();
+  const ahead = storeWith(t).ensure({ image: first, auth: "", policy: "missing" }, over.signal, () => {});
+  await stalled;
+  const leave = () => over.abort(new Error("not wanted any more"));
+  const told: string[] = [];
+  const behind = storeWith(t, limitMs).ensure({ image, auth: "", policy: "missing" }, never, (text) => {
+    told.push(text);
+    if (text.endsWith("waits behind the layers of other images")) setTimeout(leave, limitMs + 500);
+  });
+  await Promise.all([t.throwsAsync(ahead), behind.finally(leave)]);
+  // The containerd image store has no queue.
+  if (chosenEngine().store === "classic") t.regex(told.join(), /waits behind/);
+  t.is(await behind, image);
+});
+
+check("while its registry hangs, an image that the node has by digest is used, also for its tag", async (t) => {
+  const tag = `${way.address}/pinned:latest`;
+  const one = `${tag}@${await push(tag, "v1")}`;
+  const two = `${tag}@${await push(tag, "v2")}`;
+  for (const [image, version] of [
+    [one, "v1"],
+    [two, "v2"],
+    [one, "v1"],
+  ] as const) {
+    t.is(await versionRun(image), version);
+  }
+  await push(tag, "v3");
+  t.teardown(() => way.heal());
+  let isAsked = false;
+  void way.stallAfter(0).then(() => {
+    isAsked = true;
+  });
+  t.is(await versionRun(one, "always"), "v1");
+  t.is(await versionRun(tag, "never"), "v2");
+  t.false(isAsked);
+  t.is(await versionRun(tag.replace(/:latest$/, ""), "missing", 500), "v2");
+  bed.docker("rmi", two.replace(":latest", ""));
+  t.is(await versionRun(tag, "missing", 500), "v1");
+  way.heal();
+  t.is(await versionRun(tag), "v3", "a registry that answers has the last word");
+});
+
+check("an image that was pulled by its tag is found by its digest after the tag has moved on", async (t) => {
+  const tag = `${way.address}/moved:latest`;
+  const old = `${tag}@${await push(tag, "v1")}`;
+  const next = `${way.address}/next:latest`;
+  await push(next, "v2");
+  await docker("pull", tag);
+  await docker("pull", next);
+  bed.docker("tag", next, tag);
+  t.is(await versionRun(old, "never"), "v1");
 });
 
 check("a full disk is reported as such", async (t) => {
   const image = await published();
-  const downloads = join(bed.folder, "engine/data/tmp");
+  const folder = chosenEngine().store === "classic" ? "tmp" : "containerd/daemon/io.containerd.content.v1.content";
+  const downloads = join(bed.folder, "engine/data", folder);
   const onHost = (...command: string[]) => {
     const [program, ...args] = bed.engine.hostCommand(command);
     execFileSync(program!, args);
   };
   onHost("mount", "-t", "tmpfs", "-o", "size=64k", "tswarm", downloads);
+  onHost("mkdir", join(downloads, "ingest"));
   try {
     t.regex(
       await failure(t, image),

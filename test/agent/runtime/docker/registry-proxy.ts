@@ -61,7 +61,7 @@ export class RegistryProxy {
       socket.on("error", () => {});
       socket.once("close", () => {
         this.#sockets.delete(socket);
-        other.destroy();
+        if (socket === near || this.#left >= 0) other.destroy();
       });
     }
     near.pipe(far);
@@ -72,6 +72,8 @@ export class RegistryProxy {
         this.#stall();
       } else near.write(chunk);
     });
-    far.on("end", () => near.end());
+    far.on("end", () => {
+      if (this.#left >= 0) near.end();
+    });
   }
 }
