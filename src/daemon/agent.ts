@@ -26,7 +26,13 @@ import { DataPlaneClient } from "../agent/network/data-plane-client.js";
 import type { DataPlaneFacts, LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../agent/network/dns-items.js";
 import { ipv6Blocker } from "../agent/network/ipv6-support.js";
-import { hostListeningPorts, hostServicePorts, isServing, silentPorts } from "../agent/network/listening-ports.js";
+import {
+  hostListeningPorts,
+  hostServicePorts,
+  isServing,
+  servedPorts,
+  silentPorts,
+} from "../agent/network/listening-ports.js";
 import type { PublishedPort } from "../agent/network/local-task.js";
 import { encryptionsOf } from "../agent/network/network-facts.js";
 import { transportProtocol } from "../agent/network/virtual-services.js";
@@ -190,6 +196,7 @@ export class Agent {
       namespacePath: (sandboxId) => namespacePath(sandboxNamespace(nodeId, sandboxId)),
       isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
       silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
+      servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
       expand: (task) => {
         // In this order, because the settings of a container of `docker run` are not templates.
         const expanded = expandTask(task, templateNode);

@@ -159,6 +159,7 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     /^--placement-strategy: "random" is not one of/,
   ],
   ["bad deadline", { name: "web", updateProgressDeadline: "soon" }, ["x"], /^--update-progress-deadline: "soon"/],
+  ["bad drain timeout", { name: "web", drainTimeout: "2h" }, ["x"], /^--drain-timeout: "2h" is not a duration from 0/],
   ["bad replicas", { name: "web", replicas: "-1" }, ["x"], /^--replicas/],
   ["port twice", { name: "web", publish: ["80:80", "80:81"] }, ["x"], /^--publish: port 80\/tcp is published twice/],
   ["dnsrr with ingress", { name: "web", endpointMode: "dnsrr", publish: ["80:80"] }, ["x"], /needs a virtual IP/],

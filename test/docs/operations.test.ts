@@ -13,6 +13,7 @@ import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../src/manager/orchestrator/pro
 import { historyLimitOf } from "../../src/manager/orchestrator/service-store-view.js";
 import { MANY_FAILURES } from "../../src/manager/scheduler/recent-failures.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../src/model/policy-defaults.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/service-traffic.js";
 import { stopGraceMs } from "../../src/model/task-limits.js";
 import { sourceText } from "../sources.js";
 import { chapters, claims, entries, rows, staleClaims, unknownTests } from "./claims.js";
@@ -68,6 +69,7 @@ test("the page's defaults are the sources'", (t) => {
     "update and rollback: when it fails": FailureAction[failureAction].toLowerCase(),
     "update and rollback: order": UpdateOrder[order].toLowerCase().replace("_", "-"),
     "update: progress deadline": minutes(DEFAULT_PROGRESS_DEADLINE_MS),
+    "stop: connections may finish, while another task serves": seconds(DEFAULT_DRAIN_TIMEOUT_MS),
     "stop: grace period": seconds(stopGraceMs(undefined)),
     "history of a slot": `${historyLimitOf(undefined)} tasks`,
     heartbeat: `${seconds(heartbeat.periodMs)}, a tenth more or less`,

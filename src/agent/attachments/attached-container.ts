@@ -37,7 +37,6 @@ type Bindings = Readonly<Record<string, readonly { readonly HostIp?: string; rea
 export interface CreatedDetails extends ContainerDetails {
   readonly Config: ContainerDetails["Config"] & {
     readonly Hostname?: string;
-    readonly ExposedPorts?: Readonly<Record<string, unknown>> | null;
   };
   readonly HostConfig: {
     readonly PortBindings?: Bindings | null;

@@ -7,6 +7,8 @@
  *   2. `tasks.` + the name or alias of a service: its active tasks
  *   3. a task's name or alias: the active tasks that have it
  *
+ * In 2 and 3, the starting tasks of a service that asks for it count too. They never do in 1, by which clients spread their requests.
+ *
  * So no task can take over a service's name by using it as its own. A service's name is known as long as its row exists, with or
  * without tasks; it is never forwarded upstream.
  */
@@ -42,8 +44,8 @@ export class NetworkZone {
   /** The service rows by service id. */
   readonly #services = new Map<string, ServiceRow>();
   readonly #endpoints = new Map<string, Endpoint>();
-  /** The active tasks by service id, also of a service whose row has not arrived yet. */
-  readonly #active = new Map<string, Map<string, Endpoint>>();
+  /** The starting and the active tasks by service id, also of a service whose row has not arrived yet. */
+  readonly #tasks = new Map<string, Map<string, Endpoint>>();
   /** The tasks by their addresses of either family, in the notation of RFC 5952. */
   readonly #taskByAddress = new Map<string, Endpoint>();
   readonly #serviceByAddress = new Map<string, ServiceRow>();
@@ -89,6 +91,7 @@ export class NetworkZone {
     for (const key of serviceKeys(row)) this.#entry(key).services.add(row.serviceId);
     for (const key of taskSetKeys(row)) this.#entry(key).taskSets.add(row.serviceId);
     this.#invalidateService(row);
+    for (const task of this.#publishedStarting(row)) this.#addNames(task);
     for (const address of [row.virtualAddress, row.virtualAddress6]) {
       if (address !== "") this.#serviceByAddress.set(address, row);
     }
@@ -98,6 +101,7 @@ export class NetworkZone {
     const row = this.#services.get(serviceId);
     if (!row) return;
     this.#services.delete(serviceId);
+    for (const task of this.#publishedStarting(row)) this.#removeNames(task);
     for (const key of serviceKeys(row)) this.#leave(key, "services", serviceId);
     for (const key of taskSetKeys(row)) this.#leave(key, "taskSets", serviceId);
     for (const address of [row.virtualAddress, row.virtualAddress6]) {
@@ -112,15 +116,15 @@ export class NetworkZone {
     this.#endpoints.set(endpoint.id, endpoint);
     this.#taskByAddress.set(endpoint.address, endpoint);
     if (endpoint.address6 !== "") this.#taskByAddress.set(endpoint.address6, endpoint);
-    if (endpoint.state !== EndpointState.ENDPOINT_ACTIVE) return;
-    for (const key of endpointKeys(endpoint)) this.#entry(key).endpoints.add(endpoint.id);
+    if (!isActive(endpoint) && endpoint.state !== EndpointState.ENDPOINT_CONNECTED) return;
+    if (this.#isPublished(endpoint)) this.#addNames(endpoint);
     if (endpoint.serviceId === "") return;
-    let active = this.#active.get(endpoint.serviceId);
-    if (!active) {
-      active = new Map();
-      this.#active.set(endpoint.serviceId, active);
+    let tasks = this.#tasks.get(endpoint.serviceId);
+    if (!tasks) {
+      tasks = new Map();
+      this.#tasks.set(endpoint.serviceId, tasks);
     }
-    active.set(endpoint.id, endpoint);
+    tasks.set(endpoint.id, endpoint);
     this.#invalidateTasks(endpoint.serviceId);
   }
 
@@ -131,17 +135,39 @@ export class NetworkZone {
     for (const address of [endpoint.address, endpoint.address6]) {
       if (this.#taskByAddress.get(address) === endpoint) this.#taskByAddress.delete(address);
     }
-    for (const key of endpointKeys(endpoint)) this.#leave(key, "endpoints", id);
-    const active = this.#active.get(endpoint.serviceId);
-    if (!active?.delete(id)) return;
-    if (active.size === 0) this.#active.delete(endpoint.serviceId);
+    this.#removeNames(endpoint);
+    const tasks = this.#tasks.get(endpoint.serviceId);
+    if (!tasks?.delete(id)) return;
+    if (tasks.size === 0) this.#tasks.delete(endpoint.serviceId);
     this.#invalidateTasks(endpoint.serviceId);
+  }
+
+  #tasksOf(serviceId: string): readonly Endpoint[] {
+    return [...(this.#tasks.get(serviceId)?.values() ?? [])];
+  }
+
+  /** Returns whether a starting or active task is found by its own names and by `tasks.`. */
+  #isPublished(task: Endpoint): boolean {
+    return isActive(task) || this.#services.get(task.serviceId)?.publishesStartingTasks === true;
+  }
+
+  /** Returns the tasks that have names only because of this row. */
+  #publishedStarting({ serviceId, publishesStartingTasks }: ServiceRow): readonly Endpoint[] {
+    return publishesStartingTasks ? this.#tasksOf(serviceId).filter((task) => !isActive(task)) : [];
+  }
+
+  #addNames(task: Endpoint): void {
+    for (const key of endpointKeys(task)) this.#entry(key).endpoints.add(task.id);
+  }
+
+  #removeNames(task: Endpoint): void {
+    for (const key of endpointKeys(task)) this.#leave(key, "endpoints", task.id);
   }
 
   #records(entry: NameEntry): NameRecords {
     const four = new AddressCollector(4);
     const six = new AddressCollector(6);
-    const active = (serviceId: string) => this.#active.get(serviceId)?.values() ?? [];
+    const active = (serviceId: string) => this.#tasksOf(serviceId).filter(isActive);
     if (entry.services.size > 0) {
       for (const serviceId of entry.services) {
         const row = this.#services.get(serviceId)!;
@@ -155,7 +181,7 @@ export class NetworkZone {
     } else {
       const tasks =
         entry.taskSets.size > 0
-          ? [...entry.taskSets].flatMap((serviceId) => [...active(serviceId)])
+          ? [...entry.taskSets].flatMap((id) => this.#tasksOf(id)).filter((task) => this.#isPublished(task))
           : [...entry.endpoints].map((id) => this.#endpoints.get(id)!);
       four.addTasks(tasks, ({ address }) => address);
       six.addTasks(tasks, ({ address6 }) => address6);
@@ -225,6 +251,10 @@ export function buildZone(
   for (const row of view.services.values()) if (row.networkId === networkId) zone.putService(row);
   for (const endpoint of view.endpoints.values()) if (endpoint.networkId === networkId) zone.putEndpoint(endpoint);
   return zone;
+}
+
+function isActive({ state }: Endpoint): boolean {
+  return state === EndpointState.ENDPOINT_ACTIVE;
 }
 
 function serviceKeys(row: ServiceRow): Set<string> {

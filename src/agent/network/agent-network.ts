@@ -4,14 +4,14 @@
  */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EndpointState } from "../../api/generated/tswarm/v1/link.js";
+import { EndpointState, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../api/log/log.js";
 import { networkOfNode } from "../../api/node-local-networks.js";
 import { bareAddress, withPrefixLength } from "../../model/address.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
-import type { TaskNetwork } from "../worker/sandbox-lifecycle.js";
+import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
 import type { DataPlaneClient } from "./data-plane-client.js";
 import type { DataPlaneChange, DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
 import { ENCRYPTION } from "./encrypted-networks.js";
@@ -24,9 +24,11 @@ import { NetworkCheckpoint } from "./network-checkpoint.js";
 import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-facts.js";
 import type { NetworkKey } from "./network-key-ring.js";
 import type { LocalNetworkState, StoredTask } from "./network-state-file.js";
+import { PortReports } from "./port-reports.js";
 import { hostsFile, resolvConf } from "./resolver-files.js";
 import { RowPublisher } from "./row-publisher.js";
-import { type SandboxSockets, untilListening, untilServed } from "./task-readiness.js";
+import { servicePeers } from "./service-peers.js";
+import { type SandboxSockets, untilListening, untilServed, type WaitContext } from "./task-readiness.js";
 
 /** The resolver as the network uses it: it answers inside sandboxes. */
 export interface SandboxResolver {
@@ -68,6 +70,7 @@ export class AgentNetwork implements TaskNetwork {
   readonly #rows: RowPublisher;
   readonly #networks: JoinedNetworks;
   readonly #checkpoint: NetworkCheckpoint;
+  readonly #portReports: PortReports | undefined;
   readonly #tasks = new Map<string, StoredTask>();
   #unsubscribe: () => void = () => {};
 
@@ -77,6 +80,7 @@ export class AgentNetwork implements TaskNetwork {
     this.#rows = new RowPublisher(directory, owner, now);
     this.#networks = new JoinedNetworks({ directory, rows: this.#rows, change: (change) => this.#change(change) });
     this.#checkpoint = new NetworkCheckpoint(stateDir, () => this.#local, directory, log);
+    this.#portReports = options.servedPorts && new PortReports(options.servedPorts);
   }
 
   /** Restores what an earlier run left: sandboxes, rows, resolvers. */
@@ -90,6 +94,7 @@ export class AgentNetwork implements TaskNetwork {
         if (revision > 0) directory.applied(revision);
       });
       this.#checkpoint.rowsChanged();
+      this.#reportPorts(update);
     });
     const local = this.#checkpoint.restore();
     this.#rows.continueAfter(local.revision ?? 0);
@@ -181,24 +186,27 @@ export class AgentNetwork implements TaskNetwork {
     };
   }
 
-  async activate(task: Task): Promise<void> {
+  async activate(task: Task, options: ActivateOptions = {}): Promise<void> {
     if (this.#tasks.get(task.id)?.state === EndpointState.ENDPOINT_ACTIVE) return;
-    await untilListening(() => this.#tasks.get(task.id)?.task, this.#options);
+    const starting = () => this.#taskIn(task.id, EndpointState.ENDPOINT_CONNECTED);
+    await untilListening(starting, this.#options, { ...this.#waitContext(task.id), ...options });
     // If the task was withdrawn in the meantime, it stays withdrawn.
-    if (this.#tasks.get(task.id)?.state !== EndpointState.ENDPOINT_CONNECTED) return;
+    if (options.signal?.aborted || !starting()) return;
     await this.#publish(task.id, EndpointState.ENDPOINT_ACTIVE, ACTIVATE_DEADLINE_MS);
   }
 
-  async drain({ id }: Pick<Task, "id">): Promise<void> {
-    if (this.#tasks.get(id)?.state !== EndpointState.ENDPOINT_ACTIVE) return;
+  async drain({ id }: Pick<Task, "id">, options: DrainOptions = {}): Promise<void> {
+    const state = this.#tasks.get(id)?.state;
+    // An earlier agent may have ended while it waited for the task's connections.
+    if (state !== EndpointState.ENDPOINT_ACTIVE && state !== EndpointState.ENDPOINT_DRAINING) return;
     await this.#publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
     // Requests that arrived before every node had applied the row are answered first.
-    await untilServed(() => this.#tasks.get(id)?.task, this.#options);
+    await untilServed(() => this.#tasks.get(id)?.task, this.#options, { ...this.#waitContext(id), ...options });
   }
 
   /** Drains all tasks of a node that leaves, so that the other nodes send them nothing new. */
   async drainAll(): Promise<void> {
-    await Promise.all([...this.#tasks.keys()].map((id) => this.drain({ id })));
+    await Promise.all([...this.#tasks.keys()].map((id) => this.drain({ id }, { isBrief: true })));
   }
 
   withdraw(taskId: string): void {
@@ -251,6 +259,32 @@ export class AgentNetwork implements TaskNetwork {
     if (!attached) throw new TaskError(`task ${taskId} has no sandbox`, false);
     this.#tasks.set(taskId, { task: attached.task, state });
     await Promise.all([this.#rows.publishTask(attached.task, state, deadlineMs), this.#checkpoint.write()]);
+  }
+
+  #taskIn(taskId: string, state: EndpointState): LocalTask | undefined {
+    const stored = this.#tasks.get(taskId);
+    return stored?.state === state ? stored.task : undefined;
+  }
+
+  #waitContext(taskId: string): WaitContext {
+    const { directory, log } = this.#options;
+    return {
+      peers: (task) => servicePeers(directory.view(), task),
+      onLimit: (text) => log(`${this.#tasks.get(taskId)?.task.name}: ${text}`),
+    };
+  }
+
+  #reportPorts(update: RowUpdate): void {
+    try {
+      for (const task of this.#portReports?.due(update, this.#tasks.values(), performance.now()) ?? []) {
+        this.#tasks.set(task.id, { task, state: EndpointState.ENDPOINT_ACTIVE });
+        void this.#rows.publishTask(task, EndpointState.ENDPOINT_ACTIVE, 0);
+        void this.#checkpoint.record();
+      }
+    } catch (error) {
+      // Somebody may have removed a sandbox, which the data plane repairs.
+      this.#options.log(`the ports of a task are not known: ${(error as Error).message}`, "warning");
+    }
   }
 
   /** Tells the nodes of encrypted networks that the kernel receives with another key now. */

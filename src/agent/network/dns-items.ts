@@ -39,18 +39,26 @@ export function dnsItems(
       (endpoint) =>
         endpoint.kind === EndpointKind.ENDPOINT_TASK &&
         endpoint.networkId === row.networkId &&
-        endpoint.serviceId === row.serviceId &&
-        endpoint.state === EndpointState.ENDPOINT_ACTIVE,
+        endpoint.serviceId === row.serviceId,
     );
-    const active = tasks.map(({ address }) => address).sort();
-    const active6 = tasks.flatMap(({ address6 }) => (address6 === "" ? [] : [address6])).sort();
+    const addresses = (field: "address" | "address6", withStarting = false) =>
+      tasks
+        .filter(
+          ({ state }) =>
+            state === EndpointState.ENDPOINT_ACTIVE || (withStarting && state === EndpointState.ENDPOINT_CONNECTED),
+        )
+        .flatMap((task) => task[field] || [])
+        .sort();
     const virtual6 = balancesIpv6 ? row.virtualAddress6 : "";
     const wantedAnswers: (readonly [name: string, family: 4 | 6, wanted: readonly string[]])[] = [
-      [row.name, 4, row.virtualAddress === "" ? active : [row.virtualAddress]],
-      [`tasks.${row.name}`, 4, active],
+      [row.name, 4, row.virtualAddress === "" ? addresses("address") : [row.virtualAddress]],
+      [`tasks.${row.name}`, 4, addresses("address", row.publishesStartingTasks)],
     ];
     if (facts.subnet6 !== undefined) {
-      wantedAnswers.push([row.name, 6, virtual6 === "" ? active6 : [virtual6]], [`tasks.${row.name}`, 6, active6]);
+      wantedAnswers.push(
+        [row.name, 6, virtual6 === "" ? addresses("address6") : [virtual6]],
+        [`tasks.${row.name}`, 6, addresses("address6", row.publishesStartingTasks)],
+      );
     }
     for (const [name, family, wanted] of wantedAnswers) {
       const found = names.answers(row.networkId, name, family) ?? [];

@@ -53,6 +53,7 @@ export function taskEndpoints(
       pathMtu: owner.pathMtu,
       networkKey: owner.networkKey,
       wireguardKey: owner.wireguardKey ?? NO_KEY,
+      ...(task.listening && { listening: task.listening }),
     };
   });
 }

@@ -4,6 +4,7 @@ import type { TransportProtocol } from "../../../netns/packet-filter/rules.js";
 import { isIpv6 } from "../../../overlay/ipv6.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_Protocol, PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { networkOfNode, nodeLocalDriver } from "../../api/node-local-networks.js";
 import { taskName } from "../../api/task-label.js";
 import { canonicalPrefix, withPrefixLength } from "../../model/address.js";
@@ -43,6 +44,8 @@ export interface LocalTask {
   readonly attachments: readonly LocalAttachment[];
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
+  /** The ports that the task's rows report; see port-reports.ts. */
+  readonly listening?: ListeningPorts;
 }
 
 /**

@@ -35,6 +35,8 @@ export interface StartedTask {
   readonly containerId?: string;
   /** Host ports that the runtime itself opened for the task; absent where the agent's network code does that. */
   readonly ports?: readonly PortConfig[];
+  /** True when the task's image declares ports, and the task has no health check that says when it serves. */
+  readonly exposesPorts?: boolean;
 }
 
 /** An error that says whether a retry can help. */

@@ -6,6 +6,20 @@ import type { Log } from "../../api/log/log.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 import { backOffMs, type Clock } from "./clock.js";
 
+export interface ActivateOptions {
+  /** Whether the task is expected to listen on some port, although it may publish none. */
+  readonly exposesPorts?: boolean | undefined;
+  /** Ends the wait for the task's ports; the task then stays out of rotation. */
+  readonly signal?: AbortSignal;
+}
+
+export interface DrainOptions {
+  /** Whether open connections get only a moment, even while another task serves. */
+  readonly isBrief?: boolean;
+  /** Ends the wait for open connections. */
+  readonly signal?: AbortSignal;
+}
+
 /** The operations that a task needs of the node's network. */
 export interface TaskNetwork {
   /**
@@ -13,10 +27,10 @@ export interface TaskNetwork {
    * other nodes can reach it (or a deadline passed). Idempotent. @throws TaskError
    */
   connect(task: Task): Promise<TaskSandbox>;
-  /** Puts the running task into rotation, in DNS and in the load balancers. Idempotent. */
-  activate(task: Task): Promise<void>;
-  /** Takes the task out of rotation; resolves when every node has applied that, or when the deadline passed. */
-  drain(task: Task): Promise<void>;
+  /** Puts the running task into rotation, in DNS and in the load balancers, once it listens on its ports. Idempotent. */
+  activate(task: Task, options?: ActivateOptions): Promise<void>;
+  /** Takes the task out of rotation; resolves when every node has applied that and its connections have finished, or at the deadlines. */
+  drain(task: Task, options?: DrainOptions): Promise<void>;
   /** Withdraws the endpoints of a task that ended by itself, at once. */
   withdraw(taskId: string): void;
   /** Removes the sandbox. Idempotent. */
@@ -41,7 +55,8 @@ export class SandboxLifecycle {
   #released: boolean;
   #adopting = false;
   #hasEnded = false;
-  #detached = false;
+  #isDrained = false;
+  readonly #detached = new AbortController();
   /** When the task ended by itself while this agent was running. */
   #endedAtMs: number | undefined;
   #releaseFailures = 0;
@@ -81,8 +96,8 @@ export class SandboxLifecycle {
     return sandbox;
   }
 
-  async activate(task: Task): Promise<void> {
-    await this.#network.activate(task);
+  async activate(task: Task, options?: ActivateOptions): Promise<void> {
+    await this.#network.activate(task, options);
   }
 
   /** Adopts the sandbox of a task that was running before this agent started; retries until it works or the task is over. */
@@ -99,7 +114,7 @@ export class SandboxLifecycle {
     for (let failures = 0; !this.#hasEnded; failures++) {
       try {
         await this.#network.connect(task());
-        if (!this.#hasEnded) await this.#network.activate(task());
+        if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal });
         this.#connected = true;
         break;
       } catch (error) {
@@ -108,13 +123,15 @@ export class SandboxLifecycle {
       }
     }
     // The task may have ended while the network was still adding it back to the rotation.
-    if (this.#hasEnded && !this.#detached) this.#network.withdraw(this.#taskId);
+    if (this.#hasEnded && !this.#detached.signal.aborted) this.#network.withdraw(this.#taskId);
   }
 
-  /** Drains the task. One that cannot be taken out of rotation is stopped all the same. */
-  async drain(task: Task): Promise<void> {
+  /** Drains the task, once: a stop that is retried does not wait again. One that cannot be taken out of rotation is stopped all the same. */
+  async drain(task: Task, isBrief = false): Promise<void> {
+    if (this.#isDrained) return;
+    this.#isDrained = true;
     try {
-      await this.#network.drain(task);
+      await this.#network.drain(task, { isBrief, signal: this.#detached.signal });
     } catch (error) {
       this.#deps.log(`${this.#label}: not drained before it stops: ${(error as Error).message}`, "warning");
     }
@@ -123,7 +140,7 @@ export class SandboxLifecycle {
   /** Stops managing the network of a task that is detached from this agent. */
   detach(): void {
     this.#hasEnded = true;
-    this.#detached = true;
+    this.#detached.abort(DETACHED);
   }
 
   /** Notes that the task ended by itself, or never came up. */
@@ -163,3 +180,6 @@ export class SandboxLifecycle {
     }
   }
 }
+
+/** A single shared error, because an agent that stops detaches thousands of tasks. */
+const DETACHED = new Error("the agent stops");

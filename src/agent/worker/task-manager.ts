@@ -57,7 +57,8 @@ export class TaskManager {
   #task: Task;
   #controller: TaskController | undefined;
   #facts: TaskRuntimeStatus | undefined;
-  #preparation: AbortController | undefined;
+  /** Cancels a long step towards running, when the task is to end and for no other change. */
+  #cancellation: AbortController | undefined;
   /** When the task first failed to prepare or start, if it has made no progress since. */
   #failingSinceMs: number | undefined;
   /** Whether this agent or an earlier one may have started the task. The record of an earlier one may lag behind what it did. */
@@ -68,6 +69,7 @@ export class TaskManager {
   #isOverForManagers = false;
   /** Whether the task was given up while its runtime did not answer: a start that the runtime performs late has to be undone. */
   #isAbandoned = false;
+  #wasActivated = false;
   #removing = false;
   #detached = false;
   #change = new AbortController();
@@ -148,6 +150,11 @@ export class TaskManager {
     if (this.#removing) return TaskState.REMOVE;
     const { desiredState } = this.#task;
     return this.#isOverForManagers && this.#isExclusive ? Math.max(desiredState, TaskState.SHUTDOWN) : desiredState;
+  }
+
+  /** Whether this agent is to bring the task no further towards running. */
+  get #isUnwanted(): boolean {
+    return this.#detached || this.#desired >= TaskState.SHUTDOWN;
   }
 
   get #isExclusive(): boolean {
@@ -260,10 +267,10 @@ export class TaskManager {
     }
   }
 
-  /** Prepares what the task needs. That may take long; it is cancelled when the task is to end, and for no other change. */
+  /** Prepares what the task needs. That may take long. */
   async #prepare(controller: TaskController): Promise<CallOutcome> {
     const cancellation = new AbortController();
-    this.#preparation = cancellation;
+    this.#cancellation = cancellation;
     let reportedAtMs = Number.NEGATIVE_INFINITY;
     const progress = (text: string) => {
       const now = this.#deps.clock.steady();
@@ -278,7 +285,7 @@ export class TaskManager {
       if (cancellation.signal.aborted) return INTERRUPTED;
       throw error;
     } finally {
-      this.#preparation = undefined;
+      this.#cancellation = undefined;
     }
   }
 
@@ -300,10 +307,21 @@ export class TaskManager {
       const outcome = await this.#awaitExit(controller, watch, change, watch.healthy);
       if (outcome) return outcome;
     }
+    return this.#activate(controller);
+  }
+
+  async #activate(controller: TaskController): Promise<CallOutcome> {
+    if (this.#isUnwanted) return INTERRUPTED;
+    this.#wasActivated = true;
+    this.#cancellation = new AbortController();
+    const { signal } = this.#cancellation;
     // The task may end while the network waits for it to serve; the next "wait" call reports that.
     const ended = controller.wait().then(ignore, ignore);
-    await Promise.race([this.#sandbox.activate(this.#task), ended]);
-    return { kind: "done" };
+    await Promise.race([
+      this.#sandbox.activate(this.#task, { exposesPorts: this.#facts?.exposesPorts, signal }),
+      ended,
+    ]);
+    return signal.aborted ? INTERRUPTED : { kind: "done" };
   }
 
   async #wait(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
@@ -344,7 +362,8 @@ export class TaskManager {
     const isUnhealthy = typeof result === "string";
     if (isUnhealthy) {
       this.#deps.log(`${this.#label}: ${result}`);
-      await this.#stop(controller);
+      // The connections of a program that hangs would never finish.
+      await this.#stop(controller, true);
     }
     this.#health.end();
     this.#sandbox.ended();
@@ -354,9 +373,11 @@ export class TaskManager {
     return error === undefined ? { kind: "done" } : { kind: "fatal", error };
   }
 
-  async #stop(controller: TaskController): Promise<void> {
+  async #stop(controller: TaskController, isBrief = false): Promise<void> {
     this.#health.end();
-    if (this.#state === TaskState.RUNNING) await this.#sandbox.drain(this.#task);
+    // A task that is still starting is in rotation if it was told to stop just as it was activated.
+    if (this.#state === TaskState.RUNNING || this.#wasActivated) await this.#sandbox.drain(this.#task, isBrief);
+    if (this.#detached) throw CHANGED;
     await controller.shutdown();
   }
 
@@ -421,7 +442,7 @@ export class TaskManager {
   }
 
   #wake(): void {
-    if (this.#detached || this.#desired >= TaskState.SHUTDOWN) this.#preparation?.abort(CHANGED);
+    if (this.#isUnwanted) this.#cancellation?.abort(CHANGED);
     const before = this.#change;
     this.#change = new AbortController();
     before.abort(CHANGED);

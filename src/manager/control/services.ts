@@ -116,7 +116,8 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
   checkId("service", serviceId);
   if (rollback === Rollback.NONE) {
     if (!request.spec) throw invalidArgument("invalid argument: the specification of the service is missing");
-    checkServiceSpec(request.spec, context.clusterPorts);
+    const stored = store.view((read) => read.get("service", serviceId)?.spec);
+    checkServiceSpec(request.spec, context.clusterPorts, stored);
     store.view((read) => checkSteps(read, serviceId, request.spec!, context.nodeId));
     await context.checkVolumes?.(serviceId, request.spec);
   }

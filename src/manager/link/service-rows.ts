@@ -9,12 +9,14 @@ import {
 import { type ServicePort, ServiceResolution, type ServiceRow } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
 import { serviceNetworks } from "../../model/service-spec.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS, drainTimeoutMs, publishesStartingTasks } from "../../model/service-traffic.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
 /** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */
 export function serviceRows(service: Service, ingressId: string | undefined): readonly ServiceRow[] {
   const isVirtual = (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const { four, six } = virtualAddresses(service);
+  const timeoutMs = drainTimeoutMs(service.spec);
   return taskNetworkIds(service, ingressId).flatMap((networkId) => {
     const virtualAddress = isVirtual ? four.get(networkId) : "";
     if (virtualAddress === undefined) return [];
@@ -28,6 +30,8 @@ export function serviceRows(service: Service, ingressId: string | undefined): re
         aliases: aliasesOn(service, networkId),
         ports: networkId === ingressId ? publishedPorts(service) : [],
         virtualAddress6: isVirtual ? (six.get(networkId) ?? "") : "",
+        ...(publishesStartingTasks(service.spec) && { publishesStartingTasks: true }),
+        ...(timeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS && { drainTimeoutMs: timeoutMs }),
       },
     ];
   });

@@ -11,6 +11,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
+import { drainAllowanceMs } from "../../model/service-traffic.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { evictionReason } from "../scheduler/eviction.js";
 import { lacksEngine } from "../scheduler/plugins.js";
@@ -43,7 +44,7 @@ export function restartRules(spec: TaskSpec | undefined): RestartRules {
 
 /** How long a replacement waits for its predecessor to stop, as in SwarmKit's restart supervisor. */
 const OLD_TASK_TIMEOUT_MS = 60_000;
-/** When a task has a longer grace period, its node gets this much time on top to report that the task has stopped. */
+/** When a task has a longer drain timeout and grace period, its node gets this much time on top to report that the task has stopped. */
 const STOP_REPORT_MS = 10_000;
 /** Shorter waits are not explained in the status message, because they would be over before anybody read it. */
 const MIN_EXPLAINED_MS = 1000;
@@ -118,7 +119,8 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
   const rival = slot.tasks.find((other) => other !== task && !isOver(other));
   if (rival && isExclusive(slot, context)) return waits(task, undefined, context, waitsForEnd(rival, context));
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
-  const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopGraceMs(old.spec) + STOP_REPORT_MS));
+  const stopMs = (old: Task) => drainAllowanceMs(old, context.drainTimeoutMs) + stopGraceMs(old.spec);
+  const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopMs(old) + STOP_REPORT_MS));
   const latestMs = earliestMs + timeoutMs;
   if (before.length > 0 && context.nowMs < latestMs) {
     return waits(task, latestMs, context, `waits for task ${before[0]!.id} to stop`);

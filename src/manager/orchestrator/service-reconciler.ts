@@ -3,8 +3,10 @@
  * the store and kept up to date by events, so that the cost of a change depends on what it affects. The reconciler only decides what is to be
  * done; its caller does it.
  */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { drainTimeoutMs } from "../../model/service-traffic.js";
 import { atMostOneSetting } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { hasEnded, stateOf } from "../task-life.js";
@@ -149,7 +151,12 @@ export class ServiceReconciler {
     const isHeldBack = cluster.isHeldBack?.(service) ?? false;
     if (isHeldBack && this.#table.size === 0) return { steps: [], timers: [] };
     const constraints = service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS;
-    const view = { ...cluster, constraints, volumes: cluster.volumesOf?.(service) };
+    const view = {
+      ...cluster,
+      constraints,
+      drainTimeoutMs: drainTimeoutMs(service.spec),
+      volumes: cluster.volumesOf?.(service),
+    };
     const rules = new ServiceRules(service, (id) => view.node(id), this.#rules);
     this.#rules = rules;
     const timers: ServiceTimer[] = [];

@@ -20,6 +20,8 @@ export interface ClusterContext {
   readonly nowMs: number;
   /** The constraints that the service has now: one that it has dropped no longer binds its tasks. If undefined, each task's own constraints apply. */
   readonly constraints?: readonly string[] | undefined;
+  /** How long the service's tasks may wait for their connections before they stop; undefined for the default. */
+  readonly drainTimeoutMs?: number | undefined;
   /** What the service's volumes mean for its slots; undefined when they mean nothing. */
   readonly volumes?: SlotVolumes | undefined;
   node(id: string): Node | undefined;

@@ -12,6 +12,7 @@ import type { Log } from "../../api/log/log.js";
 import { StatusError } from "../../api/status-error.js";
 import { taskName } from "../../api/task-label.js";
 import { timestampMs } from "../../api/time.js";
+import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -38,7 +39,7 @@ const SILENCE_LIMIT_MS = 20_000;
 const CALL_RETRY_MS = 250;
 /** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
 const STOP_POLL_MS = 25;
-/** The time that a node gets beyond a task's grace period to report its end. */
+/** The time that a node gets beyond a task's drain timeout and grace period to report its end. */
 const STOP_REPORT_MS = 30_000;
 /** The pause before a clean-up is tried again, as while its node is down. */
 const CLEAN_UP_RETRY_MS = 5000;
@@ -115,7 +116,11 @@ export class MoveRun {
     const users = store.view((read) => liveUsers(read, move.fromNodeId, names));
     const nowMs = store.clock.now();
     if (users.length === 0) return this.#write(move, advanced(move, [], nowMs));
-    const late = users.find(({ spec }) => nowMs > timestampMs(move.since) + stopGraceMs(spec) + STOP_REPORT_MS);
+    const late = users.find((task) => {
+      const service = store.view((read) => read.get("service", task.serviceId));
+      const stopMs = drainAllowanceMs(task, drainTimeoutMs(service?.spec)) + stopGraceMs(task.spec);
+      return nowMs > timestampMs(move.since) + stopMs + STOP_REPORT_MS;
+    });
     return late ? this.#fail(move, `task ${taskName(late)} has not stopped in time`) : STOP_POLL_MS;
   }
 

@@ -21,6 +21,7 @@ const change = fc.oneof(
     name: fc.constantFrom(...NAMES),
     aliases: fc.subarray(NAMES),
     resolution: fc.constantFrom(ServiceResolution.SERVICE_VIP, ServiceResolution.SERVICE_DNSRR),
+    publishesStartingTasks: fc.boolean(),
     withAddress: fc.boolean(),
     withAddress6: fc.boolean(),
   }),
@@ -157,4 +158,19 @@ test("rows with a missing or invalid address produce no record", (t) => {
   t.deepEqual(addresses("web"), [[], []]);
   t.deepEqual(addresses("tasks.web"), [["10.0.1.12"], []]);
   t.is(zone.lookup("web.1.t1"), undefined);
+});
+
+test("a service may publish its starting tasks by their own names and tasks., but never by its own", (t) => {
+  const zone = buildZone({ services: new Map(), endpoints: new Map() }, "n1", { balancesIpv6: true });
+  zone.putEndpoint(task(1));
+  zone.putEndpoint(task(2, { state: EndpointState.ENDPOINT_CONNECTED }));
+  zone.putEndpoint(task(3, { state: EndpointState.ENDPOINT_DRAINING }));
+  const answers = (publishesStartingTasks: boolean) => {
+    zone.putService(serviceRow({ resolution: ServiceResolution.SERVICE_DNSRR, publishesStartingTasks }));
+    return ["web", "tasks.web", "host-2", "web.2.t2", "host-3"].map((name) => zone.lookup(name)?.four.addresses.join());
+  };
+  const without = ["10.0.1.11", "10.0.1.11", undefined, undefined, undefined];
+  t.deepEqual(answers(false), without);
+  t.deepEqual(answers(true), ["10.0.1.11", "10.0.1.11,10.0.1.12", "10.0.1.12", "10.0.1.12", undefined]);
+  t.deepEqual(answers(false), without);
 });

@@ -1,7 +1,8 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import test from "ava";
-import { isServing, parseSockets } from "../../../src/agent/network/listening-ports.js";
+import { until } from "../../../scripts/fabric/poll.js";
+import { isServing, parseSockets, servedPorts } from "../../../src/agent/network/listening-ports.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
 
@@ -9,10 +10,12 @@ const TABLE = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->whe
    0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0
    1: 00000000:0050 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 2 1 0
    2: 0401000A:0050 0B01000A:C350 01 00000000:00000000 00:00000000 00000000     0        0 3 1 0
+   3: 0B00007F:9C41 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4 1 0
 `;
 const TABLE6 = `  sl  local_address                         remote_address                        st
    0: 00000000000000000000000000000000:01BB 00000000000000000000000000000000:0000 0A
    1: 00000000000000000000000001000000:0050 00000000000000000000000000000000:0000 0A
+   2: 0000000000000000FFFF00000100007F:0051 00000000000000000000000000000000:0000 0A
 `;
 
 test("listening sockets count, connections and those on loopback do not", (t) => {
@@ -21,11 +24,15 @@ test("listening sockets count, connections and those on loopback do not", (t) =>
   t.deepEqual(parseSockets("", "0A"), []);
 });
 
-/** A script that runs a server and a client connected to it. The client disconnects on request. */
+/** A script that runs a server and a client connected to it. On request the client connects, then half-closes, and then the server answers. */
 const SERVER = `const { createServer, connect } = require("node:net");
-createServer((socket) => { console.log("open"); socket.on("end", () => console.log("closed")); }).listen(80, () => {
+const next = (step) => process.stdin.once("data", step);
+createServer({ allowHalfOpen: true }, (socket) => {
+  console.log("open");
+  socket.resume().on("end", () => { console.log("half-closed"); next(() => socket.end("answer")); });
+}).listen(80, () => {
   console.log("listens");
-  process.stdin.once("data", () => { const client = connect(80, "192.0.2.1"); process.stdin.once("data", () => client.end()); });
+  next(() => { const client = connect(80, "192.0.2.1").resume().on("close", () => console.log("closed")); next(() => client.end()); });
 });`;
 
 kernelTest("a sandbox serves while somebody is connected to it", { needs: ["network-namespaces"] }, async (t) => {
@@ -42,10 +49,14 @@ kernelTest("a sandbox serves while somebody is connected to it", { needs: ["netw
   const says = async () => String((await once(server.stdout, "data"))[0]).trim();
   t.is(await says(), "listens");
   t.false(isServing(name));
+  t.deepEqual(servedPorts(name), { tcp: [80], udp: [] });
   server.stdin.write("connect\n");
   t.is(await says(), "open");
   t.true(isServing(name));
   server.stdin.write("end\n");
+  t.is(await says(), "half-closed");
+  t.true(isServing(name), "the client still waits for its answer");
+  server.stdin.write("answer\n");
   t.is(await says(), "closed");
-  t.false(isServing(name));
+  await until("the connection has finished", () => !isServing(name));
 });

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -424,4 +425,36 @@ test("stopping the worker leaves its tasks running", async (t) => {
   await worker.stop();
   t.deepEqual(journal.of("one").slice(9), ["detach"]);
   t.true(executor.running.has("one"));
+});
+
+/** Returns a step of the network that lasts until its signal is aborted. */
+function lasting(journal: Journal, name: string) {
+  return async ({ id }: Task, { signal }: { readonly signal?: AbortSignal } = {}) => {
+    journal.write(`${name} ${id}`);
+    await once(signal!, "abort");
+    journal.write(`${name} ended ${id}`);
+  };
+}
+
+test("a task that is to stop while it waits for its ports does not wait on, and never counts as running", async (t) => {
+  const { worker, journal, network } = await makeBed(t);
+  network.activate = lasting(journal, "activate");
+  worker.apply(complete([assignedTask("one")]));
+  await journal.seen("activate one");
+  worker.apply(incremental("1", "2", [wanting(assignedTask("one"), TaskState.SHUTDOWN)]));
+  await journal.seen("SHUTDOWN one");
+  t.false(journal.lines.includes("RUNNING one"));
+});
+
+test("an agent that stops while a task's connections finish leaves the rest to the next one", async (t) => {
+  const bed = await makeBed(t);
+  bed.network.drain = lasting(bed.journal, "drain");
+  bed.worker.apply(complete([assignedTask("one")]));
+  await bed.journal.seen("RUNNING one");
+  bed.worker.apply(incremental("1", "2", [wanting(assignedTask("one"), TaskState.SHUTDOWN)]));
+  await bed.journal.seen("drain one");
+  const next = await bed.again();
+  await next.journal.seen("SHUTDOWN one");
+  t.deepEqual(bed.journal.of("one").slice(-3), ["drain", "detach", "drain ended"]);
+  t.deepEqual(next.journal.of("one").slice(0, 2), ["drain", "shutdown"]);
 });

@@ -81,6 +81,19 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
     'label tswarm.placement.strategy: "random" is not spread or binpack',
   ],
   ["rebalancing", label("tswarm.rebalance", "yes"), 'label tswarm.rebalance: "yes" is not auto or off'],
+  ...["30", "-1s", "61m", ""].map(
+    (text) =>
+      [
+        `a drain timeout of "${text}"`,
+        label("tswarm.drain-timeout", text),
+        `label tswarm.drain-timeout: "${text}" is not a duration from 0 to 1h, such as 90s`,
+      ] as const,
+  ),
+  [
+    "starting tasks in DNS",
+    label("tswarm.dns.starting-tasks", "yes"),
+    'label tswarm.dns.starting-tasks: "yes" is not true or false',
+  ],
   [
     "a resource of no kind",
     generic({ $case: "discreteResourceSpec", value: { kind: "", value: 1 } }),
@@ -111,6 +124,8 @@ const ACCEPTED: readonly (readonly [what: string, spec: PartialServiceSpec])[] =
   ],
   ["no deadline", label("tswarm.update.progress-deadline", "0")],
   ["a deadline", label("tswarm.update.progress-deadline", "1h30m")],
+  ["no drain timeout", label("tswarm.drain-timeout", "0")],
+  ["the longest drain timeout", label("tswarm.drain-timeout", "1h")],
   ["packed", label("tswarm.placement.strategy", "binpack")],
   ["rebalanced", label("tswarm.rebalance", "auto")],
   ["a number of a resource", generic({ $case: "discreteResourceSpec", value: { kind: "gpu", value: 2 } })],
@@ -120,6 +135,11 @@ const ACCEPTED: readonly (readonly [what: string, spec: PartialServiceSpec])[] =
 for (const [what, spec] of ACCEPTED) {
   test(`accepted: ${what}`, (t) => t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [])));
 }
+
+test("a label's bad value that an earlier version stored does not keep the service from being scaled", (t) => {
+  const spec = (replicas: number) => processService("web", replicas, label("tswarm.drain-timeout", "long"));
+  t.notThrows(() => checkServiceSpec(spec(2), [], spec(1)));
+});
 
 const rollBack = async (cluster: TestCluster, id: string): Promise<Service> => {
   await cluster.manager.idle();

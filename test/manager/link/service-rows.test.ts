@@ -46,3 +46,14 @@ test("a network without an address of IPv4 yet has no row yet", (t) => {
     [["four", "10.0.2.2", ""]],
   );
 });
+
+test("a row carries the labels for starting and stopping tasks", (t) => {
+  const settings = (labels: Record<string, string>) => {
+    const spec = { annotations: { labels }, task: { networks: [{ target: "four" }] } };
+    const [row] = serviceRows(Service.fromPartial({ spec, endpoint: { virtualIps: VIRTUAL_IPS } }), undefined);
+    return [row!.publishesStartingTasks, row!.drainTimeoutMs];
+  };
+  t.deepEqual(settings({}), [undefined, undefined]);
+  t.deepEqual(settings({ "tswarm.dns.starting-tasks": "true", "tswarm.drain-timeout": "1m30s" }), [true, 90_000]);
+  t.deepEqual(settings({ "tswarm.dns.starting-tasks": "false", "tswarm.drain-timeout": "0" }), [undefined, 0]);
+});

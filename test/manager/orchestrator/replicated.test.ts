@@ -456,3 +456,14 @@ for (const { name, replicas, asks, tasks, nodes = A, now = 1000, expected, wakeA
     t.deepEqual(timers(pass), wakeAt === undefined ? [] : [wakeAt]);
   });
 }
+
+test("an old task whose connections may take five minutes is waited for as long", (t) => {
+  const service = replicated(1, { annotations: { name: "web", labels: { "tswarm.drain-timeout": "5m" } } });
+  const tasks: readonly TaskRow[] = [
+    { id: "t1", node: "a", state: "RUNNING", wanted: "SHUTDOWN", isAttached: true },
+    { id: "t2", node: "b", state: "READY", wanted: "READY", at: 10 },
+  ];
+  const pass = reconcile(service, tasks, { now: 70, nodes: A });
+  t.deepEqual(lines(pass), ["t2 waits for task t1 to stop"]);
+  t.deepEqual(timers(pass), [330]);
+});

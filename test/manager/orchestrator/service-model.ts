@@ -67,6 +67,8 @@ export interface TaskRow {
   /** The job iteration that the task belongs to. */
   readonly iteration?: number;
   readonly err?: string;
+  /** Whether the task is on a network. */
+  readonly isAttached?: boolean;
 }
 
 export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
@@ -81,6 +83,7 @@ export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
       status: { state: TaskState[row.state], appliedAt: { seconds: since }, err: row.err ?? "" },
       desiredState: TaskState[row.wanted ?? "RUNNING"],
       meta: { createdAt: { seconds: at } },
+      networks: row.isAttached ? [{ network: { id: "shop" } }] : [],
       annotations: { labels: marks(row, version) },
       ...(row.iteration === undefined ? {} : { jobIteration: { index: row.iteration } }),
     }),

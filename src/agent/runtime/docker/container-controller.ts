@@ -238,7 +238,8 @@ export class ContainerController implements TaskController {
   #started(found: ContainerDetails): StartedTask {
     const { Id: containerId, State: state } = found;
     const ports = this.#task.network === "bridge" ? { ports: hostPorts(this.#task.task, found) } : {};
-    return { containerId, pid: state.Pid, ...ports };
+    const exposesPorts = !state.Health && Object.keys(found.Config.ExposedPorts ?? {}).length > 0;
+    return { containerId, pid: state.Pid, ...ports, ...(exposesPorts && { exposesPorts }) };
   }
 
   /** Finds the task's container, no matter which agent process created it. @returns its id; undefined when there is none */

@@ -49,6 +49,7 @@ export interface ContainerDetails {
   readonly Config: {
     readonly Tty: boolean;
     readonly StopSignal?: string;
+    readonly ExposedPorts?: Readonly<Record<string, unknown>> | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
     readonly Healthcheck?: ContainerHealthcheck | null;
   };

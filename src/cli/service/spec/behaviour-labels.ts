@@ -3,8 +3,15 @@
 import type { Command } from "commander";
 import { PLATFORMS_LABEL } from "../../../api/spec-labels.js";
 import { PRE_START_LABEL, writePreStart } from "../../../model/pre-start.js";
+import {
+  DNS_STARTING_TASKS_LABEL,
+  DRAIN_TIMEOUT_FORM,
+  DRAIN_TIMEOUT_LABEL,
+  parseDrainTimeout,
+} from "../../../model/service-traffic.js";
 import { AT_MOST_ONE_LABEL, PER_NODE, PINNED, VOLUME_SCOPE_LABEL } from "../../../model/volume-use.js";
 import { repeated } from "../../command-maker.js";
+import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
 import { durationMs, formatDuration, parseDuration } from "../../values/duration.js";
@@ -54,6 +61,17 @@ export function addPreStartFlag(command: Command): void {
   );
 }
 
+/** Adds the flags that say how traffic reaches tasks while they start and stop. */
+export function addTrafficFlags(command: Command): void {
+  command
+    .option(
+      "--drain-timeout <duration>",
+      "time for a stopping task's connections to finish while another task serves (default 15s)",
+    )
+    .option("--dns-starting-tasks", "list tasks in DNS before they are healthy, so that replicas find each other")
+    .option("--no-dns-starting-tasks", "list only running tasks in DNS (the default)");
+}
+
 /** Reads the flags of this module, and --platform. @throws UsageError */
 export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) => Record<string, string> {
   const platforms = flags.has("--platform") ? parsePlatforms(flags.texts("--platform"), "--platform") : undefined;
@@ -63,6 +81,8 @@ export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) =>
     [VOLUME_SCOPE_LABEL]: flags.value("--volume-scope", oneOf(PINNED, PER_NODE)),
     [AT_MOST_ONE_LABEL]: flags.switched("--at-most-one")?.toString(),
     [PRE_START_LABEL]: readSteps(flags),
+    [DRAIN_TIMEOUT_LABEL]: flags.value("--drain-timeout", checkedDrainTimeout),
+    [DNS_STARTING_TASKS_LABEL]: flags.switched("--dns-starting-tasks")?.toString(),
     [PLATFORMS_LABEL]: platforms === "any" ? "" : platforms?.map(platformText).join(","),
   };
   return (labels) => withChanges(labels, changes);
@@ -78,4 +98,9 @@ function parseDeadline(text: string, flag: string): string {
 function readSteps(flags: FlagReader): string | undefined {
   const commands = flags.valuesIfGiven("--pre-start", parseWords)?.filter((words) => words.length > 0);
   return commands && (commands.length > 0 ? writePreStart(commands.map((command) => ({ command }))) : "");
+}
+
+function checkedDrainTimeout(text: string, flag: string): string {
+  if (parseDrainTimeout(text) !== undefined) return text;
+  throw new UsageError(`${flag}: ${JSON.stringify(text)} is not ${DRAIN_TIMEOUT_FORM}`);
 }

@@ -11,7 +11,7 @@ import { readEnvFile } from "../../values/env-file.js";
 import { parseEnv, parseLabels } from "../../values/pair.js";
 import { parsePublish } from "../../values/port.js";
 import { type NetworkFlag, parseName, parseNetworkFlag } from "../../values/text.js";
-import { addPreStartFlag, readBehaviourLabels } from "./behaviour-labels.js";
+import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
@@ -65,7 +65,9 @@ export function addCreateFlags(command: Command): void {
       "8080:80, 8080:80/udp, or published=8080,target=80,protocol=tcp,mode=ingress|host (may be repeated)",
       repeated,
     )
-    .option("--endpoint-mode <mode>", "vip or dnsrr (default vip)")
+    .option("--endpoint-mode <mode>", "vip or dnsrr (default vip)");
+  addTrafficFlags(command);
+  command
     .optionsGroup("Command:")
     .option("-e, --env <name=value>", "environment variable; NAME alone takes tsctl's own (may be repeated)", repeated)
     .option("--env-file <path>", "file with environment variables, one a line (may be repeated)", repeated);

@@ -10,7 +10,7 @@ import { oneOf } from "../../values/amount.js";
 import { parseEnv } from "../../values/pair.js";
 import { parsePortSelector, parsePublish } from "../../values/port.js";
 import { type NetworkFlag, parseNetworkFlag } from "../../values/text.js";
-import { addPreStartFlag, readBehaviourLabels } from "./behaviour-labels.js";
+import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
@@ -77,7 +77,9 @@ export function addChangeFlags(command: Command): void {
     .option("--publish-rm <port>", "stop publishing: 80, 80/udp or 8080:80, by target port (may be repeated)", repeated)
     .option("--network-add <network>", "join a network, as --network of create (may be repeated)", repeated)
     .option("--network-rm <network>", "leave a network (may be repeated)", repeated)
-    .option("--endpoint-mode <mode>", "vip or dnsrr")
+    .option("--endpoint-mode <mode>", "vip or dnsrr");
+  addTrafficFlags(command);
+  command
     .optionsGroup("Command:")
     .option("--env-add <name=value>", "add or change an environment variable (may be repeated)", repeated)
     .option("--env-rm <name>", "remove an environment variable (may be repeated)", repeated);

@@ -1,5 +1,11 @@
 /** Services use these labels for settings that SwarmKit has no field for. A bad value is refused, not silently ignored. */
 import { invalidArgument } from "../../../api/status-error.js";
+import {
+  DNS_STARTING_TASKS_LABEL,
+  DRAIN_TIMEOUT_FORM,
+  DRAIN_TIMEOUT_LABEL,
+  parseDrainTimeout,
+} from "../../../model/service-traffic.js";
 import { PROGRESS_DEADLINE_LABEL, parseProgressDeadline } from "../../orchestrator/progress-deadline.js";
 import { REBALANCE_LABEL } from "../../scheduler/rebalance-steps.js";
 import { isStrategy, STRATEGY_LABEL } from "../../scheduler/strategy.js";
@@ -18,16 +24,22 @@ const RULES: readonly Rule[] = [
   },
   { label: STRATEGY_LABEL, isGood: isStrategy, expected: "spread or binpack" },
   { label: REBALANCE_LABEL, isGood: (text) => text === "auto" || text === "off", expected: "auto or off" },
+  { label: DRAIN_TIMEOUT_LABEL, isGood: (text) => parseDrainTimeout(text) !== undefined, expected: DRAIN_TIMEOUT_FORM },
+  { label: DNS_STARTING_TASKS_LABEL, isGood: (text) => text === "true" || text === "false", expected: "true or false" },
 ];
 
 /**
  * Validates the values of the service labels that tswarm interprets.
+ * @param stored the labels that the service has, which an earlier version may have accepted
  * @throws StatusError (INVALID_ARGUMENT)
  */
-export function checkServiceLabels(labels: Readonly<Record<string, string>> | undefined): void {
+export function checkServiceLabels(
+  labels: Readonly<Record<string, string>> | undefined,
+  stored: Readonly<Record<string, string>> = {},
+): void {
   for (const { label, isGood, expected } of RULES) {
     const text = labels?.[label];
-    if (text !== undefined && !isGood(text)) {
+    if (text !== undefined && text !== stored[label] && !isGood(text)) {
       throw invalidArgument(`label ${label}: ${JSON.stringify(text)} is not ${expected}`);
     }
   }

@@ -18,11 +18,12 @@ const MAX_REPLICAS = 1_000_000;
 
 /**
  * Validates the parts of a service specification that do not depend on other objects.
+ * @param stored the specification that the service has now, if it exists
  * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run
  */
-export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly ClusterPort[]): void {
+export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly ClusterPort[], stored?: ServiceSpec): void {
   checkName(spec.annotations);
-  checkServiceLabels(spec.annotations?.labels);
+  checkServiceLabels(spec.annotations?.labels, stored?.annotations?.labels);
   checkMode(spec);
   if (!spec.task) throw invalidArgument("TaskSpec: missing task specification");
   checkTask(spec.task);
