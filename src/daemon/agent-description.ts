@@ -61,6 +61,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
     },
     runtimes: runtimes.flatMap(({ name, problem }) => (problem === undefined ? [name] : [])),
     plugins: [{ type: "Network", name: "overlay" }, ...runtimes.flatMap(({ plugins }) => plugins)],
+    generic: runtimes.flatMap(({ generic }) => generic ?? []),
     tlsInfo,
   });
 }

@@ -33,7 +33,12 @@ export interface StackService {
   /** Whether the file says how many replicas there are; without that, a deployment keeps the present number. */
   readonly hasReplicas: boolean;
   readonly dependsOn: readonly Dependency[];
+  /** The keys by which the file asks for rights; absent when it has none of them. */
+  readonly rightsKeys?: readonly RightsKey[];
 }
+
+/** The keys of a service that change what its containers may do on their host, and that `docker stack deploy` does not apply. */
+export type RightsKey = "privileged" | "devices" | "gpus" | "security_opt";
 
 export interface Dependency {
   /** The name in the file of the service that has to come first. */

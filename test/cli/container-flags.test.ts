@@ -203,7 +203,6 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ sysctl: ["=1"] }, [], /^--sysctl: "=1" is not KEY=VALUE/],
   [{ sysctl: ["kernel.hostname=a"] }, [], /^--sysctl: kernel\.hostname is a setting of the whole host, or none/],
   [{ oomScoreAdj: "1001" }, [], /^--oom-score-adj: "1001" is not a whole number from -1000/],
-  [{ logOpt: ["a=b"] }, [], /^--log-opt: the service has no log driver of its own/],
   [{ securityOpt: ["seccomp"] }, [], /^--security-opt: "seccomp" is no such option: write no-new/],
   [{ securityOpt: ["seccomp=/nonexistent"] }, [], /^--security-opt: cannot read the seccomp profile \/nonexistent/],
   [{ securityOpt: ["apparmor=mine"] }, [], /no AppArmor profiles but the engine's own/],

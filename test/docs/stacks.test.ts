@@ -30,13 +30,7 @@ test("every Compose file on the page can be deployed as it stands", (t) => {
 const IGNORED: Readonly<Record<string, readonly string[]>> = {
   "`build`": ["build: ."],
   "`container_name`, `links`, `expose`": ["container_name: x", "links: [db]", "expose: [80]"],
-  "`privileged`, `devices`, `security_opt`": [
-    "privileged: true",
-    "devices: [/dev/fuse]",
-    "security_opt: ['label:disable']",
-  ],
   "`network_mode: host`": ["network_mode: host"],
-  '`ports: ["127.0.0.1:80:80"]`': ['ports: ["127.0.0.1:80:80"]'],
   "`ipv4_address`, `mac_address`": [
     "networks: { default: { ipv4_address: 10.0.9.9 } }",
     "mac_address: 02:42:ac:11:65:43",

@@ -1,8 +1,14 @@
 /** `tsctl stack config` writes a file that means the same as those that it was made of. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import test from "ava";
 import { parse } from "yaml";
-import { loadStack } from "../../src/stacks/compose/load.js";
+import { loadStack, type StackRequest } from "../../src/stacks/compose/load.js";
 import { fileText, mergedFile } from "../../src/stacks/merged-file.js";
+import { deployByDocker, hasDockerClient } from "./docker-client.js";
+
+const withDocker = (await hasDockerClient()) ? test : test.skip;
 
 const FILES: Readonly<Record<string, string>> = {
   "/a.yaml": `
@@ -45,4 +51,61 @@ test("readers of YAML 1.1 and 1.2 read the same", (t) => {
   t.deepEqual(parse(text, { version: "1.1" }), content);
   t.deepEqual(parse(text, { version: "1.2" }), content);
   t.regex(text, /- 8080:80$/m, "without quotes where nobody needs them");
+});
+
+function requestOf(files: Readonly<Record<string, string>>, names: readonly string[]): StackRequest {
+  const readFile = (path: string): Buffer => {
+    if (!Object.hasOwn(files, path)) throw Object.assign(new Error("no such file"), { code: "ENOENT" });
+    return Buffer.from(files[path]!);
+  };
+  return { files: names, env: {}, directory: "/", readFile };
+}
+
+/** Each value here is of a type that Docker refuses, or becomes one by merging. */
+const LOOSE = {
+  "/a.yaml": `
+version: 3.8
+include: [db/c.yaml]
+services:
+  web:
+    image: nginx
+    command: [sleep, 60, 60]
+    entrypoint:
+    user: 1000
+    tty: yes
+    environment: { DEBUG: true, PORT: 80 }
+    labels: { traefik.enable: true }
+    depends_on: [db]
+    cap_add: [NET_ADMIN]
+    ports: ["80:80", { target: "81", published: "\${PORT:-8081}" }]
+    volumes: ["/one:/data", { type: tmpfs, target: /tmp, tmpfs: { size: 1m } }]
+    secrets: [{ source: key, mode: 0444, uid: 1000 }]
+    configs: [{ source: site, mode: "0400" }]
+    ulimits: { nofile: { soft: "10", hard: "20" }, nproc: "30" }
+    healthcheck: { test: [CMD, true], retries: "3" }
+    deploy:
+      replicas: "\${REPLICAS:-2}"
+      update_config: { max_failure_ratio: 0.50 }
+      resources: { limits: { cpus: 0.5, memory: 67108864 } }
+secrets: { key: { external: yes } }
+configs: { site: { external: true } }`,
+  "/b.yaml": 'services: { web: { depends_on: [db], cap_add: [NET_ADMIN], ports: ["80:80"], volumes: ["/two:/data"] } }',
+  "/db/c.yaml": "services: { db: { image: postgres, volumes: ['./data:/data:ro'] } }",
+};
+
+test("a merged file with included files deploys the same stack", (t) => {
+  const request = requestOf(LOOSE, ["/a.yaml", "/b.yaml"]);
+  const merged = requestOf({ "/merged.yaml": fileText(mergedFile(request)) }, ["/merged.yaml"]);
+  t.deepEqual(loadStack({ ...merged, name: "shop" }), loadStack({ ...request, name: "shop" }));
+});
+
+withDocker("Docker accepts the merged file, and reads the same values", async (t) => {
+  t.timeout(120_000);
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-merged-"));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "merged.yaml"), fileText(mergedFile(requestOf(LOOSE, ["/a.yaml", "/b.yaml"]))));
+  const { services } = await deployByDocker("shop", [join(folder, "merged.yaml")]);
+  const container = services.get("shop_web")?.TaskTemplate.ContainerSpec;
+  t.like(container, { Args: ["sleep", "60", "60"], Env: ["DEBUG=true", "PORT=80"], TTY: true });
+  t.deepEqual([container.Secrets[0].File.Mode, container.Configs[0].File.Mode], [0o444, 0o400]);
 });

@@ -414,22 +414,19 @@ test("keys without effect share one warning", (t) => {
   const stack = loadText(`
 services:
   web: {image: nginx, build: ., container_name: x, expose: [80], network_mode: host, restart: "no"}
-  db: {image: postgres, build: {context: .}, privileged: true, networks: {default: {ipv4_address: 10.0.0.5}}}
+  db: {image: postgres, build: {context: .}, ipc: host, networks: {default: {ipv4_address: 10.0.0.5}}}
 `);
   t.deepEqual(stack.warnings, [
     'these keys have no effect in a cluster: build (web, db), container_name (web), expose (web), network_mode (web), restart: "no", ' +
-      "for which a cluster has deploy.restart_policy.condition: none (web), privileged (db), networks.ipv4_address (db)",
+      "for which a cluster has deploy.restart_policy.condition: none (web), ipc (db), networks.ipv4_address (db)",
   ]);
 });
 
-test("an address before a port has no effect, and is named", (t) => {
-  const stack = loadKeys('ports: ["127.0.0.1:5000:5000", "[::1]:6000:6000", "10.0.0.1::7000", "0.0.0.0:80:80"]');
+test("an address that stands for all addresses may come before a port", (t) => {
+  const stack = loadKeys('ports: ["0.0.0.0:80:80", "[::]:80:80", {target: 81, published: 81, host_ip: 0.0.0.0}]');
   t.deepEqual(portsOf(stack), [
-    [0, 7000],
     [80, 80],
-    [5000, 5000],
-    [6000, 6000],
+    [81, 81],
   ]);
-  t.is(stack.warnings.length, 3);
-  t.regex(stack.warnings[0]!, /^service web: port 127\.0\.0\.1:5000:5000 is open at every address of every node/);
+  t.deepEqual(stack.warnings, []);
 });

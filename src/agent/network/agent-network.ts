@@ -182,7 +182,7 @@ export class AgentNetwork implements TaskNetwork {
       namespacePath: namespacePath(local.id),
       hostname: local.hostname,
       resolvConf: resolvConf(task, hostResolverConfig()),
-      hosts: hostsFile(task, local.hostname, this.#ownAddresses(local)),
+      hosts: hostsFile(task, local.hostname, this.#ownAddresses(local), this.#options.owner.tunnelAddress),
     };
   }
 

@@ -1,5 +1,6 @@
 /** Writes the text of a task's /etc/resolv.conf and /etc/hosts. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { withGateway } from "../../model/extra-hosts.js";
 import { readWorkload } from "../../model/workload.js";
 import { RESOLVER_ADDRESS } from "../dns/constants.js";
 import type { ResolverConfig } from "../dns/resolv-conf.js";
@@ -19,12 +20,16 @@ export function resolvConf(task: Task, host: ResolverConfig = { search: [], opti
   return `${lines.join("\n")}\n`;
 }
 
-/** Returns the text of the hosts file. @param addresses the task's own, of either family */
-export function hostsFile(task: Task, hostname: string, addresses: readonly string[]): string {
+/**
+ * Returns the text of the hosts file.
+ * @param addresses the task's own, of either family
+ * @param nodeAddress what `host-gateway` stands for
+ */
+export function hostsFile(task: Task, hostname: string, addresses: readonly string[], nodeAddress = ""): string {
   const lines = [
     "127.0.0.1\tlocalhost",
     "::1\tlocalhost ip6-localhost ip6-loopback",
-    ...readWorkload(task.spec).settings.hosts,
+    ...readWorkload(task.spec).settings.hosts.map((line) => withGateway(line, nodeAddress)),
     ...addresses.map((address) => `${address}\t${hostname}`),
   ];
   return `${lines.join("\n")}\n`;

@@ -5,7 +5,7 @@
  */
 import type { Readable, Writable } from "node:stream";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { PluginDescription, PortConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { GenericResource, PluginDescription, PortConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../worker/clock.js";
 
 /** How a task ended. */
@@ -171,6 +171,8 @@ export interface RuntimeDescription {
   readonly problem?: string;
   /** Volume and log drivers that tasks of this runtime can use. */
   readonly plugins: readonly PluginDescription[];
+  /** The resources that the node's owner has declared to this runtime, such as GPUs. */
+  readonly generic?: readonly GenericResource[];
   /** Labels of the node's engine, such as its version. */
   readonly labels: Readonly<Record<string, string>>;
 }

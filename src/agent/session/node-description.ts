@@ -1,6 +1,11 @@
 /** The description that a node gives of itself to the managers. */
 import { arch, cpus, hostname, totalmem } from "node:os";
-import type { NodeDescription, NodeTLSInfo, PluginDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type {
+  GenericResource,
+  NodeDescription,
+  NodeTLSInfo,
+  PluginDescription,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
 
 export interface NodeDescriptionInput {
   readonly hostname?: string;
@@ -10,6 +15,8 @@ export interface NodeDescriptionInput {
   readonly runtimes: readonly string[];
   /** Other plug-ins, such as network drivers. */
   readonly plugins?: readonly PluginDescription[];
+  /** Resources that the node's owner has declared, such as GPUs. */
+  readonly generic?: readonly GenericResource[];
   /** The issuer of the node's certificate, and the roots that the node trusts. */
   readonly tlsInfo?: NodeTLSInfo;
 }
@@ -23,7 +30,7 @@ export function describeNode(facts: NodeDescriptionInput): NodeDescription {
   return {
     hostname: facts.hostname ?? hostname(),
     platform: { architecture: MACHINES[arch()] ?? arch(), os: "linux" },
-    resources: { nanoCpus: cpus().length * 1e9, memoryBytes: totalmem(), generic: [] },
+    resources: { nanoCpus: cpus().length * 1e9, memoryBytes: totalmem(), generic: facts.generic ?? [] },
     engine: { engineVersion: facts.engineVersion, labels: sorted(facts.engineLabels), plugins },
     tlsInfo: facts.tlsInfo,
     fips: false,

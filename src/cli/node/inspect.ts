@@ -17,6 +17,7 @@ import {
   nodeState,
   resourcesText,
 } from "../render/words.js";
+import { genericText } from "../service/spec/generic-resource.js";
 import { renderTasks } from "../task/columns.js";
 import { nodeCertificates } from "./certificate.js";
 import { containersText, engineOf } from "./containers.js";
@@ -77,6 +78,7 @@ function describe(
     ],
     ["Platform", platform ? `${platform.os}/${platform.architecture}` : ""],
     ["Resources", resourcesText(description?.resources)],
+    ["Generic resources", (description?.resources?.generic ?? []).map(genericText).join(", ")],
     ["Certificate expires", certificateExpires],
     ["Version", description?.engine?.engineVersion ?? ""],
     ["Containers", containersText(engineOf(node))],

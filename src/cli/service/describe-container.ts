@@ -32,7 +32,7 @@ export function containerSections(container: ContainerSpec): Section[] {
 
 /** Describes a log driver: `json-file, max-size=10m`. */
 export function logDriverText(driver: TaskSpec["logDriver"]): string {
-  return driver ? [driver.name, ...labelLines(driver.options)].join(", ") : "";
+  return driver ? [driver.name || "default", ...labelLines(driver.options)].join(", ") : "";
 }
 
 function yesOrNo(value: boolean): string {

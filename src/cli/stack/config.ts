@@ -1,18 +1,22 @@
 import { loadStack } from "../../stacks/compose/load.js";
+import { ComposeWarnings } from "../../stacks/compose/warnings.js";
 import { fileText, mergedFile } from "../../stacks/merged-file.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { addStackFileFlags, readOrRefuse, readRequest } from "./load.js";
 
 /** Implements `tsctl stack config`, which asks no cluster. */
 const showStackConfig: Action = async (invocation) => {
   const request = await readRequest(invocation);
+  const notes = new ComposeWarnings();
   const content = readOrRefuse(() => {
     // A file that cannot be deployed is refused here, too; its name is asked for only by a deployment.
-    loadStack({ name: "stack", ...request });
-    return mergedFile(request);
+    loadStack({ name: "stack", ...request }, notes);
+    return mergedFile(request, notes);
   });
+  printWarnings(invocation.terminal, notes.warnings());
   if (invocation.settings.format === "json") printJson(invocation, content);
   else invocation.terminal.write(fileText(content));
   return undefined;

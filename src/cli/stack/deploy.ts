@@ -3,6 +3,7 @@ import { ClientError } from "../../client/failure.js";
 import { PRE_START_MESSAGE } from "../../model/pre-start.js";
 import { ConcurrentChangeError } from "../../stacks/deploy/concurrent-changes.js";
 import { type DeployOptions, deploy, prune } from "../../stacks/deploy/deploy.js";
+import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
 import { RolloutError } from "../../stacks/deploy/rollout.js";
@@ -16,7 +17,7 @@ import { visible } from "../render/table.js";
 import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readStack } from "./load.js";
-import { driftLines } from "./plan-text.js";
+import { driftLines, rightsLines } from "./plan-text.js";
 
 /** Implements `tsctl stack deploy STACK`. */
 const deployStack: Action = async (invocation) => {
@@ -32,7 +33,9 @@ const deployStack: Action = async (invocation) => {
   const { plan, live } = planned;
   const { terminal, settings } = invocation;
   const display = new StackDisplay(invocation, waiting.quiet);
-  for (const line of driftLines(plan)) display.warn(line);
+  const rights = newRights(plan, live);
+  if (!flags.isSet("--allow-privileges")) refusePrivileges(rights);
+  for (const line of [...driftLines(plan), ...rightsLines(rights)]) display.warn(line);
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const options: DeployOptions = {
@@ -80,6 +83,7 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
     command
       .option("--prune", "afterwards remove what the stack has and the files do not")
       .option("--rollback-on-failure", "when a service fails, take the whole stack back to what it was")
+      .option("--allow-privileges", "let an existing stack gain privileged, devices, gpus or a looser security_opt")
       .option("--no-wait-order", "start all services at once, whatever depends_on says, as docker does");
     addWaitFlags(command).addHelpText(
       "after",
@@ -92,6 +96,15 @@ Examples:
   },
   run: deployStack,
 };
+
+/** Keeps keys that had no effect so far from granting anything unasked. @throws CommandError */
+function refusePrivileges(rights: readonly NewRight[]): void {
+  const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
+  if (texts.length === 0) return;
+  throw new CommandError(
+    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges, or else remove these keys, which docker and earlier releases ignore`,
+  );
+}
 
 function summary(stack: string, { changes }: StackDisplay, isDetached: boolean): string {
   if (changes.length === 0) return `nothing to change: the stack ${stack} is what its files say`;

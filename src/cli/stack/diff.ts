@@ -1,3 +1,4 @@
+import { newRights } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
@@ -6,7 +7,7 @@ import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { addStackFileFlags, addStackImageFlags, planStack, readStack } from "./load.js";
-import { driftLines, planJson, planText } from "./plan-text.js";
+import { driftLines, planJson, planText, rightsLines } from "./plan-text.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
 const diffStack: Action = async (invocation) => {
@@ -14,13 +15,17 @@ const diffStack: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
   const stack = await readStack(invocation);
-  const { plan, warnings } = await planStack(invocation, await invocation.connect(), stack);
+  const { plan, live, warnings } = await planStack(invocation, await invocation.connect(), stack);
+  const rights = newRights(plan, live);
   const differs = changesAnything(plan) || plan.drift.length > 0 || (isPruned && plan.orphans.length > 0);
   if (settings.format === "json") {
-    printJson(invocation, { ...planJson(plan, isPruned), warnings });
+    printJson(invocation, { ...planJson(plan, isPruned), warnings, newRights: rights });
   } else {
     terminal.write(planText(plan, isPruned));
-    for (const line of driftLines(plan)) terminal.write(`${visible(line)}\n`);
+    for (const line of [...driftLines(plan), ...rightsLines(rights)]) terminal.write(`${visible(line)}\n`);
+    if (rights.some(({ isPrivilege }) => isPrivilege)) {
+      terminal.writeError("a deployment grants these privileges only with --allow-privileges\n");
+    }
     if (!isPruned && plan.orphans.length > 0) {
       const names = plan.orphans.map(({ kind, name }) => `${kind} ${name}`).join(", ");
       terminal.writeError(`not in the files, and removed only by a deployment with --prune: ${visible(names)}\n`);

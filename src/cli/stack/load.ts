@@ -1,10 +1,12 @@
 /** Reads the stack that a command line names, and plans its deployment. */
 
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readSync } from "node:fs";
 import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
+import { MAX_FILE_BYTES, TOO_LARGE } from "../../stacks/compose/parse-yaml.js";
+import { checkChanges } from "../../stacks/deploy/check-changes.js";
 import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
 import { withImages } from "../../stacks/deploy/images.js";
 import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stack.js";
@@ -24,8 +26,6 @@ import { missingExternalVolumes } from "./volumes.js";
 
 const STANDARD_INPUT = "-";
 const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
-/** The limit on a Compose file from standard input; it is far above real files, and keeps an endless pipe from exhausting memory. */
-const MAX_INPUT_BYTES = 16 << 20;
 
 /** Reads the files of --compose-file, and says what in them has no effect. @throws UsageError with one line */
 export async function readStack(invocation: Invocation): Promise<Stack> {
@@ -62,7 +62,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
   const input = files.includes(STANDARD_INPUT)
-    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_INPUT_BYTES)
+    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_FILE_BYTES)
     : undefined;
   const [name] = args;
   if (name !== undefined && !NAME.test(name)) {
@@ -77,8 +77,24 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
     files,
     env: terminal.env,
     directory: process.cwd(),
-    readFile: (path) => (path === STANDARD_INPUT && input ? input : readFileSync(path)),
+    readFile: (path) => (path === STANDARD_INPUT && input ? input : readLimited(path)),
   };
+}
+
+/** Reads a file, which may be a pipe or a device that never ends. @throws Error as `readFileSync` does, and when it is too large */
+function readLimited(path: string): Buffer {
+  const file = openSync(path, "r");
+  try {
+    const buffer = Buffer.allocUnsafe(MAX_FILE_BYTES + 1);
+    for (let length = 0; length < buffer.length; ) {
+      const read = readSync(file, buffer, length, buffer.length - length, null);
+      if (read === 0) return Buffer.from(buffer.subarray(0, length));
+      length += read;
+    }
+    throw new Error(TOO_LARGE);
+  } finally {
+    closeSync(file);
+  }
 }
 
 /** Runs a function that reads Compose files, and turns its errors into usage errors, since nothing has been sent yet. */
@@ -120,6 +136,7 @@ export async function planStack(invocation: Invocation, connection: Connection, 
     warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
   });
   const plan = planDeployment(stack, live, specs);
+  await checkChanges(connection, plan, live, flags.isFalse("--wait-order"));
   const warnings = (
     await Promise.all([
       checkVolumes(connection, plan, live, checkOptions(invocation)),

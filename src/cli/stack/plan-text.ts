@@ -1,5 +1,6 @@
 /** Describes the plan of a deployment for people and for programs. */
 import { isPausedByStep } from "../../model/pre-start.js";
+import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
 import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-change.js";
 import { visible } from "../render/table.js";
@@ -10,6 +11,11 @@ export function driftLines({ drift, stack }: Plan): readonly string[] {
     ({ network, option, inCluster, inFile }) =>
       `network ${network} stays as it is: ${option} is ${inCluster}, and the file says ${inFile}; only "tsctl stack rm ${stack}" and a new deployment change a network`,
   );
+}
+
+/** Returns a line for each service in which keys for rights take effect. */
+export function rightsLines(rights: readonly NewRight[]): readonly string[] {
+  return rightsTexts(rights).map((text) => `newly in effect: ${text}`);
 }
 
 /** Describes the plan, a line for each object and below it one for each field. @param isPruned whether what is not in the file is removed */

@@ -7,6 +7,7 @@ import {
   rangeAround,
   parseAddress as readAddress,
 } from "../../model/address.js";
+import { HOST_GATEWAY } from "../../model/extra-hosts.js";
 import { UsageError } from "../failure.js";
 
 /** A prefix of either family. */
@@ -52,7 +53,8 @@ export function parseHost(text: string, flag: string): string {
   const at = text.indexOf(":");
   const name = text.slice(0, at);
   if (at < 1 || /\s/.test(name)) throw new UsageError(`${flag}: "${text}" is not NAME:ADDRESS`);
-  return `${parseAddress(text.slice(at + 1), flag)} ${name}`;
+  const address = text.slice(at + 1);
+  return `${address === HOST_GATEWAY ? address : parseAddress(address, flag)} ${name}`;
 }
 
 function readCidr(text: string, flag: string): Cidr | undefined {

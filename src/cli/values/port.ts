@@ -21,11 +21,7 @@ export function parsePublish(text: string, flag: string): PortConfig[] {
 function parseShort(text: string, flag: string): PortConfig[] {
   const [ports = "", protocolName = "tcp", ...rest] = text.split("/");
   const parts = ports.split(":");
-  if (parts.length > 2) {
-    throw new UsageError(
-      `${flag}: "${text}" names an address: a port is published on every address, write it as 8080:80`,
-    );
-  }
+  if (parts.length > 2) throw namesAddress(text, flag);
   const protocol = PROTOCOLS[protocolName.toLowerCase()];
   if (rest.length > 0 || typeof protocol !== "number") {
     throw new UsageError(`${flag}: "${text}" has no known protocol: write tcp, udp or sctp after the slash`);
@@ -46,6 +42,12 @@ function parseShort(text: string, flag: string): PortConfig[] {
   }));
 }
 
+function namesAddress(text: string, flag: string): UsageError {
+  return new UsageError(
+    `${flag}: "${text}" names an address: a port is published on every address, write it as 8080:80`,
+  );
+}
+
 function parseRange(range: string, text: string, flag: string): number[] {
   const [first = "", last = first, ...rest] = range.split("-");
   const from = parsePort(first, text, flag);
@@ -59,6 +61,7 @@ function parseLong(text: string, flag: string): PortConfig {
   for (const field of text.split(",")) {
     const at = field.indexOf("=");
     const key = at < 0 ? field : field.slice(0, at);
+    if (/^host[-_]?ip$/i.test(key)) throw namesAddress(text, flag);
     if (at < 0 || !["published", "target", "protocol", "mode", "name"].includes(key)) {
       throw new UsageError(`${flag}: "${text}": "${field}" is not one of published=, target=, protocol=, mode=, name=`);
     }

@@ -46,6 +46,7 @@ import { checkNodeLocalUse } from "./validation/network-use.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
 import { checkNamedTemplates } from "./validation/templates.js";
 import { checkWireguardPort } from "./validation/wireguard-port.js";
+import { checkEffect } from "./validation/without-effect.js";
 
 export function serviceMethods(context: ControlContext): Methods {
   return {
@@ -180,12 +181,13 @@ function listStatuses(
  * @returns the specification with the ids of its networks, and with references to the secrets and configs that its process names
  * @throws StatusError
  */
-function checkReferences(serviceId: string, asked: ServiceSpec, read: StoreReader): ServiceSpec {
+export function checkReferences(serviceId: string, asked: ServiceSpec, read: StoreReader): ServiceSpec {
   const spec = withReferences(asked);
   if (spec.task) checkFilesExist(spec.task, read);
   checkNamedTemplates(spec, read);
   checkPortConflicts(serviceId, spec.endpoint, read);
   checkWireguardPort(spec.endpoint, read);
+  checkEffect(spec, read.get("service", serviceId), read);
   checkRemoteLogin(spec, read.get("service", serviceId)?.spec, read);
   const needsIngress = (spec.endpoint?.ports ?? []).some(isAllocated);
   if (needsIngress && !read.all("network").some((network) => network.spec?.ingress)) {

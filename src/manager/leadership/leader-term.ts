@@ -4,7 +4,9 @@
  */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { Log } from "../../api/log/log.js";
+import { unary } from "../../api/server-call.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
@@ -16,6 +18,8 @@ import { addNodeLocalNetworks, bootstrapCluster, type ClusterDefaults, subnetSou
 import type { ExternalSigner } from "../ca/cluster-signer.js";
 import { LeaderAuthority } from "../ca/leader-authority.js";
 import { type NewCluster, newCluster } from "../ca/new-cluster.js";
+import { checkChanges } from "../control/dry-run.js";
+import type { ClusterPort } from "../control/validation/endpoint-spec.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
 import { KeyManager } from "../keymanager/key-manager.js";
@@ -53,6 +57,8 @@ export interface LeaderTermOptions {
   readonly newCluster?: NewCluster | undefined;
   /** Signs certificates when the cluster does not have the key of its root. */
   readonly external: ExternalSigner;
+  /** Returns the ports that no service may publish. */
+  readonly clusterPorts?: () => readonly ClusterPort[];
   readonly log: Log;
 }
 
@@ -132,7 +138,14 @@ export class LeaderTerm implements Term {
       nodeCalls,
       volumePins: this.#volumes.pins.service(),
       volumeNeeds: this.#volumes.pins.needs(),
-      planner: new Planner({ store, clock, planning: () => this.#planning, log }).service(),
+      planner: {
+        ...new Planner({ store, clock, planning: () => this.#planning, log }).service(),
+        checkChanges: unary(
+          (request: CheckChangesRequest) =>
+            store.view((read) => checkChanges(request, read, { clusterPorts: options.clusterPorts?.() ?? [], nodeId })),
+          log,
+        ),
+      },
       networkKeys: networkKeysService({ store, clock, random, log }),
       membership: new MembershipService({ store, raft, identity, log }).service(),
       nodeIdentity: this.#authority.nodeIdentity,

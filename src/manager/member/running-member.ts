@@ -20,7 +20,7 @@ import type { ClusterDefaults } from "../bootstrap.js";
 import { ExternalAuthority } from "../ca/external/external-authority.js";
 import type { NewCluster } from "../ca/new-cluster.js";
 import { controlService } from "../control/control-service.js";
-import { clusterPorts } from "../control/validation/endpoint-spec.js";
+import { type ClusterPort, clusterPorts } from "../control/validation/endpoint-spec.js";
 import { Dispatcher } from "../dispatcher/dispatcher.js";
 import { LeaderConnector } from "../dispatcher/leader-connector.js";
 import { LeaderRoute } from "../leadership/leader-route.js";
@@ -90,7 +90,7 @@ export class RunningMember {
     const external = new ExternalAuthority({ clock: options.clock, own: options.ownCertificate ?? (() => undefined) });
     this.#external = external;
     this.#terms = new Terms(
-      () => new LeaderTerm({ ...options, raft, external }),
+      () => new LeaderTerm({ ...options, raft, external, clusterPorts: () => this.#clusterPorts() }),
       options.clock,
       (error) => log(`this manager leads, but its work cannot begin: ${textOf(error)}`, "warning"),
       () => this.#changed(),
@@ -167,7 +167,8 @@ export class RunningMember {
   }
 
   #control(): UntypedServiceImplementation {
-    const { store, raft, clock, random, remotePort, defaults, log } = this.#options;
+    const { store, raft, clock, random, log } = this.#options;
+    const ports = (): readonly ClusterPort[] => this.#clusterPorts();
     const memberOf = (nodeId: string) => raft.members().find((member) => member.nodeId === nodeId);
     return controlService({
       store,
@@ -185,15 +186,18 @@ export class RunningMember {
       nodeId: this.#options.nodeId,
       authorities: this.#external,
       checkVolumes: (serviceId, spec) => this.term?.volumeChecks.refuse(serviceId, spec),
-      // The VXLAN port was chosen when the cluster was created, and may differ from this manager's flag.
       get clusterPorts() {
-        return clusterPorts(
-          remotePort,
-          store.view((read) => read.all("cluster"))[0]?.VXLANUDPPort || defaults.dataPathPort,
-        );
+        return ports();
       },
       log,
     });
+  }
+
+  #clusterPorts(): readonly ClusterPort[] {
+    const { store, remotePort, defaults } = this.#options;
+    // The VXLAN port was chosen when the cluster was created, and may differ from this manager's flag.
+    const [cluster] = store.view((read) => read.all("cluster"));
+    return clusterPorts(remotePort, cluster?.VXLANUDPPort || defaults.dataPathPort);
   }
 
   #handleLeadership(): void {

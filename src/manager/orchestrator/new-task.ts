@@ -76,7 +76,7 @@ export function newTask(
     desiredState,
     networks: [],
     endpoint: endpoint ? { spec: endpoint, ports: [], virtualIps: [] } : undefined,
-    logDriver: spec.logDriver ?? logDriver,
+    logDriver: logDriverOf(spec.logDriver, logDriver),
     assignedGenericResources: [],
     jobIteration: iteration === undefined ? undefined : (service.jobStatus?.jobIteration ?? { index: 0 }),
     volumes: [],
@@ -97,4 +97,10 @@ export function nextJobStatus(
   if (!isJob(service as Service)) return undefined;
   const index = before ? (before.jobStatus?.jobIteration?.index ?? 0) + 1 : 0;
   return { jobIteration: { index }, lastExecution: timestampOf(nowMs) };
+}
+
+/** Options without a driver are for the cluster's default driver, or else for that of the node's engine. */
+function logDriverOf(own: Driver | undefined, ofCluster: Driver | undefined): Driver | undefined {
+  if (!own || !ofCluster || own.name !== "") return own ?? ofCluster;
+  return { name: ofCluster.name, options: { ...ofCluster.options, ...own.options } };
 }

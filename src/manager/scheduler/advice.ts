@@ -57,8 +57,9 @@ function cachedAdvice(state: ClusterState): CachedAdvice["advice"] {
 /** Explains why none of the nodes has a plugin. @returns undefined when one of them has it, or nothing is known of the plugin */
 export function pluginAdvice(plugin: NeededPlugin, nodes: readonly Node[]): string | undefined {
   const isRuntime = plugin.type === "Runtime" && plugin.name === "container";
-  if (!isRuntime && plugin.type !== PRIVILEGE_PLUGIN) return undefined;
+  if (!isRuntime && plugin.type !== PRIVILEGE_PLUGIN && plugin.type !== "Feature") return undefined;
   if (nodes.some(({ description }) => hasPlugin(plugin, description))) return undefined;
+  if (plugin.type === "Feature") return `no node's release of tswarm has ${plugin.name}: upgrade one`;
   const descriptions = nodes.flatMap(({ description }) => description ?? []);
   return isRuntime ? runtimeAdvice(descriptions) : privilegeAdvice(plugin.name);
 }

@@ -6,7 +6,7 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
 import { timestampMs } from "../../api/time.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "./constraint.js";
@@ -63,12 +63,16 @@ export function isWaitingForEngine(task: Task, node: Node): boolean {
 /** The resources that a node has left after its older tasks. */
 class RemainingResources {
   readonly #resources: NonNullable<Node["description"]>["resources"];
+  /** Whether the node cannot report its generic resources now, because they are those of an engine that does not answer. */
+  readonly #isGenericUnknown: boolean;
   #nanoCpus = 0;
   #memoryBytes = 0;
   readonly #generic: (readonly GenericResource[])[] = [];
 
   constructor(node: Node) {
     this.#resources = node.description?.resources;
+    const labels = node.description?.engine?.labels ?? {};
+    this.#isGenericUnknown = ENGINE_PROBLEM_LABEL in labels && !(ENGINE_LABEL in labels);
   }
 
   /**
@@ -81,7 +85,7 @@ class RemainingResources {
     const { nanoCpus, memoryBytes } = demandOf(task);
     if (nanoCpus > 0 && this.#nanoCpus + nanoCpus > this.#resources.nanoCpus) return "CPUs";
     if (memoryBytes > 0 && this.#memoryBytes + memoryBytes > this.#resources.memoryBytes) return "memory";
-    const { assignedGenericResources: generic } = task;
+    const generic = this.#isGenericUnknown ? [] : task.assignedGenericResources;
     if (generic.length > 0 && !coversGeneric(genericAmounts(this.#resources), [...this.#generic, generic])) {
       return [...new Set(generic.flatMap(({ resource }) => resource?.value.kind ?? []))].join(", ");
     }

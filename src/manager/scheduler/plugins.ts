@@ -6,14 +6,15 @@ import {
   type NodeDescription,
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
+import { type Feature, hasFeature, IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
 import { predefinedNetwork } from "../../api/node-local-networks.js";
 import { PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
+import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {
-  readonly type: "Volume" | "Network" | "Log" | "Runtime" | typeof PRIVILEGE_PLUGIN;
+  readonly type: "Volume" | "Network" | "Log" | "Runtime" | "Feature" | typeof PRIVILEGE_PLUGIN;
   readonly name: string;
 }
 
@@ -48,6 +49,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
     const privileges = wantedPrivileges(readHostPrivileges(workload.spec.labels));
     for (const name of privileges) needed.push({ type: PRIVILEGE_PLUGIN, name });
   }
+  // An agent of an earlier release would write the word itself into the hosts file.
+  if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });
   // If the service names no log driver, the cluster's default applies.
   const log = (task.logDriver ?? task.spec?.logDriver)?.name ?? "";
   // The agent keeps the output of a process, whatever its node's engine can do.
@@ -69,6 +72,7 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 }
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
+  if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
   return !description?.engine || isAmong(plugin, description.engine.plugins);
 }
 

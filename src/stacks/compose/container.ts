@@ -5,10 +5,10 @@ import {
   ContainerSpec_Isolation as Isolation,
   type ContainerSpec_Ulimit as Ulimit,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type ConfigReference, type HealthConfig, Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ConfigReference, HealthConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { capabilityName } from "../../api/process-rules.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
-import { readRightsLabels } from "./extra-rights.js";
+import { readRightsLabels, readSecurityOptions } from "./extra-rights.js";
 import type { Field } from "./field.js";
 import { CREDENTIAL_SPEC, checkKeys, HEALTH } from "./keys.js";
 import { readMounts } from "./mounts.js";
@@ -62,7 +62,10 @@ export function readContainer(service: Field, name: string, context: StackContex
     dir: get("working_dir")?.text(),
     user: get("user")?.text(),
     groups: get("group_add")?.texts(),
-    privileges: Privileges.fromPartial({ credentialSpec: readCredentialSpec(get("credential_spec"), name, context) }),
+    privileges: {
+      ...readSecurityOptions(get("security_opt"), reader),
+      credentialSpec: readCredentialSpec(get("credential_spec"), name, context),
+    },
     init: get("init")?.flag(),
     tty: get("tty")?.flag(),
     openStdin: get("stdin_open")?.flag(),

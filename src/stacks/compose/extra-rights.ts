@@ -1,7 +1,15 @@
-/** Reads GPUs and pull policies. SwarmKit has no fields for them, so they become labels of the container. */
-import { GPUS_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
+/**
+ * Reads what containers may do beyond Docker's defaults, and the pull policy. SwarmKit has fields for security options only, so the others become
+ * labels of the container.
+ */
+import { Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
 import { readHostPrivileges } from "../../model/host-privileges.js";
+import { readSecurityOption } from "../../model/security-option.js";
+import type { RightsKey } from "../stack.js";
 import type { Field } from "./field.js";
+import { checkKeys, DEVICE, GPUS } from "./keys.js";
+import type { ProjectReader } from "./project.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 const PULL_POLICIES: Readonly<Record<string, string>> = {
@@ -10,31 +18,102 @@ const PULL_POLICIES: Readonly<Record<string, string>> = {
   if_not_present: "missing",
   never: "never",
 };
+/** Capabilities of NVIDIA's driver. Each of them asks for a GPU, which comes with those that the image names. */
+const GPU_CAPABILITIES = ["gpu", "nvidia", "compute", "utility"];
 
 export function readRightsLabels(service: Field, name: string, notes: ComposeWarnings): Record<string, string> {
-  const reserved = service.get("deploy")?.get("resources")?.get("reservations")?.get("devices");
-  const gpus = service.get("gpus") ?? reserved;
-  const request = gpus && readGpus(gpus);
+  const gpus = gpusOf(service);
+  const request = gpus && readGpus(gpus, name, notes);
+  const devices = readDevices(service.get("devices"), name, notes);
   const pull = service.get("pull_policy");
   const policy = pull && Object.hasOwn(PULL_POLICIES, pull.text()) ? PULL_POLICIES[pull.text()] : undefined;
   if (pull && policy === undefined) notes.ignore(`pull_policy: ${pull.text()}`, name);
-  return { ...(request && { [GPUS_LABEL]: request }), ...(policy && { [PULL_LABEL]: policy }) };
+  return {
+    ...(isSet(service.get("privileged")) && { [PRIVILEGED_LABEL]: "true" }),
+    ...(devices.length > 0 && { [DEVICES_LABEL]: devices.join(",") }),
+    ...(request && { [GPUS_LABEL]: request }),
+    ...(policy && { [PULL_LABEL]: policy }),
+  };
 }
 
-/** Reads `all`, or a list of devices with a count or ids. */
-function readGpus(field: Field): string {
-  const [first, ...more] = field.isList ? field.list() : [field];
-  if (!first || more.length > 0) throw field.error("one kind of device can be reserved: write one entry");
-  const request = first.isMapping ? ofDevices(first) : first.text();
+/** Lists the keys by which a service asks for rights. */
+export function rightsKeysOf(service: Field): RightsKey[] {
+  const keys = (["privileged", "devices", "security_opt"] as const).filter((key) => service.get(key));
+  return gpusOf(service) ? [...keys, "gpus"] : keys;
+}
+
+/** Reads `security_opt`. */
+export function readSecurityOptions(field: Field | undefined, reader: ProjectReader): Privileges {
+  return withoutEmpty(field?.list("orOne") ?? []).reduce((before, one) => {
+    // YAML reads `- no-new-privileges: true`, with a space, as an object.
+    const [entry, ...more] = one.isMapping ? one.entries() : [];
+    const text = entry && more.length === 0 ? `${entry[0]}=${entry[1].text()}` : one.text().trim();
+    const change = readSecurityOption(text, {
+      readProfile: (path) => reader.readNamed(one, path),
+      error: (reason) => one.error(reason),
+    });
+    return change(before);
+  }, Privileges.fromPartial({}));
+}
+
+/** Reads a boolean that a variable without a value may have left empty. */
+function isSet(field: Field | undefined): boolean {
+  return field !== undefined && field.text().trim() !== "" && field.flag();
+}
+
+function withoutEmpty(fields: readonly Field[]): readonly Field[] {
+  return fields.filter((field) => field.isMapping || field.text().trim() !== "");
+}
+
+/** Reads the devices. A later one at the same path in the container replaces an earlier one. */
+function readDevices(field: Field | undefined, service: string, notes: ComposeWarnings): string[] {
+  const byTarget = new Map<string, string>();
+  for (const one of withoutEmpty(field?.list("orOne") ?? [])) {
+    const text = one.isMapping ? deviceText(one, service, notes) : one.text().trim();
+    const [device, second] = readHostPrivileges({ [DEVICES_LABEL]: text }).devices;
+    if (!device || second) {
+      throw one.error(`${JSON.stringify(text)} is no device: write /dev/fuse, or /dev/sda:/dev/xvda:r`);
+    }
+    byTarget.set(device.containerPath, text);
+  }
+  return [...byTarget.values()];
+}
+
+function deviceText(field: Field, service: string, notes: ComposeWarnings): string {
+  checkKeys(field, DEVICE, notes, service, "devices.");
+  const source = field.get("source")?.text();
+  if (source === undefined) throw field.error("the device has no source: write source: /dev/fuse");
+  return [source, field.get("target")?.text() ?? source, field.get("permissions")?.text() ?? "rwm"].join(":");
+}
+
+function gpusOf(service: Field): Field | undefined {
+  return service.get("gpus") ?? service.get("deploy")?.get("resources")?.get("reservations")?.get("devices");
+}
+
+/** Reads `all`, or a list of devices with a count or ids; undefined for none. */
+function readGpus(field: Field, service: string, notes: ComposeWarnings): string | undefined {
+  const [first, ...more] = withoutEmpty(field.isList ? field.list() : [field]);
+  if (!first) return undefined;
+  if (more.length > 0) throw field.error("one kind of device can be reserved: write one entry");
+  const request = first.isMapping ? ofDevices(first, service, notes) : first.text();
+  if (request === "0") return undefined;
   if (readHostPrivileges({ [GPUS_LABEL]: request }).problem !== undefined) {
     throw first.error("these are no GPUs: write gpus: all, or a list of one entry with count: 1 or device_ids");
   }
   return request;
 }
 
-function ofDevices(field: Field): string {
+function ofDevices(field: Field, service: string, notes: ComposeWarnings): string {
+  checkKeys(field, GPUS, notes, service, "gpus.");
   const capabilities = field.get("capabilities")?.texts() ?? ["gpu"];
-  if (!capabilities.includes("gpu")) throw field.error("only GPUs can be reserved: write capabilities: [gpu]");
+  if (!capabilities.some((one) => GPU_CAPABILITIES.includes(one))) {
+    throw field.error("only GPUs can be reserved: write capabilities: [gpu]");
+  }
+  for (const one of capabilities)
+    if (!GPU_CAPABILITIES.includes(one)) notes.ignore(`gpus.capabilities: ${one}`, service);
+  const driver = field.get("driver")?.text() ?? "";
+  if (driver !== "" && driver !== "nvidia") notes.ignore(`gpus.driver: ${driver}`, service);
   const ids = field.get("device_ids")?.texts();
-  return ids ? `device=${ids.join(",")}` : (field.get("count")?.text() ?? "all");
+  const count = field.get("count")?.text() ?? "all";
+  return ids ? `device=${ids.join(",")}` : count === "-1" ? "all" : count;
 }

@@ -14,13 +14,17 @@ import { ComposeWarnings } from "./warnings.js";
 
 export type { StackRequest };
 
-/** Loads a stack. @throws StackFileError with one line that says where the error is, and what to write */
-export function loadStack(request: StackRequest): Stack {
-  const notes = new ComposeWarnings();
+/**
+ * Loads a stack.
+ * @param notes collects the warnings, which the stack has too
+ * @throws StackFileError with one line that says where the error is, and what to write
+ */
+export function loadStack(request: StackRequest, notes = new ComposeWarnings()): Stack {
   const { root, variables, reader } = readStackFiles(request, notes);
   const [first] = request.files;
   for (const [key, field] of root.entries()) {
-    if (ROOT.read.has(key) || !field.isMapping || !field.child("image")) continue;
+    const isKnown = ROOT.read.has(key) || ROOT.ignored.has(key) || key.startsWith("x-");
+    if (isKnown || !field.isMapping || !field.child("image")) continue;
     throw field.error("this is a service, which belongs below services: indent it there");
   }
   checkKeys(root, ROOT, notes, "the file");

@@ -66,7 +66,8 @@ function withSortedMounts(service: Node): Node {
   return { ...service, entries: new Map(service.entries).set("volumes", { ...volumes, items }) };
 }
 
-function mountTarget(mount: Node): string {
+/** Returns the target of a mount as it is written. */
+export function mountTarget(mount: Node): string {
   const target = mount.kind === "mapping" ? mount.entries.get("target") : mount;
   if (target?.kind !== "scalar") return "";
   const text = target.raw ?? "";

@@ -45,6 +45,8 @@ const CONSISTENCIES = {
 } as const;
 /** The options after SOURCE:TARGET that are read, or that mean what happens anyway. */
 const SHORT_OPTIONS = new Set(["", "ro", "rw", "nocopy", ...Object.keys(PROPAGATIONS), ...Object.keys(CONSISTENCIES)]);
+/** The options of a tmpfs that have no value. All but `ro` and `exec` are the engine's defaults. */
+const TMPFS_FLAGS = ["ro", "rw", "exec", "noexec", "nosuid", "nodev"];
 const SYNTAX_HINT = "write SOURCE:TARGET, such as ./data:/data, or only TARGET";
 /** A drive of Windows, such as `C:\data` or `c:/data`. */
 const DRIVE = /^[a-zA-Z]:[\\/]/;
@@ -185,13 +187,20 @@ function readTmpfs(field: Field): Mount {
   if (sizeBytes === undefined || (mode !== undefined && !/^[0-7]{3,4}$/.test(mode))) {
     throw field.wrong("has no size or mode that can be read: write /run:size=64m,mode=1777");
   }
-  const others = options.filter((one) => !/^(?:size|mode)=/.test(one)).join(",");
-  const hasOptions = options.length > 0;
+  const unknown = options.find((one) => !/^(?:size|mode)=/.test(one) && !TMPFS_FLAGS.includes(one));
+  if (unknown !== undefined) {
+    throw field.wrong(`has the option ${unknown}: a cluster has size=, mode=, ${TMPFS_FLAGS.join(", ")}`);
+  }
+  // Of two opposite options the later one counts, as for mount(8).
+  const isOn = (option: string, opposite: string) => options.lastIndexOf(option) > options.lastIndexOf(opposite);
+  const flags = isOn("exec", "noexec") ? JSON.stringify([["exec"]]) : "";
+  const hasOptions = size !== undefined || mode !== undefined || flags !== "";
   return MountCodec.fromPartial({
     type: Type.TMPFS,
     target,
+    readonly: isOn("ro", "rw"),
     tmpfsOptions: hasOptions
-      ? { sizeBytes, mode: mode === undefined ? 0 : Number.parseInt(mode, 8), options: others }
+      ? { sizeBytes, mode: mode === undefined ? 0 : Number.parseInt(mode, 8), options: flags }
       : undefined,
   });
 }

@@ -37,11 +37,14 @@ export class Networks {
       const options = field?.isMapping && !own?.isNull ? own : undefined;
       if (options) checkKeys(options, ATTACHMENT, this.#notes, service, "networks.");
       const target = this.#nameOfUsed(key, own);
+      const aliases = options?.get("aliases")?.texts("orOne") ?? [];
+      const isLocal = NODE_LOCAL_NETWORKS.includes(target);
+      if (isLocal && aliases.length > 0) {
+        throw options!.get("aliases")!.error(`services on network ${target} have no names: leave the aliases out`);
+      }
       return {
         target,
-        aliases: NODE_LOCAL_NETWORKS.includes(target)
-          ? []
-          : [...(options?.get("aliases")?.texts("orOne") ?? []), service],
+        aliases: isLocal ? [] : [...aliases, service],
         addresses: [],
         driverAttachmentOpts: options?.get("driver_opts")?.labels() ?? {},
       };

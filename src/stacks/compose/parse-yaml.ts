@@ -20,11 +20,16 @@ import { errorAt, type Mapping, type Node, type Source, StackFileError } from ".
 const MAX_DEPTH = 100;
 /** The maximum size of a file after alias expansion: aliases of aliases can make gigabytes of a few lines. */
 const MAX_CHARACTERS = 20_000_000;
+/** The maximum size of a file: room for the largest config as `content`. */
+export const MAX_FILE_BYTES = 2 * 1024 * 1024;
+/** The maximum number of YAML tokens, of which a line has about eight. The parser needs up to 500 bytes for each, so a small file can exhaust memory too. */
+const MAX_TOKENS = 500_000;
 const MERGE_KEY = "<<";
 const ODD_SPACES = /[\u00a0\u2007\u200b\u202f\u3000\ufeff]/;
 const NULLS = ["", "~", "null", "Null", "NULL"];
 const STRING_TAG = "tag:yaml.org,2002:str";
 
+export const TOO_LARGE = `it is larger than ${MAX_FILE_BYTES >> 20} MiB, the limit for the files of a stack`;
 const TOO_DEEP = `more than ${MAX_DEPTH} levels are nested`;
 const SECOND_DOCUMENT = "a second document begins here, and is left out: write one document in each file";
 const NO_YAML = "this is no YAML: put the value in quotes, or compare the line with one that works";
@@ -46,6 +51,7 @@ export type Origin = Omit<Source, "lineStarts">;
 
 /** Parses a file. @param warn is called for content that is ignored @returns the content of the file; undefined when it has none @throws StackFileError */
 export function parseYaml(bytes: Uint8Array, origin: Origin, warn: (line: string) => void): Node | undefined {
+  if (bytes.length > MAX_FILE_BYTES) throw new StackFileError(`cannot read ${origin.name}: ${TOO_LARGE}`);
   const decoded = decodeText(bytes);
   if ("badLine" in decoded) {
     throw new StackFileError(
@@ -69,10 +75,15 @@ export function parseYaml(bytes: Uint8Array, origin: Origin, warn: (line: string
   return document?.contents ? new Reader(source).read(document.contents) : undefined;
 }
 
-/** Splits a text into tokens. @throws StackFileError when values are nested too deep, before that takes long */
+/** Splits a text into tokens. @throws StackFileError when there are too many, or values are nested too deep, before that takes long */
 function* tokensOf(text: string, source: Source): Generator<CST.Token, void> {
   const parser = new Parser();
+  let count = 0;
   for (const lexeme of new Lexer().lex(text)) {
+    if (++count > MAX_TOKENS) {
+      const reason = `the file has more than ${MAX_TOKENS} YAML tokens, about 60,000 lines: split it with include`;
+      throw errorAt({ source, offset: parser.offset }, "", reason);
+    }
     yield* parser.next(lexeme);
     if (parser.stack.length > MAX_DEPTH) throw errorAt({ source, offset: parser.offset }, "", TOO_DEEP);
   }

@@ -4,6 +4,7 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hostAddressProblem } from "../../model/host-address.js";
 import type { Field } from "./field.js";
 import { checkKeys, PORT } from "./keys.js";
 import { compareBytes } from "./names.js";
@@ -14,7 +15,8 @@ const MODES = { ingress: PublishMode.INGRESS, host: PublishMode.HOST } as const;
 const MAX_PORT = 65_535;
 const SYNTAX_HINT = "write 8080:80";
 /** An IPv6 address in brackets or any other address, each before the published port. */
-const SHORT = /^(?:(?:\[([^\]]*)\]|([^:[\]]*)):(?=[^:]*:))?(?:([^:/]*):)?([^:/]+)(?:\/(\w+))?$/;
+const SHORT =
+  /^(?:(?:\[([^\]]*)\]|([^:[\]]*|[\da-f:]*::[\da-f:]*)):(?=[^:]*:[^:]*$))?(?:([^:/]*):)?([^:/]+)(?:\/(\w+))?$/;
 
 /** The published ports of a stack, each with the service that has it. Two services that want one would stop a deployment halfway. */
 export class PublishedPorts {
@@ -46,7 +48,7 @@ export function readPorts(
 ): PortConfig[] {
   const ports = new Map<string, PortConfig>();
   for (const one of field?.list("orOne") ?? []) {
-    const read = one.isMapping ? readLong(one, service, notes) : readShort(one, service, notes);
+    const read = one.isMapping ? readLong(one, service, notes) : readShort(one);
     for (const port of read) {
       const key = [port.targetPort, port.publishedPort, port.protocol, port.publishMode].join();
       // A later file may name the same port again.
@@ -73,7 +75,7 @@ function inDockersOrder(a: PortConfig, b: PortConfig): number {
   );
 }
 
-function readShort(field: Field, service: string, notes: ComposeWarnings): PortConfig[] {
+function readShort(field: Field): PortConfig[] {
   const text = field.text().trim();
   const [, ipv6, ipv4, published, target = "", protocolName = "tcp"] = SHORT.exec(text) ?? [];
   const targets = rangeOf(target);
@@ -81,7 +83,7 @@ function readShort(field: Field, service: string, notes: ComposeWarnings): PortC
   if (!targets || !publishedPorts) throw field.wrong(`is no port: ${SYNTAX_HINT}`);
   const protocol = PROTOCOLS[protocolName.toLowerCase() as keyof typeof PROTOCOLS];
   if (typeof protocol !== "number") throw field.wrong("has no known protocol: write tcp, udp or sctp after the slash");
-  warnOfAddress(ipv6 ?? ipv4, text, service, notes);
+  refuseAddress(ipv6 ?? ipv4, field);
   const pairs =
     targets.length === 1 || publishedPorts[0] === 0
       ? targets.flatMap((targetPort) => publishedPorts.map((port) => [targetPort, port] as const))
@@ -100,6 +102,8 @@ function readShort(field: Field, service: string, notes: ComposeWarnings): PortC
 
 function readLong(field: Field, service: string, notes: ComposeWarnings): PortConfig[] {
   checkKeys(field, PORT, notes, service, "ports.");
+  const address = field.get("host_ip");
+  if (address) refuseAddress(address.text(), address);
   const target = field.get("target");
   if (!target) throw field.error("the port has no target: write target: 80");
   const published = field.get("published");
@@ -125,7 +129,7 @@ function rangeOf(text: string, min = 1): number[] | undefined {
   return Array.from({ length: to - from + 1 }, (_, offset) => from + offset);
 }
 
-function warnOfAddress(address: string | undefined, text: string, service: string, notes: ComposeWarnings): void {
-  if (address === undefined || address === "" || address === "0.0.0.0" || address === "::") return;
-  notes.warn(`service ${service}: port ${text} is open at every address of every node, not at ${address} alone`);
+function refuseAddress(address: string | undefined, field: Field): void {
+  const problem = hostAddressProblem(address ?? "");
+  if (problem !== undefined) throw field.error(problem);
 }

@@ -7,7 +7,8 @@ import type { ComposeWarnings } from "./warnings.js";
 
 /** The keys without effect on a process, which uses the files of its node. */
 const CONTAINERS_ONLY =
-  "credential_spec gpus image init isolation labels label_file logging oom_score_adj platform pull_policy read_only stdin_open sysctls tty";
+  "credential_spec devices gpus image init isolation labels label_file logging oom_score_adj platform privileged pull_policy read_only " +
+  "security_opt stdin_open sysctls tty";
 
 /** Returns the runtime of the processes. @param container what the file would give a container */
 export function readProcess(
@@ -17,6 +18,9 @@ export function readProcess(
   notes: ComposeWarnings,
 ): NonNullable<TaskSpec["runtime"]> {
   for (const key of CONTAINERS_ONLY.split(" ")) if (service.get(key)) notes.ignore(`${key} of a process`, name);
+  if (service.get("deploy")?.get("resources")?.get("reservations")?.get("devices")) {
+    notes.ignore("deploy.resources.reservations.devices of a process", name);
+  }
   const command = [...container.command, ...container.args];
   if (command.length === 0) throw service.error("the service has nothing to run: write command: PROGRAM ARGUMENTS");
   const { dnsConfig, env, healthcheck } = container;

@@ -57,9 +57,12 @@ export class ProjectReader {
     }
   }
 
-  /** Reads a file that a value names, relative to the folder of that value's file. @throws StackFileError */
-  readNamed(field: Field): Uint8Array {
-    const path = field.text();
+  /**
+   * Reads a file that a value names, relative to the folder of that value's file.
+   * @param path the part of the value that names the file
+   * @throws StackFileError
+   */
+  readNamed(field: Field, path = field.text()): Uint8Array {
     if (path === "") throw field.wrong("names no file");
     try {
       return this.#readFile(absolutePath(path, field.node.source.directory));

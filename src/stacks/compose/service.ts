@@ -9,9 +9,11 @@ import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../mo
 import { type Dependency, IMAGE_LABEL, type StackService } from "../stack.js";
 import { readContainer, type StackContext } from "./container.js";
 import { readMode, readPlacement, readResources, readRestart, readUpdate } from "./deploy.js";
+import { rightsKeysOf } from "./extra-rights.js";
 import type { Field } from "./field.js";
 import { checkKeys, DEPLOY, LOGGING, SERVICE } from "./keys.js";
 import { readPorts } from "./ports.js";
+import { readPreStartLabel } from "./pre-start.js";
 import { readProcess } from "./process.js";
 import type { ComposeWarnings } from "./warnings.js";
 
@@ -43,6 +45,7 @@ export function readService(name: string, service: Field, context: StackContext)
   const endpointMode = deploy?.get("endpoint_mode")?.oneOf(ENDPOINT_MODES) ?? EndpointMode.VIP;
   const labels = {
     ...deploy?.get("labels")?.labels(),
+    ...readPreStartLabel(service, name, notes),
     ...(platform !== undefined && { [PLATFORMS_LABEL]: platform }),
     ...(image && { [IMAGE_LABEL]: image.written }),
   };
@@ -69,7 +72,9 @@ export function readService(name: string, service: Field, context: StackContext)
       ports: readPorts(service.get("ports"), { service: name, hasAddress: endpointMode === EndpointMode.VIP }, context),
     },
   };
-  return { name, spec, hasReplicas, dependsOn: readDependencies(service.get("depends_on")) };
+  const dependsOn = readDependencies(service.get("depends_on"));
+  const rightsKeys = isProcess ? [] : rightsKeysOf(service);
+  return { name, spec, hasReplicas, dependsOn, ...(rightsKeys.length > 0 && { rightsKeys }) };
 }
 
 /** Warns of labels for Traefik on containers: in a cluster it reads those of services, and does not find the service otherwise. */

@@ -9,6 +9,7 @@ import type { LiveObjects } from "./live-stack.js";
 import type { Payload, PayloadPlan } from "./payload-versions.js";
 import type { Plan, StackObject } from "./plan.js";
 import { namingOf, referencesOf } from "./references.js";
+import { withSubject } from "./refusal.js";
 import { Rollout, type RolloutOptions } from "./rollout.js";
 import { readStackView } from "./stack-view.js";
 
@@ -43,11 +44,14 @@ export async function deploy(
     options.did(change);
   };
   for (const spec of plan.networks) {
-    const { network } = await connection.call(ControlService.createNetwork, { spec });
-    report({ kind: "network", id: network?.id ?? "", name: spec.annotations?.name ?? "", action: "created" });
+    const name = spec.annotations?.name ?? "";
+    const { network } = await withSubject(`network ${name}`, connection.call(ControlService.createNetwork, { spec }));
+    report({ kind: "network", id: network?.id ?? "", name, action: "created" });
   }
   for (const payload of plan.payloads) {
-    if (payload.action === "create") report(await createPayload(connection, payload));
+    if (payload.action === "create") {
+      report(await withSubject(`${payload.kind} ${payload.name}`, createPayload(connection, payload)));
+    }
     if (payload.action === "label" && payload.live) report(await labelPayload(connection, payload, payload.live));
   }
   const objects = { references: referencesOf(plan.payloads, live, made), naming: namingOf(live) };

@@ -12,6 +12,7 @@ import { checkService, checkSpec } from "./concurrent-changes.js";
 import { CrashLoops } from "./crash-loops.js";
 import type { ServicePlan } from "./plan.js";
 import { type References, withIds } from "./references.js";
+import { withSubject } from "./refusal.js";
 import { mergedSpec } from "./service-change.js";
 import type { Naming } from "./service-fields.js";
 import { isConditionMet, progressOf } from "./service-progress.js";
@@ -217,7 +218,9 @@ export class Rollout {
     const next = this.#plans.filter(
       ({ wanted }, at) => !this.#applied.has(wanted.name) && states[at]!.waitsFor.length === 0,
     );
-    for (const plan of next) this.#applied.set(plan.wanted.name, await this.#apply(plan));
+    for (const plan of next) {
+      this.#applied.set(plan.wanted.name, await withSubject(`service ${plan.name}`, this.#apply(plan)));
+    }
     return next.length > 0;
   }
 

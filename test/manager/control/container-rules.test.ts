@@ -64,7 +64,6 @@ const REFUSED: readonly (readonly [spec: PartialServiceSpec, text: string])[] = 
   [container({ stopSignal: "0" }), "invalid signal: 0"],
   [container({ hostname: "a".repeat(65) }), `hostname "${"a".repeat(65)}" is too long (maximum 64 bytes)`],
   [container({ hosts: ["db 10.0.0.1"] }), '"db 10.0.0.1" is no line of a hosts file: ADDRESS NAME'],
-  [container({ hosts: ["host-gateway gw"] }), "host-gateway stands for no address in this version of tswarm"],
   [container({ dnsConfig: { nameservers: ["dns"] } }), '"dns" is no IP address of a name server'],
   [container({ pidsLimit: -2 }), "the limit on processes cannot be negative"],
   [container({ oomScoreAdj: 1001 }), "Invalid value 1001, range for oom score adj is [-1000, 1000]"],
@@ -153,6 +152,7 @@ const ACCEPTED: Readonly<Record<string, PartialServiceSpec>> = {
   }),
   "no seccomp profile": seccomp("unconfined"),
   "a seccomp profile": seccomp('{"defaultAction":"SCMP_ACT_ALLOW"}'),
+  "the node among its hosts": container({ hosts: ["host-gateway gw"] }),
   "rights of the host": container({ labels: { "com.tswarm.privileged": "true", "com.tswarm.gpus": "all" } }),
   secrets: secret({ name: "/etc/key", uid: "0", gid: "33", mode: 0o4400 }),
 };

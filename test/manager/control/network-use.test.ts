@@ -2,12 +2,13 @@
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import { execute } from "../../cli/run.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 
 const { INVALID_ARGUMENT, UNIMPLEMENTED, FAILED_PRECONDITION, PERMISSION_DENIED } = status;
 const CONTAINER = { $case: "container", value: { image: "nginx" } } as const;
 const on = (...networks: readonly string[]) => networks.map((target) => ({ target }));
-const port = (publishMode: number) => ({ ports: [{ targetPort: 80, publishedPort: 8080, publishMode }] });
+const port = (publishMode: number, publishedPort = 80) => ({ ports: [{ targetPort: 80, publishedPort, publishMode }] });
 const [INGRESS, HOST] = [0, 1];
 
 const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, text: RegExp])[] = [
@@ -24,6 +25,22 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
     /^EndpointSpec: a service on network host cannot publish ports in ingress mode: publish them in host mode/,
   ],
   [{ task: { runtime: CONTAINER, networks: on("bridge") }, endpoint: port(INGRESS) }, UNIMPLEMENTED, /ingress mode/],
+  [
+    { task: { runtime: CONTAINER, networks: on("host") }, endpoint: port(HOST, 8080) },
+    INVALID_ARGUMENT,
+    /^EndpointSpec: on network host, port 80 cannot be published as 8080/,
+  ],
+  [{ endpoint: port(HOST, 0) }, INVALID_ARGUMENT, /^EndpointSpec: port 80 in host mode needs a published port/],
+  [
+    { task: { runtime: CONTAINER, networks: [{ target: "bridge", aliases: ["db"] }] } },
+    INVALID_ARGUMENT,
+    /^TaskSpec: network bridge has no names, so the alias db has no effect/,
+  ],
+  [
+    { task: { networks: [{ target: "shop", addresses: ["10.0.0.9"] }] } },
+    INVALID_ARGUMENT,
+    /10.0.0.9 cannot be chosen/,
+  ],
 ];
 
 test("services on host and bridge", async (t) => {
@@ -44,6 +61,21 @@ test("services on host and bridge", async (t) => {
     const network = cluster.manager.store.view((read) => read.get("network", spec!.task!.networks[0]!.target));
     t.is(network?.spec?.annotations?.name, name);
   }
+});
+
+test("a service that an earlier release stored with a setting without effect can be changed and rolled back", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const { store } = cluster.manager;
+  const { id } = await cluster.createService(processService("old", 1));
+  const stored = () => store.view((read) => read.get("service", id))!;
+  await store.update((tx) => {
+    tx.update("service", { ...tx.get("service", id)!, spec: processService("old", 1, { endpoint: port(HOST, 0) }) });
+  });
+  for (const command of ["scale old=2", "update --publish-rm 80 old", "rollback old"]) {
+    const [verb, ...args] = command.split(" ");
+    t.like(await execute(["-s", cluster.socket, "service", verb!, "--detach", ...args]), { status: 0 }, command);
+  }
+  t.is(stored().spec?.endpoint?.ports.length, 1);
 });
 
 test("predefined networks exist from the start, and cannot be removed or created", async (t) => {

@@ -78,3 +78,11 @@ test("a node that is drained, paused or lost is left alone, and so are tasks tha
   const going = { spec: reserves(2e9), desiredState: TaskState.SHUTDOWN };
   t.deepEqual(plan(full, on(going, { spec: reserves(2e9) })), [], "what they hold is as good as free");
 });
+
+test("a task keeps its generic resources while the engine that declares them does not answer", (t) => {
+  const tasks = on({ assignedGenericResources: [discrete("fpga", 1)] });
+  const reporting = (labels: Readonly<Record<string, string>>) =>
+    ready("a", { description: { resources: { nanoCpus: 1e9, generic: [] }, engine: { labels } } });
+  t.deepEqual(plan(reporting({ "tswarm.engine.problem": "the Docker Engine does not answer" }), tasks), []);
+  t.is(plan(reporting({ "tswarm.engine": "docker 28.5.2" }), tasks).length, 1);
+});

@@ -3,7 +3,6 @@ import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmorMode,
-  type GenericResource,
   type HealthConfig,
   type PortConfig,
   type Privileges,
@@ -11,10 +10,12 @@ import {
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
+import { engineHosts } from "../../../model/extra-hosts.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
 import { stopGraceMs } from "../../../model/task-limits.js";
 import { protocolName } from "../../network/local-task.js";
-import { type ContainerMount, engineMount } from "./container-mounts.js";
+import { genericResourceEnv } from "../generic-resource-env.js";
+import { type ContainerMount, hostConfigMounts } from "./container-mounts.js";
 import type { ContainerDetails } from "./engine-types.js";
 
 /** Where the container's network comes from. */
@@ -56,8 +57,8 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
     Entrypoint: spec.command,
     Cmd: spec.args,
     Env: [...spec.env, ...genericResourceEnv(task.assignedGenericResources)],
-    // A container in the host's network has the host's name.
-    Hostname: network === "host" ? "" : hostname,
+    // A container in the host's network has the host's name, unless the service gives it one.
+    Hostname: network === "host" ? spec.hostname : hostname,
     User: spec.user,
     WorkingDir: spec.dir,
     Tty: spec.tty,
@@ -67,14 +68,12 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
     StopTimeout: Math.max(0, Math.ceil(stopGraceMs(task.spec) / 1000)),
     Healthcheck: healthConfig(spec.healthcheck),
     Labels: { ...spec.labels, ...labels },
-    ExposedPorts: Object.fromEntries(
-      (task.endpoint?.ports ?? []).map(({ targetPort, protocol }) => [`${targetPort}/${protocolName(protocol)}`, {}]),
-    ),
+    ExposedPorts: Object.fromEntries((task.endpoint?.ports ?? []).map((port) => [portKey(port), {}])),
     HostConfig: withoutEmpty({
-      ...networkConfig(task, network),
+      ...networkConfig(task, spec, network),
       // The engine must not restart a task that has ended, because the orchestrator replaces it.
       RestartPolicy: { Name: "no" },
-      Mounts: [...files, ...spec.mounts.map(engineMount)],
+      ...hostConfigMounts(files, spec.mounts),
       Memory: memory,
       MemoryReservation: softLimit(reservations?.memoryBytes ?? 0, memory),
       MemorySwap: swapBytes === undefined ? 0 : swapBytes < 0 ? -1 : memory + swapBytes,
@@ -82,7 +81,7 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
       NanoCpus: limits?.nanoCpus ?? 0,
       PidsLimit: spec.pidsLimit,
       OomScoreAdj: spec.oomScoreAdj,
-      Ulimits: spec.ulimits.map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })),
+      Ulimits: spec.ulimits.map(({ name, soft, hard }) => ({ Name: name.toLowerCase(), Soft: soft, Hard: hard })),
       ReadonlyRootfs: spec.readOnly,
       Init: spec.init,
       CapAdd: spec.capabilityAdd,
@@ -90,7 +89,8 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
       GroupAdd: spec.groups,
       Sysctls: spec.sysctls,
       SecurityOpt: securityOptions(spec.privileges),
-      LogConfig: logDriver?.name ? { Type: logDriver.name, Config: logDriver.options } : undefined,
+      // Options without a driver are for the engine's default driver.
+      LogConfig: withoutEmpty({ Type: logDriver?.name, Config: logDriver?.options }),
       ...extraRights(readHostPrivileges(spec.labels)),
     }),
   });
@@ -101,40 +101,48 @@ function softLimit(reserved: number, limit: number): number {
   return reserved >= MIN_RESERVATION_BYTES && (limit === 0 || reserved <= limit) ? reserved : 0;
 }
 
-function networkConfig(task: Task, network: ContainerNetwork): object {
-  if (network === "host") return { NetworkMode: "host" };
+/** The address by which Debian lets a host resolve its own name without a network. */
+const OWN_LOOPBACK = "127.0.1.1";
+
+function networkConfig(task: Task, { hostname, hosts, dnsConfig }: ContainerSpec, network: ContainerNetwork): object {
   // If the runtime fails to attach the sandbox, the container has no network at all, and never the host's.
   if (network === "sandbox") return { NetworkMode: "none", Runtime: OCI_RUNTIME };
-  const ports = (task.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
-  const bindings = ports.map(({ targetPort, protocol, publishedPort }) => [
-    `${targetPort}/${protocolName(protocol)}`,
-    [{ HostPort: publishedPort > 0 ? String(publishedPort) : "" }],
-  ]);
-  return { NetworkMode: "bridge", PortBindings: Object.fromEntries(bindings) };
+  // Outside of a sandbox, the engine writes the files for name resolution. In the host's network it leaves out the container's own name.
+  const own = network === "host" && hostname !== "" ? [`${OWN_LOOPBACK} ${hostname}`] : [];
+  const names = {
+    ExtraHosts: engineHosts([...hosts, ...own]),
+    Dns: dnsConfig?.nameservers,
+    DnsSearch: dnsConfig?.search,
+    DnsOptions: dnsConfig?.options,
+  };
+  if (network === "host") return { NetworkMode: "host", ...names };
+  const bindings: Record<string, object[]> = {};
+  for (const port of portsInHostMode(task)) {
+    const binding = { HostPort: port.publishedPort > 0 ? String(port.publishedPort) : "" };
+    bindings[portKey(port)] = [...(bindings[portKey(port)] ?? []), binding];
+  }
+  return { NetworkMode: "bridge", PortBindings: bindings, ...names };
+}
+
+function portsInHostMode({ endpoint }: Task): readonly PortConfig[] {
+  return (endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
+}
+
+function portKey({ targetPort, protocol }: PortConfig): string {
+  return `${targetPort}/${protocolName(protocol)}`;
 }
 
 /**
  * Returns the host's ports that the engine opened for a container on its bridge: those that the service publishes, including the numbers
  * that the engine chose itself.
  */
-export function hostPorts({ endpoint }: Task, { NetworkSettings: network }: ContainerDetails): readonly PortConfig[] {
-  return (endpoint?.ports ?? [])
-    .filter(({ publishMode }) => publishMode === PublishMode.HOST)
-    .map((port) => {
-      const bound = network?.Ports?.[`${port.targetPort}/${protocolName(port.protocol)}`]?.[0];
-      return { ...port, publishedPort: Number(bound?.HostPort ?? port.publishedPort) };
-    });
-}
-
-/** Tells a container what was reserved for it, as Docker's own agent does: `DOCKER_RESOURCE_GPU=UUID1,UUID2`. */
-function genericResourceEnv(resources: readonly GenericResource[]): readonly string[] {
-  const values = new Map<string, string[]>();
-  for (const { resource } of resources) {
-    if (!resource) continue;
-    const { kind, value } = resource.value;
-    values.set(kind, [...(values.get(kind) ?? []), String(value)]);
-  }
-  return [...values].map(([kind, list]) => `DOCKER_RESOURCE_${kind.toUpperCase()}=${list.join(",")}`);
+export function hostPorts(task: Task, { NetworkSettings: network }: ContainerDetails): readonly PortConfig[] {
+  const ports = portsInHostMode(task);
+  const isAsked = (number: number): boolean => ports.some(({ publishedPort }) => publishedPort === number);
+  return ports.map((port) => {
+    const bound = network?.Ports?.[portKey(port)]?.map(({ HostPort }) => Number(HostPort)) ?? [];
+    return { ...port, publishedPort: port.publishedPort || (bound.find((number) => !isAsked(number)) ?? 0) };
+  });
 }
 
 function healthConfig(health: HealthConfig | undefined): object | undefined {

@@ -29,6 +29,7 @@ import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
 import type { ContainerFiles } from "./container-files.js";
 import { ContainerHealthMonitor } from "./container-health.js";
+import { mountProblem } from "./container-mounts.js";
 import { killStrays } from "./container-strays.js";
 import type { ContainerTask } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
@@ -218,6 +219,8 @@ export class ContainerController implements TaskController {
 
   async #create(spec: ContainerSpec): Promise<void> {
     const { name, network, task, label } = this.#task;
+    const problem = mountProblem(spec.mounts, await this.#deps.client.version());
+    if (problem !== undefined) this.#fail(problem);
     const user = { taskId: task.id, name };
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, spec.mounts));

@@ -26,6 +26,65 @@ const TYPES: Readonly<Record<number, ContainerMount["Type"]>> = {
   [MountType.CLUSTER]: "cluster",
 };
 
+/**
+ * Returns the mounts of a HostConfig. Older engines skip the options that let a tmpfs run programs and that create the source of a bind mount, so such
+ * mounts take the form of `docker run --tmpfs` and `--volume`, which all engines have.
+ * @param files what the agent provides
+ */
+export function hostConfigMounts(files: readonly ContainerMount[], mounts: readonly Mount[]): object {
+  const executable = mounts.filter(isExecutableTmpfs);
+  const created = mounts.filter(isCreatedBind);
+  const others = mounts.filter((mount) => !executable.includes(mount) && !created.includes(mount));
+  return {
+    Mounts: [...files, ...others.map(engineMount)],
+    Tmpfs: Object.fromEntries(executable.map((mount) => [mount.target, tmpfsText(mount)])),
+    Binds: created.map(({ source, target, readonly, bindOptions }) => {
+      return `${source}:${target}:${readonly ? "ro" : "rw"},${propagationName(bindOptions!.propagation)}`;
+    }),
+  };
+}
+
+function isExecutableTmpfs({ type, tmpfsOptions }: Mount): boolean {
+  return type === MountType.TMPFS && tmpfsOptions?.options.match(/\w*exec/g)?.at(-1) === "exec";
+}
+
+function tmpfsText({ readonly, tmpfsOptions }: Mount): string {
+  const { sizeBytes, mode } = tmpfsOptions!;
+  const options = [readonly && "ro", sizeBytes > 0 && `size=${sizeBytes}`, mode > 0 && `mode=${mode.toString(8)}`];
+  return ["exec", ...options.filter(Boolean)].join(",");
+}
+
+function isCreatedBind({ type, source, target, bindOptions: options }: Mount): boolean {
+  if (type !== MountType.BIND || !options?.createmountpoint || `${source}${target}`.includes(":")) return false;
+  return !options.nonrecursive && !options.readonlynonrecursive && !options.readonlyforcerecursive;
+}
+
+function propagationName(propagation: Propagation): string {
+  return (Propagation[propagation] ?? "rprivate").toLowerCase();
+}
+
+/** The options that an older engine would skip, to the harm of the data, with the minor version of the API and the release that brought them. */
+const LATER_OPTIONS = [
+  { name: "volume-subpath", api: 45, release: 26, isSet: (mount: Mount) => Boolean(mount.volumeOptions?.subpath) },
+  {
+    name: "bind-recursive=readonly",
+    api: 44,
+    release: 25,
+    isSet: (mount: Mount) => Boolean(mount.bindOptions?.readonlyforcerecursive),
+  },
+] as const;
+
+/** Names an option of a mount that the engine does not have; undefined when it has all. @param apiVersion such as "1.41" */
+export function mountProblem(mounts: readonly Mount[], apiVersion: string): string | undefined {
+  const minor = Number(apiVersion.split(".")[1]);
+  for (const mount of mounts) {
+    const option = LATER_OPTIONS.find(({ api, isSet }) => minor < api && isSet(mount));
+    if (option)
+      return `mount ${mount.target}: ${option.name} needs Docker Engine ${option.release} or later on the node`;
+  }
+  return undefined;
+}
+
 export function engineMount(mount: Mount): ContainerMount {
   const { type, source, target, readonly, bindOptions, volumeOptions, tmpfsOptions } = mount;
   if (volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER) {
@@ -39,7 +98,7 @@ export function engineMount(mount: Mount): ContainerMount {
     ReadOnly: readonly,
     ...(bindOptions && {
       BindOptions: {
-        Propagation: (Propagation[bindOptions.propagation] ?? "rprivate").toLowerCase(),
+        Propagation: propagationName(bindOptions.propagation),
         NonRecursive: bindOptions.nonrecursive,
         CreateMountpoint: bindOptions.createmountpoint,
         ReadOnlyNonRecursive: bindOptions.readonlynonrecursive,

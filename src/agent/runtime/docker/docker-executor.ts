@@ -18,6 +18,7 @@ import { ContainerLogs } from "./container-logs.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
 import { EngineClient } from "./engine-client.js";
 import { EngineContainers, tasksOf } from "./engine-containers.js";
+import { engineResources } from "./engine-resources.js";
 import { EngineWatch } from "./engine-watch.js";
 import { ImageStore } from "./image-store.js";
 import { linkNode } from "./oci-runtime.js";
@@ -173,6 +174,7 @@ export class DockerExecutor implements Executor {
       (names ?? []).map((name) => ({ type, name }));
     return {
       problem,
+      generic: engineResources(state.info),
       plugins: [
         ...named("Volume", plugins?.Volume),
         ...(Number.parseInt(version, 10) >= FIRST_WITH_IMAGE_MOUNTS ? named("Volume", [IMAGE_VOLUME_DRIVER]) : []),

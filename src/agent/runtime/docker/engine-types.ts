@@ -6,7 +6,13 @@ export interface EngineInfo {
   readonly LiveRestoreEnabled?: boolean;
   readonly CgroupVersion?: string;
   readonly Plugins?: { readonly Volume?: readonly string[] | null; readonly Log?: readonly string[] | null };
-  readonly GenericResources?: unknown;
+  /** The engine's `node-generic-resources`. */
+  readonly GenericResources?: readonly EngineResource[] | null;
+}
+
+export interface EngineResource {
+  readonly NamedResourceSpec?: { readonly Kind?: string; readonly Value?: string } | null;
+  readonly DiscreteResourceSpec?: { readonly Kind?: string; readonly Value?: number } | null;
 }
 
 export interface ContainerHealth {

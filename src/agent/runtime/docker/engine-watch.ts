@@ -249,7 +249,14 @@ const CLOSED = new EngineError("the Docker Engine has closed the connection", NO
 function sameState(a: EngineState, b: EngineState): boolean {
   if (a.kind === "away" || b.kind === "away")
     return a.kind === b.kind && (a as { reason: string }).reason === (b as { reason: string }).reason;
-  const facts = ({ ServerVersion, Runtimes, LiveRestoreEnabled, Plugins }: EngineInfo) =>
-    JSON.stringify([ServerVersion, Object.keys(Runtimes ?? {}), LiveRestoreEnabled, Plugins?.Volume, Plugins?.Log]);
+  const facts = ({ ServerVersion, Runtimes, LiveRestoreEnabled, Plugins, GenericResources }: EngineInfo) =>
+    JSON.stringify([
+      ServerVersion,
+      Object.keys(Runtimes ?? {}),
+      LiveRestoreEnabled,
+      Plugins?.Volume,
+      Plugins?.Log,
+      GenericResources,
+    ]);
   return facts(a.info) === facts(b.info);
 }

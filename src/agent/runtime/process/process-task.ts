@@ -7,6 +7,7 @@ import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { existingVolumes } from "../../volumes/mounted-volume.js";
 import { TaskError } from "../contract.js";
+import { genericResourceEnv } from "../generic-resource-env.js";
 import { parseEnvironment } from "./environment.js";
 import { parseSignal, type SignalName } from "./exit-status.js";
 import { type PayloadFile, readPayloadFiles } from "./payload-files.js";
@@ -60,7 +61,7 @@ export function readProcessTask(task: Task): ProcessTask {
     id: task.id,
     label,
     command: [program, ...args],
-    env: parseEnvironment(spec.env, fail),
+    env: parseEnvironment([...spec.env, ...resourceVariables(task)], fail),
     dir: spec.dir || "/",
     user: spec.user,
     groups: spec.groups,
@@ -86,4 +87,11 @@ function readLimits(task: Task, fail: (reason: string) => never): ResourceLimits
   const limits = resourceLimits(task.spec);
   if (limits.nanoCpus < 0 || limits.memoryBytes < 0 || limits.pids < 0) fail("a resource limit is negative");
   return limits;
+}
+
+/** Returns the variables for reserved resources. A shell passes on no name with a hyphen or a dot, which a kind may have. */
+function resourceVariables({ assignedGenericResources }: Task): readonly string[] {
+  return genericResourceEnv(assignedGenericResources).map((text) =>
+    text.replace(/^[^=]*/, (name) => name.replace(/\W/g, "_")),
+  );
 }

@@ -2,7 +2,6 @@
 import type { Command } from "commander";
 import type { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { repeated } from "../../command-maker.js";
-import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { parseLabels } from "../../values/pair.js";
 
@@ -15,14 +14,13 @@ export function addLogDriverFlags(command: Command): void {
     .option("--log-opt <name=value>", "option of the log driver (may be repeated)", repeated);
 }
 
-/** Reads the change. A new driver starts without options; options without a driver change those of the service's own driver. @throws UsageError */
+/** Reads the change. A new driver starts without options; options without a driver change those of the service's own or the default driver. @throws UsageError */
 export function readLogDriverEdit(flags: FlagReader): LogDriverEdit {
   const name = flags.value("--log-driver", nonEmpty);
   const options = parseLabels(flags.texts("--log-opt"), "--log-opt");
   return (current) => {
     if (name !== undefined) return { name, options };
     if (Object.keys(options).length === 0) return current;
-    if (!current) throw new UsageError("--log-opt: the service has no log driver of its own: give --log-driver too");
-    return { ...current, options: { ...current.options, ...options } };
+    return { name: current?.name ?? "", options: { ...current?.options, ...options } };
   };
 }

@@ -8,10 +8,12 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { listOf, objectCodec } from "./codec.js";
+import { hostAddressProblem } from "../../../model/host-address.js";
+import { ApiError } from "../../route.js";
+import { asObject, type Codec, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
 import { enumCodec, text, uint32 } from "./values.js";
 
-export const port = objectCodec<PortConfig>(() => PortConfig.fromPartial({}), {
+const portFields = objectCodec<PortConfig>(() => PortConfig.fromPartial({}), {
   Name: ["name", text],
   Protocol: [
     "protocol",
@@ -30,6 +32,19 @@ export const port = objectCodec<PortConfig>(() => PortConfig.fromPartial({}), {
     ),
   ],
 });
+
+/** The codec of a port. Docker skips the `HostIp` that the ports of containers have, and opens the port on every address. */
+export const port: Codec<PortConfig> = {
+  encode: portFields.encode,
+  decode(json, version, where) {
+    const given = asObject(json, where);
+    const address = valueAt(given, "HostIp") ?? valueAt(given, "host_ip") ?? "";
+    const path = pathOf(where, "HostIp");
+    const problem = hostAddressProblem(text.decode(address, version, path));
+    if (problem !== undefined) throw new ApiError(400, `${path}: ${problem}`);
+    return portFields.decode(json, version, where);
+  },
+};
 
 export const endpointSpec = objectCodec<EndpointSpec>(() => EndpointSpec.fromPartial({}), {
   Mode: [

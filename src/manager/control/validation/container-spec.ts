@@ -15,6 +15,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { capabilityName, ULIMITS } from "../../../api/process-rules.js";
 import { invalidArgument, unimplemented } from "../../../api/status-error.js";
+import { HOST_GATEWAY } from "../../../model/extra-hosts.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { imageProblem } from "../../../model/image-reference.js";
 import { checkDuration } from "./change-policy.js";
@@ -90,11 +91,8 @@ function checkNames({ hostname, hosts, dnsConfig }: ContainerSpec): void {
   }
   for (const line of hosts) {
     const [address = "", ...names] = line.trim().split(/\s+/);
-    if (address === "host-gateway") {
-      throw unimplemented(`${OF}: host-gateway stands for no address in this version of tswarm: name the host's own`);
-    }
     // Docker ignores a line that names no host.
-    if ((names.length > 0 && isIP(address) === 0) || /[\n\0]/.test(line)) {
+    if ((names.length > 0 && isIP(address) === 0 && address !== HOST_GATEWAY) || /[\n\0]/.test(line)) {
       throw invalidArgument(`${OF}: ${JSON.stringify(line)} is no line of a hosts file: ADDRESS NAME`);
     }
   }

@@ -1,0 +1,76 @@
+/** Refuses settings that a specification can hold, but that no node would apply. Earlier releases stored them, so only new ones are refused. */
+import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  Mount_Type as MountType,
+  PortConfig_PublishMode as PublishMode,
+  Privileges_SeccompOpts_SeccompMode as SeccompMode,
+} from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { predefinedNetwork } from "../../../api/node-local-networks.js";
+import { invalidArgument } from "../../../api/status-error.js";
+import { containerOf } from "../../../model/workload.js";
+import { nameKey, type StoreReader } from "../../../store/tables.js";
+import { spreadLabels } from "../../scheduler/label-tree.js";
+
+/**
+ * Validates that every setting takes effect.
+ * @param stored the service as it is, which may keep what it has and be rolled back; undefined for a new one
+ * @throws StatusError (INVALID_ARGUMENT)
+ */
+export function checkEffect(spec: ServiceSpec, stored: Service | undefined, read: StoreReader): void {
+  const problems = problemsOf(spec, read);
+  if (problems.length === 0) return;
+  const known = [stored?.spec, stored?.previousSpec].flatMap((one) => (one ? problemsOf(one, read) : []));
+  const fresh = problems.find((problem) => !known.includes(problem));
+  if (fresh !== undefined) throw invalidArgument(fresh);
+}
+
+function problemsOf(spec: ServiceSpec, read: StoreReader): readonly string[] {
+  return [...ofNetworks(spec, read), ...ofTask(spec)];
+}
+
+function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: StoreReader): Iterable<string> {
+  let local: string | undefined;
+  for (const { target, aliases, addresses, driverAttachmentOpts } of task?.networks.length ? task.networks : older) {
+    const network = read.get("network", target) ?? read.find("network", "name", nameKey(target))[0];
+    const of = `TaskSpec: network ${network?.spec?.annotations?.name ?? target}`;
+    const predefined = predefinedNetwork(network);
+    local ??= predefined;
+    for (const alias of predefined ? aliases : []) yield `${of} has no names, so the alias ${alias} has no effect`;
+    for (const address of addresses) yield `${of}: the address ${address} cannot be chosen: use an alias`;
+    for (const option of Object.keys(driverAttachmentOpts)) {
+      yield `${of}: the driver option ${option} has no effect in this version of tswarm: leave it out`;
+    }
+  }
+  for (const { publishMode, publishedPort, targetPort } of endpoint?.ports ?? []) {
+    if (publishMode !== PublishMode.HOST) continue;
+    if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
+      yield `EndpointSpec: on network host, port ${targetPort} cannot be published as ${publishedPort}: the container listens on the node's own ports`;
+    }
+    if (local === undefined && publishedPort === 0) {
+      yield `EndpointSpec: port ${targetPort} in host mode needs a published port: nodes choose one only on network bridge`;
+    }
+  }
+}
+
+function* ofTask({ task }: ServiceSpec): Iterable<string> {
+  for (const preference of task?.placement?.preferences ?? []) {
+    const text = preference.Preference?.value.spreadDescriptor ?? "";
+    // Tasks are spread over the nodes themselves in any case.
+    if (spreadLabels([preference]).length > 0 || /^node\.(?:id|hostname)$/i.test(text)) continue;
+    yield `TaskSpec: the placement preference ${JSON.stringify(text)} names no label: write node.labels.NAME or engine.labels.NAME`;
+  }
+  if (task?.resources?.limits?.generic.length) yield "TaskSpec: generic resources can be reserved, but not limited";
+  const container = containerOf(task);
+  if (!container) return;
+  const { swapBytes = -1, limits } = task?.resources ?? {};
+  if (swapBytes >= 0 && !limits?.memoryBytes) yield "ContainerSpec: a swap limit needs a memory limit";
+  const { seccomp } = container.privileges ?? {};
+  if (seccomp && seccomp.profile.length > 0 && seccomp.mode !== SeccompMode.CUSTOM) {
+    yield "ContainerSpec: a seccomp profile needs the seccomp mode custom";
+  }
+  for (const { type, target, tmpfsOptions } of container.mounts) {
+    const isSet = tmpfsOptions && (tmpfsOptions.sizeBytes !== 0 || tmpfsOptions.mode !== 0);
+    if (isSet && type !== MountType.TMPFS) yield `ContainerSpec: mount ${target}: only a tmpfs has tmpfs options`;
+  }
+}

@@ -1,0 +1,81 @@
+/** Has the leader validate everything that a deployment would write, before its first change. */
+import { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type CheckChangesRequest, PlannerService } from "../../api/generated/tswarm/v1/planner.js";
+import { type Connection, RpcError } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { Status } from "../../client/rpc/status.js";
+import type { LiveObjects } from "./live-stack.js";
+import type { PayloadKind } from "./payload-versions.js";
+import { changesAnything, type Plan, type ServicePlan } from "./plan.js";
+import { namingOf, referencesOf, withIds } from "./references.js";
+import { mergedSpec } from "./service-change.js";
+
+/** How many refusals a message has, so that a mistake in a block that all services share does not fill the screen. */
+const MAX_SHOWN = 10;
+
+/**
+ * Checks a plan. A leader of an earlier release cannot, and a client that may only read may not ask; then each change is checked as it is made.
+ * @param ignoreOrder whether services are written without waiting for those that they depend on
+ * @throws ClientError that names the objects that would be refused
+ */
+export async function checkChanges(
+  connection: Connection,
+  plan: Plan,
+  live: LiveObjects,
+  ignoreOrder = false,
+): Promise<void> {
+  if (!changesAnything(plan)) return;
+  const { refusals } = await connection
+    .call(PlannerService.checkChanges, changesOf(plan, live, ignoreOrder))
+    .catch((error: unknown) => {
+      const code = error instanceof RpcError ? error.code : undefined;
+      if (code !== Status.UNIMPLEMENTED && code !== Status.PERMISSION_DENIED) throw error;
+      return { refusals: [] };
+    });
+  if (refusals.length === 0) return;
+  const shown = refusals.slice(0, MAX_SHOWN).map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`);
+  const more = refusals.length > MAX_SHOWN ? [`and ${refusals.length - MAX_SHOWN} more`] : [];
+  throw new ClientError(`nothing was changed: ${[...shown, ...more].join("; ")}`);
+}
+
+function changesOf(plan: Plan, live: LiveObjects, ignoreOrder: boolean): CheckChangesRequest {
+  const made = new Map<string, string>();
+  // No object's id has a space in it.
+  const newId = (kind: string, name = ""): string => {
+    made.set(`${kind} ${name}`, `new ${name}`);
+    return `new ${name}`;
+  };
+  const networks = plan.networks.map((spec) =>
+    Network.fromPartial({ id: newId("network", spec.annotations?.name), spec }),
+  );
+  const [secrets = [], configs = []] = (["secret", "config"] satisfies PayloadKind[]).map((wanted) =>
+    plan.payloads
+      .filter(({ kind, action }) => kind === wanted && action === "create")
+      .map(({ kind, name, spec }) => {
+        // The size was checked when the file was read, so only the content of a template matters.
+        const data = spec.templating ? spec.data : Buffer.alloc(Math.min(1, spec.data.length));
+        return { id: newId(kind, name), meta: undefined, internal: false, spec: { ...(spec as SecretSpec), data } };
+      }),
+  );
+  const [references, naming] = [referencesOf(plan.payloads, live, made), namingOf(live)];
+  const services = (ignoreOrder ? plan.services : inWriteOrder(plan.services))
+    .filter(({ action }) => action !== "keep")
+    .map(({ name, wanted, live: present }): Service => {
+      const spec = withIds(wanted.spec, references);
+      return {
+        ...Service.fromPartial({ id: present?.id ?? newId("service", name) }),
+        spec: present?.spec ? mergedSpec(present.spec, spec, naming, !wanted.hasReplicas) : spec,
+      };
+    });
+  return { networks, secrets, configs, services };
+}
+
+/** Sorts the services as a rollout writes them: first all that wait for nothing. The order decides whether a port is free in time. */
+function inWriteOrder(services: readonly ServicePlan[]): readonly ServicePlan[] {
+  const rounds = new Map<string, number>();
+  for (const { wanted } of services) {
+    rounds.set(wanted.name, Math.max(0, ...wanted.dependsOn.map(({ service }) => (rounds.get(service) ?? -1) + 1)));
+  }
+  return [...services].sort((a, b) => rounds.get(a.wanted.name)! - rounds.get(b.wanted.name)!);
+}

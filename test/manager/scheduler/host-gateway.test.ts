@@ -1,0 +1,21 @@
+/** Tests that a task which names its node in its hosts file goes only to agents that know the word. */
+import test from "ava";
+import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/api/node-labels.js";
+import { pluginAdvice } from "../../../src/manager/scheduler/advice.js";
+import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
+
+test("host-gateway needs an agent of this release", (t) => {
+  const node = (features: string): Node =>
+    Node.fromPartial({
+      description: { engine: { labels: { [LOAD_BALANCER_LABEL]: "ipvs", [FEATURES_LABEL]: features } } },
+    });
+  const runtime = { $case: "container", value: { image: "a", hosts: ["host-gateway gw"] } } as const;
+  const needed = neededPlugins(Task.fromPartial({ spec: { runtime } }));
+  t.true(hasPlugins(needed, node(FEATURES.join())));
+  t.false(hasPlugins(needed, node("volume-pins")));
+  t.is(
+    pluginAdvice(needed.at(-1)!, [node("volume-pins")]),
+    "no node's release of tswarm has host-gateway: upgrade one",
+  );
+});

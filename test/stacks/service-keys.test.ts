@@ -1,0 +1,116 @@
+/** Tests the keys that Docker ignores or lacks: rights, steps, options of a tmpfs and the address of a port. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these texts are in the syntax of Compose.
+import test from "ava";
+import type { ContainerSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { draftService } from "../../src/cli/service/spec/create.js";
+import { preStartLabel, readPreStart } from "../../src/model/pre-start.js";
+import { containerOf } from "../../src/model/workload.js";
+import type { Stack } from "../../src/stacks/stack.js";
+import { loadFiles, loadKeys, loadText } from "./load-text.js";
+
+const containerIn = (stack: Stack): ContainerSpec => containerOf(stack.services[0]!.spec.task)!;
+
+test("a block of anchors may have an image", (t) => {
+  const stack = loadText("x-base: &base { image: nginx }\nservices: { web: { <<: *base } }");
+  t.is(containerIn(stack).image, "nginx:latest");
+});
+
+test("the keys for rights mean what the flags of service create mean", (t) => {
+  const stack = loadKeys(`privileged: true
+devices: [/dev/fuse, "/dev/a:/dev/c", {source: /dev/b, target: /dev/c, permissions: r}]
+gpus: [{driver: nvidia, count: -1, capabilities: [gpu, utility]}]
+security_opt: ["no-new-privileges:true", "seccomp:unconfined", apparmor=unconfined, "label:type:web_t"]`);
+  const flags = {
+    image: "nginx",
+    privileged: true,
+    device: ["/dev/fuse", "/dev/b:/dev/c:r"],
+    gpus: "all",
+    securityOpt: ["no-new-privileges", "seccomp=unconfined", "apparmor=unconfined", "label=type:web_t"],
+  };
+  const { labels, privileges } = containerOf(draftService(flags, [], {}).spec.task)!;
+  t.deepEqual(containerIn(stack).labels, { ...labels, "com.docker.stack.namespace": "shop" });
+  t.deepEqual(containerIn(stack).privileges, privileges);
+  t.deepEqual(stack.warnings, []);
+});
+
+test("keys for rights that are off or empty change nothing", (t) => {
+  const stack = loadKeys("privileged: ${UNSET:-false}\ndevices: ['${UNSET:-}']\ngpus: []\nsecurity_opt: []");
+  t.deepEqual(containerIn(stack), containerIn(loadKeys("")));
+});
+
+test("a seccomp profile is read from beside the file", (t) => {
+  const stack = loadFiles({
+    "app/web.yaml": "services: { web: { image: a, security_opt: [seccomp=./calls.json] } }",
+    "app/calls.json": '{ "defaultAction": "SCMP_ACT_ALLOW" }',
+  });
+  t.is(containerIn(stack).privileges?.seccomp?.profile.toString(), '{"defaultAction":"SCMP_ACT_ALLOW"}');
+});
+
+test("a process is told that it gets no rights of containers", (t) => {
+  const stack = loadText("services: { web: { x-tswarm-process: true, command: a, privileged: true } }");
+  t.deepEqual(stack.warnings, ["these keys have no effect in a cluster: privileged of a process (web)"]);
+});
+
+test("options of a tmpfs become those of a mount", (t) => {
+  const { mounts } = containerIn(loadKeys("tmpfs: ['/a:rw,noexec,nosuid,nodev', '/b:ro,exec,size=1m']"));
+  t.deepEqual(
+    mounts.map(({ readonly, tmpfsOptions }) => [readonly, tmpfsOptions]),
+    [
+      [false, undefined],
+      [true, { sizeBytes: 2 ** 20, mode: 0, options: '[["exec"]]' }],
+    ],
+  );
+});
+
+test("pre_start becomes the label of the steps", (t) => {
+  const steps = (environment: string) =>
+    loadKeys(
+      `pre_start:
+  - command: ./manage.py migrate --note "a b"
+    environment: ${environment}
+    per_replica: false
+  - {image: busybox, command: [chown, 1000, /data], user: 0, working_dir: /data, privileged: yes}`,
+      "",
+      { env: { TOKEN: "t" } },
+    );
+  const label = preStartLabel(steps("{MODE: true, TOKEN: null, ABSENT: null}").services[0]!.spec)!;
+  t.deepEqual(readPreStart(label), [
+    { command: ["./manage.py", "migrate", "--note", "a b"], environment: { MODE: "true", TOKEN: "t" } },
+    { image: "busybox", command: ["chown", "1000", "/data"], user: "0", working_dir: "/data", privileged: true },
+  ]);
+  t.is(preStartLabel(steps("[TOKEN, MODE=true]").services[0]!.spec), label, "another spelling runs nothing again");
+  t.is(preStartLabel(loadKeys("pre_start: []").services[0]!.spec), undefined);
+});
+
+const ALONE = "alone (host_ip): without the address it is open on every address";
+const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
+  ["ports: ['127.0.0.1:80:80']", `ports[0]: a port cannot be published on "127.0.0.1" ${ALONE}`],
+  ["ports: ['10.0.0.1::80']", `ports[0]: a port cannot be published on "10.0.0.1" ${ALONE}`],
+  ["ports: ['[::1]:80:80/udp']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
+  ["ports: ['::1:80:80']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
+  ["ports: [{target: 80, host_ip: 127.0.0.1}]", `ports[0].host_ip: a port cannot be published on "127.0.0.1" ${ALONE}`],
+  ["devices: [nvidia.com/gpu=all]", 'devices[0]: "nvidia.com/gpu=all" is no device: write /dev/fuse'],
+  ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is no device'],
+  ["devices: [{target: /dev/a}]", "devices[0]: the device has no source"],
+  ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": a cluster knows no AppArmor profiles'],
+  ["security_opt: [systempaths=unconfined]", 'security_opt[0]: "systempaths=unconfined" is no such option'],
+  ["security_opt: [seccomp=no.json]", "security_opt[0]: cannot read no.json: there is no such file"],
+  ["tmpfs: ['/a:uid=1000']", 'tmpfs[0]: "/a:uid=1000" has the option uid=1000: a cluster has size=, mode=, ro'],
+  ["pre_start: migrate", "pre_start: this is no list"],
+  ["pre_start: [migrate]", "pre_start[0]: the step is no object: write - command: COMMAND"],
+  ["pre_start: [{comand: a}]", "pre_start[0].comand: there is no such key: write command"],
+  ["pre_start: [{command: a, per_replica: true}]", "pre_start[0].per_replica: a step runs once for the service"],
+  ["pre_start: [{command: a}, {user: a}]", "pre_start: step 2: it needs a command or an image"],
+  ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has upper-case letters'],
+  [
+    "pre_start: [{command: a}]\ndeploy: {labels: [tswarm.pre-start=b]}",
+    "pre_start: the label tswarm.pre-start names steps too",
+  ],
+];
+
+for (const [keys, beginning] of REFUSED) {
+  test(`${JSON.stringify(keys)} is refused by name`, (t) => {
+    const expected = `web.yaml:4: services.web.${beginning}`;
+    t.is(t.throws(() => loadKeys(keys))?.message.slice(0, expected.length), expected);
+  });
+}
