@@ -199,9 +199,13 @@ export class AgentNetwork implements TaskNetwork {
     const state = this.#tasks.get(id)?.state;
     // An earlier agent may have ended while it waited for the task's connections.
     if (state !== EndpointState.ENDPOINT_ACTIVE && state !== EndpointState.ENDPOINT_DRAINING) return;
-    await this.#publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
+    const context = { ...this.#waitContext(id), ...options };
+    const isConfirmed = await this.#publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
+    if (!isConfirmed) context.onLimit?.("not every node has confirmed in time that it sends no new connections");
+    // The managers confirm only for the other nodes. This one balances too, for its own tasks and published ports.
+    await this.#options.dataPlane.flushed();
     // Requests that arrived before every node had applied the row are answered first.
-    await untilServed(() => this.#tasks.get(id)?.task, this.#options, { ...this.#waitContext(id), ...options });
+    await untilServed(() => this.#tasks.get(id)?.task, this.#options, context);
   }
 
   /** Drains all tasks of a node that leaves, so that the other nodes send them nothing new. */
@@ -254,11 +258,16 @@ export class AgentNetwork implements TaskNetwork {
     if (state !== undefined) void this.#rows.publishTask(task, state, 0);
   }
 
-  async #publish(taskId: string, state: EndpointState, deadlineMs: number): Promise<void> {
+  /** Publishes a task's state. @returns whether the other nodes have applied it before the deadline */
+  async #publish(taskId: string, state: EndpointState, deadlineMs: number): Promise<boolean> {
     const attached = this.#tasks.get(taskId);
     if (!attached) throw new TaskError(`task ${taskId} has no sandbox`, false);
     this.#tasks.set(taskId, { task: attached.task, state });
-    await Promise.all([this.#rows.publishTask(attached.task, state, deadlineMs), this.#checkpoint.write()]);
+    const [isConfirmed] = await Promise.all([
+      this.#rows.confirmTask(attached.task, state, deadlineMs),
+      this.#checkpoint.write(),
+    ]);
+    return isConfirmed;
   }
 
   #taskIn(taskId: string, state: EndpointState): LocalTask | undefined {

@@ -63,6 +63,11 @@ export class DataPlaneClient {
     return this.#ask(this.#changes, sequence, { kind: "change", sequence, change });
   }
 
+  /** Resolves once all changes that were sent until now are applied. */
+  async flushed(): Promise<void> {
+    await this.change({ kind: "networks", networks: [] });
+  }
+
   /**
    * Calls `listener` with the newest key of encrypted networks with which the kernel receives, now and whenever there is another one.
    */

@@ -35,8 +35,14 @@ export class RowPublisher {
 
   /** Publishes a task's rows. Resolves when the other nodes have applied them, or when the deadline has passed. */
   async publishTask(task: LocalTask, state: EndpointState, deadlineMs: number): Promise<void> {
+    await this.confirmTask(task, state, deadlineMs);
+  }
+
+  /** Does the same as {@link publishTask}. @returns false when the deadline has passed first */
+  async confirmTask(task: LocalTask, state: EndpointState, deadlineMs: number): Promise<boolean> {
     const rows = taskEndpoints(task, state, this.#nextRevision(), this.#announcer);
-    await Promise.all(rows.map((row) => this.#directory.publish(row, deadlineMs)));
+    const outcomes = await Promise.all(rows.map((row) => this.#directory.publish(row, deadlineMs)));
+    return !outcomes.includes("deadline");
   }
 
   withdrawTask({ id, attachments }: LocalTask): void {
