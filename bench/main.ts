@@ -23,6 +23,7 @@ const GROUPS = [
   "dispatcher",
   "process-tasks",
   "containers",
+  "slow-pull",
   "volume-move",
   "database-move",
   "engine-api",

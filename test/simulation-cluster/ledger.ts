@@ -3,7 +3,7 @@
  *
  * - A task's observed and desired states never decrease.
  * - No address, published port, VXLAN id, subnet, generic resource or host port has two owners, and no node is
- *   overcommitted. A task keeps its allocations until it has terminated.
+ *   overcommitted. A task keeps its allocations until it has terminated; a successor takes over those of a node when it is told to start.
  * - Each slot has at most one unterminated task that is desired to run, except for tasks on nodes declared down and for services that
  *   start the new task first.
  * - A running task is not deleted, unless its node is lost.
@@ -21,6 +21,7 @@ import {
 import { nodeLocalDriver } from "../../src/api/node-local-networks.js";
 import { isAllocated } from "../../src/manager/allocator/published-ports.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../../src/manager/task-life.js";
+import { startsAfter } from "../../src/manager/task-succession.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { Store } from "../../src/store/store.js";
 import { Claims } from "./claims.js";
@@ -143,6 +144,7 @@ export class Ledger {
 
   #occupy(holder: string, task: Task): void {
     const { nodeId } = task;
+    if (borrows(task)) return;
     const values = task.assignedGenericResources.flatMap(({ resource }) =>
       resource?.$case === "namedResourceSpec" ? [`${nodeId} ${resource.value.kind} ${resource.value.value}`] : [],
     );
@@ -162,7 +164,7 @@ export class Ledger {
     for (const id of this.#onNode.get(nodeId) ?? []) {
       const task = this.tasks.get(id)!;
       // A global service's task has a node id before the scheduler has checked that it fits.
-      if (hasEnded(task) || stateOf(task) < TaskState.ASSIGNED) continue;
+      if (hasEnded(task) || stateOf(task) < TaskState.ASSIGNED || borrows(task)) continue;
       cpus += task.spec?.resources?.reservations?.nanoCpus ?? 0;
       for (const { resource } of task.assignedGenericResources) {
         if (resource?.$case !== "discreteResourceSpec") continue;
@@ -246,6 +248,11 @@ export class Ledger {
       .filter((one) => isMeantToRun(one) && !hasEnded(one) && !this.excused.has(one.id));
     if (running.length > 1) this.#broken("one task of a slot is wanted", running.map(tell).join(" and "));
   }
+}
+
+/** Whether the task counts on the resources of its predecessor, and has not been told to start. */
+function borrows(task: Task): boolean {
+  return startsAfter(task) !== undefined && stateOf(task) <= TaskState.READY && !isMeantToRun(task);
 }
 
 function isMeantToRun(task: Task): boolean {

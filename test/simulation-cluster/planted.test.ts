@@ -99,7 +99,8 @@ const PLANTED: Readonly<Record<string, { readonly planted: PlantedInCluster; rea
         ? { ...task, desiredState: TaskState.RUNNING }
         : task,
     ),
-    found: ["one task of a slot is wanted", "no slot runs twice"],
+    // The replacement waits for a stop that never comes.
+    found: ["one task of a slot is wanted", "no slot runs twice", "what is asked for runs"],
   },
   "an orchestrator that forgets tasks while they run": {
     planted: tasks((task) =>

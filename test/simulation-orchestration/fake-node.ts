@@ -3,6 +3,7 @@
 import { applyOutcome, type CallOutcome, type ControllerCall, nextAction } from "../../src/agent/worker/task-step.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { OUTSIDE_ENDS } from "../../src/api/outside-ends.js";
 import { timestampOf } from "../../src/api/time.js";
 import { stateOf } from "../../src/manager/task-life.js";
 import type { SeededRandom } from "../simulation/random.js";
@@ -13,6 +14,8 @@ interface Run {
   state: TaskState;
   /** Whether the current state has been reported. */
   isTold: boolean;
+  /** The error of a task that did not fail by itself. */
+  err?: string;
 }
 
 export type Reach =
@@ -44,7 +47,7 @@ export class FakeNode {
     if (reach === "up") this.silentSinceMs = undefined;
     else this.silentSinceMs ??= nowMs;
     // A power failure terminates all tasks.
-    if (reach === "off") for (const run of this.#runs.values()) this.#set(run, endOf(run.state));
+    if (reach === "off") for (const run of this.#runs.values()) this.#endFromOutside(run);
     this.reach = reach;
   }
 
@@ -79,7 +82,7 @@ export class FakeNode {
           timestamp: timestampOf(nowMs),
           state: run.state,
           message: TaskState[run.state]!.toLowerCase(),
-          err: failed ? "it did not go well" : "",
+          err: failed ? (run.err ?? "it did not go well") : "",
           runtimeStatus: undefined,
           portStatus: undefined,
           appliedBy: "",
@@ -122,6 +125,11 @@ export class FakeNode {
       case "shutdown":
         return this.#random.chance(0.6) ? done : undefined;
     }
+  }
+
+  #endFromOutside(run: Run): void {
+    if (run.state < TaskState.COMPLETE) run.err = `task: non-zero exit (255): ${OUTSIDE_ENDS.hostRestarted}`;
+    this.#set(run, endOf(run.state));
   }
 
   #set(run: Run, state: TaskState): void {

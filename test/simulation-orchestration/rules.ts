@@ -6,12 +6,15 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { endedFromOutside } from "../../src/api/outside-ends.js";
+import { NOT_RESTARTED_LABEL } from "../../src/api/task-label.js";
 import { nodeCondition } from "../../src/manager/orchestrator/node-condition.js";
 import { ServiceReconciler } from "../../src/manager/orchestrator/service-reconciler.js";
 import { serviceStoreView } from "../../src/manager/orchestrator/service-store-view.js";
 import { isMadeBy, updateInProgress } from "../../src/manager/orchestrator/task-marks.js";
 import { updateSettings } from "../../src/manager/orchestrator/update-settings.js";
-import { isWanted, stateOf } from "../../src/manager/task-life.js";
+import { hasEnded, isDrained, isWanted, stateOf } from "../../src/manager/task-life.js";
+import { leavingSinceMs } from "../../src/manager/task-succession.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { EventRates } from "./event-rates.js";
 import type { World } from "./world.js";
@@ -26,7 +29,10 @@ export function watchInvariants(world: World): (temper: EventRates) => void {
   });
   return (temper) => {
     noSlotRunsTwice(world);
-    if (world.hasLeader) anotherWouldWantNothing(world);
+    if (world.hasLeader) {
+      anotherWouldWantNothing(world);
+      drainsEnd(world);
+    }
     if (temper.node === 0 && temper.failure === 0) notTooManyAtOnce(world);
   };
 }
@@ -83,15 +89,32 @@ function seeTask(world: World, { action, object: task, previous }: StoreEvent & 
     if (stateOf(task) < stateOf(previous)) breach(world, `task ${id} fell back to ${TaskState[stateOf(task)]}`);
     if (task.desiredState < previous.desiredState) breach(world, `task ${id} is wanted again`);
     if (isWanted(previous) && task.desiredState === TaskState.SHUTDOWN) noSlotIsEmptied(world, previous);
+    const { "tswarm.update.failed": failed, [NOT_RESTARTED_LABEL]: givenUp } = task.annotations?.labels ?? {};
+    if (endedFromOutside(task) && (failed ?? givenUp)) breach(world, `task ${id} is blamed for its host's restart`);
   }
   const runs = action === "remove" && !world.excused.has(id) && runsSomewhere(world, id);
   if (runs) breach(world, `task ${id} is forgotten, and runs`);
 }
 
-/** Checks that a start-first update stops a running task only when its replacement is running. */
+/** Checks that no task stays on a drained node for longer than the longest progress deadline of this simulation. */
+function drainsEnd(world: World): void {
+  const drained = new Set(
+    world
+      .storedNodes()
+      .filter(isDrained)
+      .map(({ id }) => id),
+  );
+  for (const task of world.tasks().filter((one) => drained.has(one.nodeId) && isWanted(one) && !hasEnded(one))) {
+    const isInTime = world.clock.now() <= (leavingSinceMs(task) ?? 0) + 120_000;
+    if (!isInTime) breach(world, `task ${task.id} stays on the drained node ${task.nodeId}`);
+  }
+}
+
+/** Checks that a running task is stopped only when its replacement has its image, or with start-first, when that runs. */
 function noSlotIsEmptied(world: World, stopped: Task): void {
   const service = world.services().find(({ id }) => id === stopped.serviceId);
-  if (!service || !isStartFirst(world, stopped.serviceId) || stateOf(stopped) !== TaskState.RUNNING) return;
+  if (!service || stopped.jobIteration || stateOf(stopped) !== TaskState.RUNNING) return;
+  const needed = isStartFirst(world, stopped.serviceId) ? TaskState.RUNNING : TaskState.READY;
   const around = {
     nowMs: world.clock.now(),
     node: (id: string) => world.storedNodes().find((node) => node.id === id),
@@ -101,8 +124,8 @@ function noSlotIsEmptied(world: World, stopped: Task): void {
   const isUnfit = (service.spec?.task?.placement?.constraints.length ?? 0) > 0;
   if (service.spec?.mode?.$case === "global" && isUnfit) return;
   const others = world.tasks(stopped.serviceId).filter((task) => task.slot === stopped.slot && task.id !== stopped.id);
-  const isUp = others.some((task) => stateOf(task) === TaskState.RUNNING && isWanted(task));
-  if (!isUp) breach(world, `slot ${stopped.slot} of ${nameOf(world, stopped.serviceId)} is empty by start-first`);
+  const isUp = others.some((task) => stateOf(task) >= needed && !hasEnded(task) && isWanted(task));
+  if (!isUp) breach(world, `slot ${stopped.slot} of ${nameOf(world, stopped.serviceId)} is emptied too early`);
 }
 
 /** Checks that at most one task per slot really runs, unless its node was declared down or the service updates start-first. */

@@ -1,6 +1,6 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EVICTED_LABEL } from "../../api/task-label.js";
+import { EVICTED_LABEL, errorOf } from "../../api/task-label.js";
 import { byName, createdMs, taskName } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/image-reference.js";
@@ -147,7 +147,8 @@ const PLAIN: ReadonlySet<string> = new Set(["", "created", "started", "waits for
 export function taskError(task: Task): string {
   const { status, annotations, desiredState } = task;
   const state = status?.state ?? TaskState.NEW;
-  if (status?.err) return status.err;
+  const error = errorOf(task);
+  if (error) return error;
   const evicted = annotations?.labels[EVICTED_LABEL];
   if (evicted) return evicted;
   const message = status?.message ?? "";

@@ -4,6 +4,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { endedFromOutside } from "../../api/outside-ends.js";
 import { durationMs, timestampMs } from "../../api/time.js";
 import { isJob } from "../../model/service-spec.js";
 import { createdMs, taskName } from "../objects.js";
@@ -67,9 +68,10 @@ export class FailedAttempts {
 }
 
 /** Whether a task has failed, or has ended and is replaced although it should go on running. */
-function isFailure({ status, jobIteration, desiredState, spec }: Task): boolean {
+function isFailure(task: Task): boolean {
+  const { status, jobIteration, desiredState, spec } = task;
   const state = status?.state;
-  if (state === TaskState.FAILED || state === TaskState.REJECTED) return true;
+  if (state === TaskState.FAILED || state === TaskState.REJECTED) return !endedFromOutside(task);
   const isRestarted = (spec?.restart?.condition ?? Restart.ANY) === Restart.ANY;
   return state === TaskState.COMPLETE && !jobIteration && desiredState < TaskState.REMOVE && isRestarted;
 }

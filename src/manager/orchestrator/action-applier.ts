@@ -9,7 +9,7 @@ import { taskSource } from "../pre-start/task-source.js";
 import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
-import { defaultLogDriver, newTask } from "./new-task.js";
+import { defaultLogDriver, inVersionOf, newTask } from "./new-task.js";
 
 export class ActionApplier {
   readonly #clock: Clock;
@@ -33,7 +33,7 @@ export class ActionApplier {
         tx.create(
           "task",
           newTask(
-            service,
+            action.like ? inVersionOf(service, action.like) : service,
             { ...action, id: newObjectId(this.#random), logDriver: defaultLogDriver(tx) },
             this.#clock.now(),
           ),
@@ -48,6 +48,9 @@ export class ActionApplier {
         return;
       case "delete":
         if (tx.get("task", action.taskId)) tx.remove("task", action.taskId);
+        return;
+      case "label":
+        label(tx, action);
         return;
       case "explain":
         explain(tx, action.taskId, action.message);
@@ -83,6 +86,14 @@ function remove(tx: Transaction, taskId: string): void {
   if (!task) return;
   if (hasEnded(task) || stateOf(task) < TaskState.ASSIGNED) tx.remove("task", taskId);
   else if (task.desiredState < TaskState.REMOVE) tx.update("task", { ...task, desiredState: TaskState.REMOVE });
+}
+
+function label(tx: Transaction, { taskId, name, value }: Action & { readonly kind: "label" }): void {
+  const task = tx.get("task", taskId);
+  if (!task?.annotations) return;
+  const { [name]: _before, ...others } = task.annotations.labels;
+  const labels = value === undefined ? others : { ...others, [name]: value };
+  tx.update("task", { ...task, annotations: { ...task.annotations, labels } });
 }
 
 function explain(tx: Transaction, taskId: string, message: string): void {

@@ -1,5 +1,5 @@
 /** The changes that the orchestrators ask the store to make. */
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskState, UpdateStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 
 /** Labels that are set on a task in addition to its state; see task-marks.ts. */
@@ -15,6 +15,8 @@ export type Action =
       /** A task in READY waits to be started; one in RUNNING, or in COMPLETE for a job, starts as soon as it can. */
       readonly desiredState: TaskState.READY | TaskState.RUNNING | TaskState.COMPLETE;
       readonly labels?: Labels;
+      /** A task whose version of the specification the new one gets instead. */
+      readonly like?: Task;
     }
   /** Raises the desired state of a task; a desired state is never lowered. */
   | {
@@ -28,6 +30,8 @@ export type Action =
   /** Stops the task and then deletes it; a task that does not run anywhere is deleted at once. */
   | { readonly kind: "remove"; readonly taskId: string }
   | { readonly kind: "delete"; readonly taskId: string }
+  /** Sets a label of a task, or removes it. */
+  | { readonly kind: "label"; readonly taskId: string; readonly name: string; readonly value: string | undefined }
   /** Explains to people, in the status message, why a task waits. */
   | { readonly kind: "explain"; readonly taskId: string; readonly message: string }
   /** Sets the update status; has no effect when the service's specification or status has changed since it was read. */

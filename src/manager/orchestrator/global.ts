@@ -4,7 +4,7 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isDrained, isOver, isWanted, stateOf } from "../task-life.js";
 import { NOTHING, type Outcome } from "./action.js";
-import { reconcileSlot, replacement, stopSlot } from "./reconcile-slot.js";
+import { reconcileSlot, replacement, replacementOf, stopSlot } from "./reconcile-slot.js";
 import type { ServiceRules } from "./service-rules.js";
 import { type ClusterContext, isOpen, newestTask, type Slot } from "./slot.js";
 
@@ -38,7 +38,7 @@ export function reconcileGlobalNode(
   const newest = newestTask(slot)!;
   const wasStopped = !slot.tasks.some(isWanted) && isOver(newest) && !endedByItself(stateOf(newest));
   // A task that was stopped because of its node is created again when the node returns, whatever the restart policy says.
-  if (wasStopped) return { steps: [[replacement(slot, rules.goal)]] };
+  if (wasStopped) return { steps: [[replacementOf(slot, newest, rules.goal, rules, context)]] };
   return reconcileSlot(slot, rules, context);
 }
 

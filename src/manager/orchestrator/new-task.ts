@@ -6,6 +6,7 @@ import { type Driver, type JobStatus, TaskState } from "../../api/generated/dock
 import { timestampOf } from "../../api/time.js";
 import { isJob as isJobSpec } from "../../model/service-spec.js";
 import type { StoreReader } from "../../store/tables.js";
+import { withCredentialsOf } from "../registry-credentials.js";
 import { statusAt } from "../task-life.js";
 import type { Labels } from "./action.js";
 
@@ -21,6 +22,13 @@ export function specOf(service: Service): TaskSpec {
     specs.set(service, spec);
   }
   return spec;
+}
+
+/** Returns the service as it was when one of its tasks was created, as far as that concerns new tasks. */
+export function inVersionOf(service: Service, task: Task): Service {
+  const { serviceAnnotations: annotations, endpoint, specVersion } = task;
+  const spec = { ...service.spec!, annotations, task: task.spec, networks: [], endpoint: endpoint?.spec };
+  return { ...service, spec: withCredentialsOf(spec, service.spec), specVersion };
 }
 
 export function isJob({ spec }: Service): boolean {

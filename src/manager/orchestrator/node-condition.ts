@@ -3,6 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
+import { evictionReason } from "../scheduler/eviction.js";
 import { isDrained, stateOf } from "../task-life.js";
 import type { ClusterContext } from "./slot.js";
 
@@ -12,7 +13,7 @@ export type NodeCondition =
   | "suitable"
   /** The node does not answer: the task may or may not be running, and the node may come back. */
   | "unreachable"
-  /** The task has to leave its node, because the node is drained or no longer fits what the task asks for. */
+  /** The task has to leave its node, because the node is drained, no longer fits what the task asks for, or has evicted it. */
   | "draining"
   /** The node was removed from the cluster. */
   | "removed";
@@ -21,7 +22,7 @@ export function nodeCondition(task: Task, context: ClusterContext): NodeConditio
   if (task.nodeId === "") return "suitable";
   const node = context.node(task.nodeId);
   if (!node) return "removed";
-  if (isDrained(node)) return "draining";
+  if (isDrained(node) || evictionReason(task) !== undefined) return "draining";
   if (node.status?.state === NodeState.DOWN) return "unreachable";
   const constraintsApply = node.spec?.availability === Availability.ACTIVE && stateOf(task) >= TaskState.ASSIGNED;
   if (!constraintsApply) return "suitable";

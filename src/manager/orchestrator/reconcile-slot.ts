@@ -1,12 +1,26 @@
 /** Keeps one slot occupied: replaces tasks that ended, starts tasks that wait, and stops surplus ones. The functions are pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../api/task-label.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
+import {
+  isMove,
+  LEAVING_SINCE,
+  leavingSinceMs,
+  MOVE_FAILED,
+  movedReason,
+  predecessorId,
+  startsAfter,
+  successorLabels,
+} from "../task-succession.js";
 import { type Action, desire, type Labels, NOTHING, type Outcome } from "./action.js";
+import { isPrepared, isServing, isUnprepared, lostPredecessor, patienceEndsMs, stopsFirst } from "./handover.js";
 import { isUp, nodeCondition } from "./node-condition.js";
-import { mayRestart, startDueMs, startWhenDue, whyNoRestart } from "./restart.js";
-import { type ClusterContext, isExclusive, newestTask, type Slot, wantedTasks } from "./slot.js";
+import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
+import { type ClusterContext, createdMs, isExclusive, newestTask, type Slot, wantedTasks } from "./slot.js";
 import { failedIn, isMadeBy, madeBy } from "./task-marks.js";
+import type { UpdateSettings } from "./update-settings.js";
 
 /** What must be known of a service to keep its slots occupied. */
 export interface SlotRules {
@@ -14,6 +28,7 @@ export interface SlotRules {
   isClean(task: Task): boolean;
   /** The update that is in progress, if there is one. */
   readonly update: string | undefined;
+  readonly settings: UpdateSettings;
   /** Whether a task that this update made and that has ended counts as failed. */
   isFailure(slot: Slot, task: Task): boolean;
 }
@@ -29,37 +44,111 @@ export function reconcileSlot(slot: Slot, rules: SlotRules, context: ClusterCont
   const done =
     wanted.find(isJobDone) ?? slot.tasks.find((task) => isJobDone(task) && task.desiredState < TaskState.REMOVE);
   if (done) return oneStep(wanted.filter((task) => task !== done).map(stop));
-  if (!current) return revive(slot);
-  if (wanted.length === 1) return reconcileCurrentTask(slot, current, rules, context);
-  const older = wanted.slice(0, -1);
-  // Older tasks that have ended or have to leave their node no longer count; those on silent nodes may come back.
+  if (!current) return revive(slot, rules, context);
+  const outcome =
+    wanted.length === 1
+      ? reconcileCurrentTask(slot, current, rules, context)
+      : reconcileSeveral(slot, wanted.slice(0, -1), current, rules, context);
+  const staying = wanted.find((task) => leavingSinceMs(task) !== undefined && isUp(task, context));
+  return staying ? after([markLeaving(staying, undefined)], outcome) : outcome;
+}
+
+/** Handles a slot in which older tasks are still meant to run beside the current one. */
+function reconcileSeveral(
+  slot: Slot,
+  older: readonly Task[],
+  current: Task,
+  rules: SlotRules,
+  context: ClusterContext,
+): Outcome {
+  const serves = (task: Task) => isServing(slot, task, rules.settings.order, context);
+  // Older tasks that have ended or have to leave their node at once no longer count; those on silent nodes may come back.
   const isCurrentLost = stateOf(current) === TaskState.RUNNING && nodeCondition(current, context) === "unreachable";
   // Of several tasks on silent nodes, the newest stays.
   const alive = older.filter((task) => {
     const condition = nodeCondition(task, context);
-    return !hasEnded(task) && (condition === "suitable" || (condition === "unreachable" && !isCurrentLost));
+    return (
+      !hasEnded(task) && (condition === "suitable" || serves(task) || (condition === "unreachable" && !isCurrentLost))
+    );
   });
-  const shutdowns = older.filter((task) => !alive.includes(task)).map((task) => desire(task.id, TaskState.SHUTDOWN));
-  if (isUp(current, context)) return oneStep([...shutdowns, ...alive.map(stop)]);
-  // The old task is up again and matches the specification, so its replacement is not needed.
-  const good = alive.findLast((task) => isUp(task, context) && rules.isClean(task));
-  if (good) return oneStep([...shutdowns, ...alive.filter((task) => task !== good).map(stop), stop(current)]);
+  const shutdowns = older.filter((task) => !alive.includes(task)).map(stop);
+  const handOver = () => oneStep([...shutdowns, ...alive.map((task) => stopFor(task, current))]);
+  if (isUp(current, context)) return handOver();
+  // The old task is up, and its replacement is not needed or is out of date itself, as after a rollback or when a node has come back.
+  const good = alive.findLast((task) => isUp(task, context) && (rules.isClean(task) || !rules.isClean(current)));
+  if (good && !isMove(current)) {
+    return oneStep([...shutdowns, ...alive.filter((task) => task !== good).map(stop), stop(current)]);
+  }
+  if (serves(current)) return handOver();
+  const old = alive.findLast(serves);
+  if (old) return after(shutdowns, reconcileHandover(slot, old, current, rules, context));
   // The replacement waits for the old task to end, so one that is back but is not to stay has to stop.
   if (current.desiredState === TaskState.READY && isExclusive(slot, context)) {
     shutdowns.push(...alive.filter((task) => nodeCondition(task, context) === "suitable").map(stop));
   }
-  const outcome = reconcileCurrentTask(slot, current, rules, context);
-  return shutdowns.length > 0 ? { ...outcome, steps: [shutdowns, ...outcome.steps] } : outcome;
+  const silent = alive.findLast((task) => stateOf(task) === TaskState.RUNNING);
+  return after(shutdowns, reconcileCurrentTask(slot, current, rules, context, silent));
+}
+
+/** Handles a task that serves while its successor gets ready. An update has its own deadline; the others have theirs here. */
+function reconcileHandover(slot: Slot, old: Task, next: Task, rules: SlotRules, context: ClusterContext): Outcome {
+  const proceed = () => advanceSuccessor(slot, old, next, rules, context);
+  if (!isUp(old, context)) {
+    // The slot goes to another node in the version that has been serving, not in the one that has failed.
+    if (keepsVersion(old, rules, context) && rules.isClean(next) && isUnprepared(next)) {
+      return oneStep([stop(next), successor(slot, old, rules, context)]);
+    }
+    const sinceMs = leavingSinceMs(old);
+    if (sinceMs === undefined) return oneStep([markLeaving(old, context.nowMs)]);
+    const endsMs = patienceEndsMs(old, next, sinceMs, rules.settings);
+    return context.nowMs < endsMs ? wakingBy(endsMs, proceed()) : oneStep([stop(old)]);
+  }
+  if (!isMove(next)) return proceed();
+  const endsMs = patienceEndsMs(old, next, Math.floor(createdMs(next)), rules.settings);
+  const hasFailed = hasEnded(next) || nodeCondition(next, context) !== "suitable" || context.nowMs >= endsMs;
+  return hasFailed
+    ? oneStep([desire(next.id, TaskState.SHUTDOWN, { [MOVE_FAILED]: "true" })])
+    : wakingBy(endsMs, proceed());
+}
+
+function advanceSuccessor(slot: Slot, old: Task, next: Task, rules: SlotRules, context: ClusterContext): Outcome {
+  const isAlive = !hasEnded(next) && nodeCondition(next, context) === "suitable";
+  const waitsForOld =
+    next.desiredState === TaskState.READY && (startsAfter(next) !== undefined || isExclusive(slot, context));
+  if (!isAlive || !waitsForOld) return reconcileCurrentTask(slot, next, rules, context, old);
+  if (context.nowMs < startDueMs(slot, next, context)) return startWhenDue(slot, next, context);
+  // A task without the label cannot count on the old one's resources, and may get no node before that has stopped.
+  return isPrepared(next, context) || startsAfter(next) === undefined ? oneStep([stopFor(old, next)]) : NOTHING;
 }
 
 /** Handles a slot without a task that is meant to run: the task was taken away, or the restart policy has given the slot up. */
-function revive(slot: Slot): Outcome {
+function revive(slot: Slot, rules: SlotRules, context: ClusterContext): Outcome {
   const newest = newestTask(slot);
   if (!newest || newest.desiredState >= TaskState.REMOVE || !mayRestart(slot, newest)) return NOTHING;
-  return { steps: [[replacement(slot, TaskState.READY)]] };
+  return oneStep([replacementOf(slot, newest, TaskState.READY, rules, context)]);
 }
 
-function reconcileCurrentTask(slot: Slot, current: Task, rules: SlotRules, context: ClusterContext): Outcome {
+/**
+ * Handles the newest task that is meant to run.
+ * @param old the task that runs on until this one, or what replaces it, is ready
+ */
+function reconcileCurrentTask(
+  slot: Slot,
+  current: Task,
+  rules: SlotRules,
+  context: ClusterContext,
+  old?: Task,
+): Outcome {
+  const isOldServing = old !== undefined && nodeCondition(old, context) !== "unreachable";
+  const lost = isOldServing ? undefined : lostPredecessor(slot, current, context);
+  // The new version has failed and does not even get ready, so the slot returns to the one that has been serving.
+  if (lost && keepsVersion(lost, rules, context) && rules.isClean(current) && mayRestart(slot, lost)) {
+    return oneStep([stop(current), replacementOf(slot, lost, TaskState.READY, rules, context)]);
+  }
+  const follows = () => {
+    const id = old?.id ?? lost?.id;
+    return id === undefined ? {} : successorLabels(id, stopsFirst(slot, rules.settings.order, context));
+  };
   if (hasEnded(current)) {
     // A task that failed before its own start was due has not waited out its delay. Its replacement is created only then; otherwise its
     // successors would follow each other at once.
@@ -67,56 +156,116 @@ function reconcileCurrentTask(slot: Slot, current: Task, rules: SlotRules, conte
       const dueMs = startDueMs(slot, current, context);
       if (context.nowMs < dueMs) return { steps: [], wakeAtMs: dueMs };
     }
-    return replaceEnded(slot, current, rules);
+    return replaceEnded(slot, current, rules, context, follows());
   }
   const condition = nodeCondition(current, context);
+  if (condition === "suitable") {
+    return current.desiredState === TaskState.READY ? startWhenDue(slot, current, context) : NOTHING;
+  }
   // A task that may still run on a silent node stays wanted, so that it is not killed if the node comes back before another one runs.
   if (condition === "unreachable" && stateOf(current) === TaskState.RUNNING) {
     return mayRestart(slot, current) ? oneStep([substitute(slot, current, rules, context)]) : NOTHING;
   }
-  if (condition !== "suitable") {
-    const next = mayRestart(slot, current)
-      ? [replacement(slot, TaskState.READY, replacementLabels(current, rules))]
-      : [];
-    return oneStep([stop(current), ...next]);
+  if (!mayRestart(slot, current)) return oneStep([stop(current)]);
+  // A task that was leaving already has had its successors, and they were given up.
+  if (isServing(slot, current, rules.settings.order, context) && leavingSinceMs(current) === undefined) {
+    return oneStep([markLeaving(current, context.nowMs), successor(slot, current, rules, context)]);
   }
-  return current.desiredState === TaskState.READY ? startWhenDue(slot, current, context) : NOTHING;
+  const labels = { ...follows(), ...replacementLabels(current, rules) };
+  return oneStep([stop(current), replacementOf(slot, current, TaskState.READY, rules, context, labels)]);
 }
 
 /** Replaces a task on a silent node. There is nothing to wait for, unless another task of the slot is still stopping, or the slot is exclusive. */
 function substitute(slot: Slot, lost: Task, rules: SlotRules, context: ClusterContext): Action {
   const isFree = !isExclusive(slot, context) && slot.tasks.every((task) => task === lost || isOver(task));
   const goal = lost.jobIteration ? TaskState.COMPLETE : TaskState.RUNNING;
-  return replacement(slot, isFree ? goal : TaskState.READY, replacementLabels(lost, rules));
+  return replacementOf(slot, lost, isFree ? goal : TaskState.READY, rules, context, replacementLabels(lost, rules));
 }
 
-function replaceEnded(slot: Slot, current: Task, rules: SlotRules): Outcome {
+/** Creates the task that takes over from one that has to leave its node. */
+function successor(slot: Slot, old: Task, rules: SlotRules, context: ClusterContext): Action {
+  const waits = stopsFirst(slot, rules.settings.order, context);
+  const labels = { ...successorLabels(old.id, waits), ...replacementLabels(old, rules) };
+  return replacementOf(slot, old, waits ? TaskState.READY : TaskState.RUNNING, rules, context, labels);
+}
+
+/** Replaces a task that has ended, if its restart policy allows. @param labels for its replacement */
+function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: ClusterContext, labels: Labels): Outcome {
   const { update } = rules;
   const failed = update !== undefined && rules.isFailure(slot, current) ? failedIn(update) : undefined;
   const stopped = desire(current.id, TaskState.SHUTDOWN, failed);
   const reason = whyNoRestart(slot, current);
   if (reason === undefined) {
-    const isLost = stateOf(current) === TaskState.ORPHANED;
+    const inherited = wasInterrupted(current) ? replacementLabels(current, rules) : undefined;
     return oneStep([
       stopped,
-      replacement(slot, TaskState.READY, isLost ? replacementLabels(current, rules) : undefined),
+      replacementOf(slot, current, TaskState.READY, rules, context, { ...labels, ...inherited }),
     ]);
   }
-  if (stateOf(current) === TaskState.COMPLETE) return oneStep([stopped]);
-  return oneStep([{ ...stopped, message: `not restarted: ${reason}` } as Action]);
+  const isUsedUp = reason === whyNoAttempts(slot, current);
+  if (stateOf(current) === TaskState.COMPLETE && !isUsedUp) return oneStep([stopped]);
+  // The message is lost when the node reports the task's status again; the label stays.
+  const marks = isUsedUp ? { ...failed, [NOT_RESTARTED_LABEL]: reason } : failed;
+  return oneStep([{ ...desire(current.id, TaskState.SHUTDOWN, marks), message: `not restarted: ${reason}` } as Action]);
 }
 
-/** The labels of a replacement. When a task that the update created has lost its node, its replacement counts as the update's task instead. */
+/** The labels of a replacement. When a task that the update created has lost its node or was ended from outside, its replacement counts as the update's task instead. */
 function replacementLabels(task: Task, { update }: SlotRules): Labels | undefined {
   return update !== undefined && isMadeBy(task, update) ? madeBy(update) : undefined;
 }
 
-export function replacement(
-  slot: Pick<Slot, "number" | "nodeId">,
-  desiredState: TaskState.READY | TaskState.RUNNING | TaskState.COMPLETE,
+/** Whether the task is replaced by one of its own version, because the update that would replace it is paused. */
+function keepsVersion(task: Task, rules: SlotRules, context: ClusterContext): boolean {
+  return rules.settings.isPaused === true && !rules.isClean(task) && !context.isObsolete?.(task);
+}
+
+type DesiredAtFirst = TaskState.READY | TaskState.RUNNING | TaskState.COMPLETE;
+
+/** Creates a task in the place of another one, outside of an update. */
+export function replacementOf(
+  slot: Slot,
+  task: Task,
+  desiredState: DesiredAtFirst,
+  rules: SlotRules,
+  context: ClusterContext,
   labels?: Labels,
 ): Action {
-  return { kind: "create", slot: slot.number, nodeId: slot.nodeId, desiredState, ...(labels ? { labels } : {}) };
+  const action = replacement(slot, desiredState, labels);
+  return keepsVersion(task, rules, context) ? ({ ...action, like: task } as Action) : action;
+}
+
+export function replacement(
+  slot: Pick<Slot, "number" | "nodeId">,
+  desiredState: DesiredAtFirst,
+  labels?: Labels,
+): Action {
+  const hasLabels = labels !== undefined && Object.keys(labels).length > 0;
+  return { kind: "create", slot: slot.number, nodeId: slot.nodeId, desiredState, ...(hasLabels ? { labels } : {}) };
+}
+
+/** Notes since when a task has had to leave its node. @param sinceMs undefined when it may stay after all */
+function markLeaving({ id }: Task, sinceMs: number | undefined): Action {
+  return {
+    kind: "label",
+    taskId: id,
+    name: LEAVING_SINCE,
+    value: sinceMs === undefined ? undefined : new Date(sinceMs).toISOString(),
+  };
+}
+
+/** Stops a task whose successor takes over. */
+function stopFor(old: Task, next: Task): Action {
+  if (!isMove(next) || predecessorId(next) !== old.id) return stop(old);
+  const reason = movedReason(next.nodeId);
+  return { ...desire(old.id, TaskState.SHUTDOWN, { [EVICTED_LABEL]: reason }), message: reason } as Action;
+}
+
+function after(step: readonly Action[], outcome: Outcome): Outcome {
+  return step.length > 0 ? { ...outcome, steps: [step, ...outcome.steps] } : outcome;
+}
+
+function wakingBy(atMs: number, outcome: Outcome): Outcome {
+  return { ...outcome, wakeAtMs: Math.min(atMs, outcome.wakeAtMs ?? atMs) };
 }
 
 /** Stops all tasks of the slot and then deletes them. */

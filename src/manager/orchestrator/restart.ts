@@ -9,13 +9,16 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { durationMs } from "../../api/time.js";
+import { endedFromOutside } from "../../api/outside-ends.js";
+import { durationMs, timestampMs } from "../../api/time.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { drainAllowanceMs } from "../../model/service-traffic.js";
 import { stopGraceMs } from "../../model/task-limits.js";
+import { demandOf } from "../scheduler/demand.js";
 import { evictionReason } from "../scheduler/eviction.js";
 import { lacksEngine } from "../scheduler/plugins.js";
 import { isDrained, isNodeLost, isOver, isWanted, stateOf } from "../task-life.js";
+import { startsAfter } from "../task-succession.js";
 import { desire, type Outcome } from "./action.js";
 import { haveSameSpec } from "./dirty.js";
 import { type ClusterContext, changedMs, createdMs, isExclusive, predecessors, type Slot } from "./slot.js";
@@ -46,12 +49,14 @@ export function restartRules(spec: TaskSpec | undefined): RestartRules {
 const OLD_TASK_TIMEOUT_MS = 60_000;
 /** When a task has a longer drain timeout and grace period, its node gets this much time on top to report that the task has stopped. */
 const STOP_REPORT_MS = 10_000;
+/** Ends from outside use no attempts, so only this keeps them from following each other at once when the restart delay is 0. */
+const MIN_OUTSIDE_DELAY_MS = 1000;
 /** Shorter waits are not explained in the status message, because they would be over before anybody read it. */
 const MIN_EXPLAINED_MS = 1000;
 
 /** Why a task that ended or lost its node gets no replacement, in words that are shown to people; undefined when it gets one. */
 export function whyNoRestart(slot: Slot, task: Task): string | undefined {
-  const { condition, maxAttempts, windowMs } = restartRules(task.spec);
+  const { condition } = restartRules(task.spec);
   // Replacing a task that never started is not a restart.
   const hasBegun = stateOf(task) >= TaskState.STARTING;
   if (condition === RestartCondition.NONE && hasBegun) return "its restart condition is none";
@@ -59,12 +64,20 @@ export function whyNoRestart(slot: Slot, task: Task): string | undefined {
   // A task of a job that has completed is never restarted.
   if (isDone && task.jobIteration !== undefined) return "the job is done";
   if (isDone && condition === RestartCondition.ON_FAILURE) return "it is done, and is restarted on failure only";
-  // The limit applies to tasks that fail, not to those that lost their node or have to leave it.
+  return whyNoAttempts(slot, task);
+}
+
+/** Says that the slot has no restart attempts left for a task that has ended; undefined when it has some, or needs none. */
+export function whyNoAttempts(slot: Slot, task: Task): string | undefined {
+  const { maxAttempts, windowMs } = restartRules(task.spec);
+  // The limit applies to tasks that fail, not to those that were ended from outside, lost their node or have to leave it.
   if (maxAttempts === 0 || !endedByItself(task)) return undefined;
   const made = restartsBefore(slot, task, windowMs);
   if (made < maxAttempts) return undefined;
   const within = windowMs > 0 ? ` within ${windowMs / 1000} s` : "";
-  return `its ${maxAttempts} restart attempts${within} are used up`;
+  return maxAttempts === 1
+    ? `its restart attempt${within} is used up`
+    : `its ${maxAttempts} restart attempts${within} are used up`;
 }
 
 export function mayRestart(slot: Slot, task: Task): boolean {
@@ -89,7 +102,7 @@ export interface Restart {
 
 /**
  * Lists the restarts of a task's version in its slot since an update last created a task there, oldest first. Replacements of tasks that were
- * removed or lost their node are not restarts.
+ * removed, were ended from outside or lost their node are not restarts.
  */
 export function restarts(slot: Slot, task: Task): readonly Restart[] {
   let found: Restart[] = [];
@@ -119,9 +132,14 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
   const rival = slot.tasks.find((other) => other !== task && !isOver(other));
   if (rival && isExclusive(slot, context)) return waits(task, undefined, context, waitsForEnd(rival, context));
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
+  const lender = before.find((old) => holdsWhatItNeeds(old, task));
+  if (lender) return waits(task, undefined, context, `waits for task ${lender.id} to stop`);
   const stopMs = (old: Task) => drainAllowanceMs(old, context.drainTimeoutMs) + stopGraceMs(old.spec);
   const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopMs(old) + STOP_REPORT_MS));
-  const latestMs = earliestMs + timeoutMs;
+  // A successor may have been created long before the old task was told to stop, which was that task's last change.
+  const toldMs =
+    startsAfter(task) === undefined ? [] : before.map(({ meta }) => Math.floor(timestampMs(meta?.updatedAt)));
+  const latestMs = Math.max(earliestMs, ...toldMs) + timeoutMs;
   if (before.length > 0 && context.nowMs < latestMs) {
     return waits(task, latestMs, context, `waits for task ${before[0]!.id} to stop`);
   }
@@ -135,19 +153,34 @@ export function startDueMs(slot: Slot, task: Task, context: ClusterContext): num
 }
 
 /**
- * How long a task waits before it starts. One that replaces a task that ended by itself waits; one that follows an update or a lost node does
- * not.
+ * How long a task waits before it starts. One that replaces a task that ended by itself or from outside waits; one that follows an update or a lost
+ * node does not.
  */
 function startDelayMs(slot: Slot, task: Task, context: ClusterContext): number {
   const before = predecessors(slot, task).at(-1);
-  if (!before || !endedByItself(before) || isMadeByUpdate(task) || !haveSameSpec(before, task)) return 0;
+  if (!before || !haveSameSpec(before, task)) return 0;
   if (before.nodeId !== "" && isDrained(context.node(before.nodeId))) return 0;
-  return restartRules(task.spec).delayMs;
+  const { delayMs } = restartRules(task.spec);
+  if (endedFromOutside(before)) return Math.max(delayMs, MIN_OUTSIDE_DELAY_MS);
+  return endedByItself(before) && !isMadeByUpdate(task) ? delayMs : 0;
 }
 
-/** Whether the task ended by itself, and not because it was removed or evicted from its node. */
+/** Whether the task's end says nothing about its program: it was ended from outside, or its node was lost. */
+export function wasInterrupted(task: Task): boolean {
+  return stateOf(task) === TaskState.ORPHANED || endedFromOutside(task);
+}
+
+/** Whether the task was placed on the strength of an old one's ports or reservations, which the node cannot give to both. */
+function holdsWhatItNeeds(old: Task, task: Task): boolean {
+  if (startsAfter(task) !== old.id || task.nodeId !== old.nodeId) return false;
+  const { nanoCpus, memoryBytes, hostPorts } = demandOf(old);
+  return nanoCpus + memoryBytes + hostPorts.length + old.assignedGenericResources.length > 0;
+}
+
+/** Whether the task ended by itself, and not from outside or because it was removed or evicted from its node. */
 function endedByItself(task: Task): boolean {
-  if (task.desiredState === TaskState.REMOVE || evictionReason(task) !== undefined) return false;
+  if (task.desiredState === TaskState.REMOVE || evictionReason(task) !== undefined || endedFromOutside(task))
+    return false;
   const state = stateOf(task);
   return state === TaskState.COMPLETE || state === TaskState.FAILED || state === TaskState.REJECTED;
 }

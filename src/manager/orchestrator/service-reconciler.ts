@@ -9,7 +9,9 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { drainTimeoutMs } from "../../model/service-traffic.js";
 import { atMostOneSetting } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
+import { evictionReason } from "../scheduler/eviction.js";
 import { hasEnded, stateOf } from "../task-life.js";
+import { predecessorId } from "../task-succession.js";
 import type { Action, Outcome, Step } from "./action.js";
 import { sameTasks } from "./dirty.js";
 import { isEligibleNode, reconcileGlobalNode } from "./global.js";
@@ -319,7 +321,10 @@ export class ServiceReconciler {
     // may be surplus now.
     if (!previous) return task.desiredState === TaskState.READY || isCounted || hasOthers;
     if (task.desiredState !== previous.desiredState) return true;
+    if (evictionReason(task) !== evictionReason(previous)) return true;
     const state = stateOf(task);
+    // A task that is to leave its node waits less long for a successor that has no node.
+    if (hasOthers && state <= TaskState.ASSIGNED && predecessorId(task) !== undefined) return true;
     if (state === stateOf(previous)) return false;
     if (hasEnded(task)) return true;
     if (state === TaskState.RUNNING) return isCounted || hasOthers;

@@ -2,6 +2,7 @@ import type { Cluster, Node, Service, Task } from "../../api/generated/docker/sw
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isHeldBack } from "../pre-start/task-source.js";
+import { specDependencies } from "../task-references.js";
 import { type SlotVolumes, slotVolumes } from "../volumes/slot-rules.js";
 import type { ClusterContext } from "./slot.js";
 
@@ -29,10 +30,19 @@ export function serviceStoreView(store: Store, nowMs: number): ServiceStoreView 
     node: (id) => view((read) => read.get("node", id)),
     nodes: () => view((read) => read.all("node")),
     task: (id) => view((read) => read.get("task", id)),
+    isObsolete: (task) => view((read) => isObsolete(task, read)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
     volumesOf: (service) => slotVolumes(service, view),
     isHeldBack: (service) => view((read) => isHeldBack(read, service)),
   };
+}
+
+function isObsolete({ spec }: Task, read: StoreReader): boolean {
+  if (!spec) return true;
+  return (
+    specDependencies(spec).some(({ kind, id }) => !read.get(kind, id)) ||
+    spec.networks.some(({ target }) => !read.get("network", target))
+  );
 }
 
 export function historyLimitOf(cluster: Cluster | undefined): number {

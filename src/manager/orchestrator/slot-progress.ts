@@ -3,8 +3,9 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 import { isUp } from "./node-condition.js";
+import { mayRestart, wasInterrupted } from "./restart.js";
 import { type ClusterContext, changedMs, createdMs, currentTask, newestTask, type Slot, upSinceMs } from "./slot.js";
-import { hasFailedIn, isMadeBy } from "./task-marks.js";
+import { hasFailedIn, isMadeBy, isMadeByUpdate } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 
 export interface SlotProgress {
@@ -34,6 +35,8 @@ export interface ProgressRules {
   isClean(task: Task): boolean;
   /** The update that is in progress, or else the last one. */
   readonly lastUpdate: string | undefined;
+  /** The update that is in progress, if there is one. */
+  readonly update?: string | undefined;
   readonly settings: UpdateSettings;
 }
 
@@ -57,12 +60,24 @@ export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterCon
 
 function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
   const task = currentTask(slot) ?? newestTask(slot);
-  if (!task || rules.isClean(task)) return CURRENT;
+  if (!task) return CURRENT;
+  if (rules.isClean(task)) return isRetriedBesideOld(slot, task, rules, context) ? OLD_RUNNING : CURRENT;
   if (slot.tasks.length === 1) return isWanted(task) && isUp(task, context) ? OLD_RUNNING : OLD_IDLE;
   const up = slot.tasks.filter((one) => isWanted(one) && isUp(one, context));
   // The old task still runs and matches the specification, as it does after a rollback.
   if (up.some((one) => rules.isClean(one))) return CURRENT;
   return up.length > 0 ? OLD_RUNNING : OLD_IDLE;
+}
+
+/**
+ * Whether an old task still serves because its replacement keeps failing. The next change of the service tries such a slot anew, so that the
+ * failure counts in its update; an update that has gone on despite the failure is not begun again.
+ */
+function isRetriedBesideOld(slot: Slot, task: Task, rules: ProgressRules, context: ClusterContext): boolean {
+  if (slot.tasks.length === 1 || isMadeByUpdate(task) || isUp(task, context)) return false;
+  if (rules.update === undefined && rules.lastUpdate !== undefined) return false;
+  const up = slot.tasks.filter((one) => isWanted(one) && isUp(one, context));
+  return up.length > 0 && !up.some((one) => rules.isClean(one));
 }
 
 function progressOfUpdated(
@@ -86,6 +101,13 @@ function progressOfUpdated(
   if (stateOf(made) === TaskState.RUNNING && isWanted(made)) {
     return settled({ watchedFromMs: changed, busyUntilMs: changed + delayMs, progressMs: changed }, context);
   }
+  const current = currentTask(slot);
+  // The task was taken away before the old one had stopped, so the slot's turn comes again.
+  if (current && !rules.isClean(current)) return progressOfOther(slot, rules, context);
+  // Its replacement will be the update's task.
+  if (isWanted(made) && wasInterrupted(made) && mayRestart(slot, made)) {
+    return { ...CURRENT, phase: "under way", progressMs: changed };
+  }
   // The task ended without counting as failed, because it was up for longer than it is monitored. The tasks after it are restarts.
   if (hasEnded(made)) return settled({ busyUntilMs: changed + delayMs, progressMs: changed }, context);
   const awaited = isWanted(made) ? made : slot.tasks.findLast((task) => isWanted(task) && rules.isClean(task));
@@ -97,8 +119,7 @@ function progressOfUpdated(
 /** Whether the task failed in the update: the update created it, and it ended by itself before it came up or too soon afterwards. */
 export function isFailure(slot: Slot, task: Task, { lastUpdate, settings }: ProgressRules): boolean {
   if (lastUpdate === undefined || !isMadeBy(task, lastUpdate) || !hasEnded(task) || !isWanted(task)) return false;
-  // The task's node was lost, which says nothing about the task.
-  if (stateOf(task) === TaskState.ORPHANED) return false;
+  if (wasInterrupted(task)) return false;
   const upMs = upSinceMs(slot, task);
   return upMs === undefined || changedMs(task) - upMs <= settings.monitorMs;
 }

@@ -25,6 +25,8 @@ export interface ClusterContext {
   /** What the service's volumes mean for its slots; undefined when they mean nothing. */
   readonly volumes?: SlotVolumes | undefined;
   node(id: string): Node | undefined;
+  /** Whether a secret, a config or a network that the task needs has been removed, so that its version cannot run again. */
+  isObsolete?(task: Task): boolean;
 }
 
 /** Whether a task of the slot may start only when all others are known to have ended. */

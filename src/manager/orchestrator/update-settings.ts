@@ -22,6 +22,8 @@ export interface UpdateSettings {
   readonly order: UpdateOrder;
   /** How long the update may go without progress; may be infinite. */
   readonly deadlineMs: number;
+  /** Whether the update or rollback has failed, and waits for the next change of the service. */
+  readonly isPaused?: boolean;
 }
 
 export function updateSettings(service: Service): UpdateSettings {
@@ -37,5 +39,6 @@ export function updateSettings(service: Service): UpdateSettings {
     maxFailureRatio: config.maxFailureRatio,
     order: config.order,
     deadlineMs: progressDeadlineMs(service),
+    isPaused: updateStatus?.state === UpdateState.PAUSED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED,
   };
 }

@@ -7,17 +7,21 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import {
   UpdateConfig_FailureAction as FailureAction,
   TaskState,
-  UpdateConfig_UpdateOrder as UpdateOrder,
+  type UpdateConfig_UpdateOrder as UpdateOrder,
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
+import { volumeUses } from "../../model/volume-use.js";
+import { nodeMatches, parseConstraints } from "../scheduler/constraint.js";
+import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-life.js";
+import { successorLabels } from "../task-succession.js";
 import type { Action, Step } from "./action.js";
-import { isUp } from "./node-condition.js";
+import { isServing, stopsFirst } from "./handover.js";
 import { deadlineText } from "./progress-deadline.js";
 import { replacement, stop } from "./reconcile-slot.js";
-import { type ClusterContext, changedMs, isExclusive, type Slot, wantedTasks } from "./slot.js";
+import { type ClusterContext, changedMs, type Slot, wantedTasks } from "./slot.js";
 import { madeBy } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 import type { UpdateTally } from "./update-tally.js";
@@ -143,16 +147,23 @@ function setStatus(service: Service, status: UpdateStatus): Action {
 }
 
 /**
- * Replaces the task of a slot. With stop-first, the new task is prepared while the old one stops, and starts when it has stopped. With
- * start-first, the old task runs until the new one is up; if no old task is up, there is nothing to wait for. A slot that must never have two
- * live tasks always stops first.
+ * Replaces the task of a slot. A task that runs is stopped only when the new one is ready to take over; see handover.ts.
  * @param update the update that is in progress; see updateInProgress
  */
 export function replaceSlot(slot: Slot, order: UpdateOrder, update: string, context: ClusterContext): Step {
   const wanted = wantedTasks(slot);
-  const startsFirst = order === UpdateOrder.START_FIRST && !isExclusive(slot, context);
-  const kept = startsFirst ? wanted.findLast((task) => isUp(task, context)) : undefined;
+  const waits = stopsFirst(slot, order, context);
+  const kept = wanted.findLast(
+    (task) => isServing(slot, task, order, context) && !(waits && mustFreeVolume(task, context)),
+  );
   const stopped = wanted.filter((task) => task !== kept).map(stop);
-  const next = replacement(slot, kept ? TaskState.RUNNING : TaskState.READY, madeBy(update));
-  return [...stopped, next];
+  const labels = { ...madeBy(update), ...(kept && successorLabels(kept.id, waits)) };
+  return [...stopped, replacement(slot, kept && !waits ? TaskState.RUNNING : TaskState.READY, labels)];
+}
+
+/** Whether the task's successor goes to another node, and needs a plugin's volume there, which may be attached to one node at a time. */
+function mustFreeVolume(task: Task, context: ClusterContext): boolean {
+  if (!volumeUses(task).some(({ driver }) => driver !== "" && driver !== "local")) return false;
+  const node = context.node(task.nodeId);
+  return !node || !acceptsTasks(node) || !nodeMatches(parseConstraints(context.constraints ?? []), node);
 }

@@ -1,10 +1,12 @@
 /** Chooses the specification of a new task while pre-start steps hold back that of its service. */
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { preStartLabel } from "../../model/pre-start.js";
 import type { StoreReader } from "../../store/tables.js";
+import { inVersionOf } from "../orchestrator/new-task.js";
 import { createdMs } from "../orchestrator/slot.js";
-import { withCredentialsOf } from "../registry-credentials.js";
+import { stateOf } from "../task-life.js";
 import { pendingRun } from "./pending-runs.js";
 
 export function isHeldBack(read: StoreReader, service: Service): boolean {
@@ -24,16 +26,14 @@ export function taskSource(
   if (!isHeldBack(read, service)) return service;
   const tasks = read.find("task", "service", service.id);
   const inSlot = tasks.filter(({ slot, nodeId }) => slot === place.slot && (slot > 0 || nodeId === place.nodeId));
-  const last = newest(inSlot) ?? newest(tasks);
-  if (!last) return undefined;
-  const spec = {
-    ...service.spec!,
-    annotations: last.serviceAnnotations,
-    task: last.spec,
-    networks: [],
-    endpoint: last.endpoint?.spec,
-  };
-  return { ...service, spec: withCredentialsOf(spec, service.spec), specVersion: last.specVersion };
+  const last = lastServing(inSlot) ?? lastServing(tasks);
+  return last && inVersionOf(service, last);
+}
+
+/** Finds the newest task that has run, or else the newest. A newer one may belong to an update that never got its image. */
+function lastServing(tasks: readonly Task[]): Task | undefined {
+  const hasRun = (task: Task) => stateOf(task) === TaskState.RUNNING || task.status?.runtimeStatus !== undefined;
+  return newest(tasks.filter(hasRun)) ?? newest(tasks);
 }
 
 function newest(tasks: readonly Task[]): Task | undefined {

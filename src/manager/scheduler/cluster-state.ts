@@ -6,9 +6,10 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { type GenericResource, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { LargeMap } from "../../store/large-map.js";
-import { isOnNode, isWanted, stateOf } from "../task-life.js";
+import { isOnNode, stateOf } from "../task-life.js";
+import { isStaying, startsAfter } from "../task-succession.js";
 import { ChangedNodes } from "./changed-nodes.js";
-import { type Demand, demandOf } from "./demand.js";
+import { type Demand, demandOf, excessOver } from "./demand.js";
 import { NodeEntry, sameFacts } from "./node-entry.js";
 import { RecentFailures, versionKey } from "./recent-failures.js";
 import { ServiceLoad } from "./service-load.js";
@@ -22,6 +23,10 @@ export interface TaskReservation {
   readonly generic: readonly GenericResource[];
   /** Whether the task counts when tasks are spread. A task that is to stop holds its resources, but does not count. */
   readonly counts: boolean;
+  /** The task that stops before this one starts. What both need on one node is held once. */
+  readonly startsAfter?: string | undefined;
+  /** Whether the service limits its tasks on each node. */
+  readonly isLimited?: boolean;
   /** Whether this is a decision of the scheduler that the store does not contain yet. */
   isDecision: boolean;
 }
@@ -32,6 +37,8 @@ export class ClusterState {
   readonly #rows: NodeEntry[] = [];
   readonly #freeRows: number[] = [];
   readonly #reservations = new LargeMap<string, TaskReservation>();
+  /** The reservations of tasks that are meant to start after another one, by the id of that. */
+  readonly #successors = new Map<string, TaskReservation>();
   readonly #services = new Map<string, ServiceLoad>();
   readonly #changed = new ChangedNodes();
   readonly #failures: RecentFailures;
@@ -121,7 +128,7 @@ export class ClusterState {
       if (before && isFailure(task)) this.#recordFailure(before.entry, task, nowMs);
       return before && this.forget(task.id);
     }
-    const counts = isWanted(task);
+    const counts = isStaying(task);
     if (before?.entry.id === task.nodeId && before.counts === counts && sameGeneric(before.generic, task)) return;
     const freed = before && this.forget(task.id);
     this.#put(task, this.#entryFor(task.nodeId), task.assignedGenericResources, counts, false);
@@ -153,7 +160,9 @@ export class ClusterState {
     const reservation = this.#reservations.get(taskId);
     if (!reservation) return undefined;
     this.#reservations.delete(taskId);
-    this.#count(reservation, -1);
+    this.#count(taskId, reservation, -1);
+    const { startsAfter: before } = reservation;
+    if (before !== undefined && this.#successors.get(before) === reservation) this.#setSuccessor(before, undefined);
     this.#dropIfUnused(reservation.entry);
     return reservation.entry;
   }
@@ -161,7 +170,22 @@ export class ClusterState {
   /** Restores a reservation that {@link forget} has removed. */
   restore(taskId: string, reservation: TaskReservation): void {
     this.#reservations.set(taskId, reservation);
-    this.#count(reservation, 1);
+    this.#count(taskId, reservation, 1);
+    if (reservation.startsAfter !== undefined && reservation.counts)
+      this.#setSuccessor(reservation.startsAfter, reservation);
+  }
+
+  /** Calls a function while the state is as it will be when a task starts: without the task that stops before. */
+  withoutPredecessor<Result>(task: Task, decide: () => Result): Result {
+    const id = startsAfter(task);
+    const held = id === undefined ? undefined : this.#reservations.get(id);
+    if (id === undefined || !held?.entry.node) return decide();
+    this.forget(id);
+    try {
+      return decide();
+    } finally {
+      this.restore(id, held);
+    }
   }
 
   /** Drops failures that are too old to count. */
@@ -183,15 +207,28 @@ export class ClusterState {
       demand: demandOf(task),
       generic,
       counts,
+      startsAfter: startsAfter(task),
+      isLimited: (task.spec?.placement?.maxReplicas ?? 0) > 0,
       isDecision,
     };
     this.restore(task.id, reservation);
     return reservation;
   }
 
-  #count({ entry, serviceId, demand, generic, counts }: TaskReservation, sign: 1 | -1): void {
-    entry.hold(demand, generic, sign);
-    if (counts) {
+  #setSuccessor(taskId: string, successor: TaskReservation | undefined): void {
+    const held = this.#reservations.get(taskId);
+    if (held) this.#count(taskId, held, -1);
+    if (successor) this.#successors.set(taskId, successor);
+    else this.#successors.delete(taskId);
+    if (held) this.#count(taskId, held, 1);
+  }
+
+  #count(taskId: string, { entry, serviceId, demand, generic, counts }: TaskReservation, sign: 1 | -1): void {
+    const successor = this.#successors.get(taskId);
+    const isBeside = successor?.entry === entry;
+    entry.hold(isBeside ? excessOver(demand, successor.demand) : demand, generic, sign);
+    // The successor counts instead. A limit on each node must hold for as long as the task runs, though, which is long if the successor fails.
+    if (counts && (!successor || (!isBeside && successor.isLimited))) {
       entry.tasks += sign;
       let service = this.#services.get(serviceId);
       if (!service) {

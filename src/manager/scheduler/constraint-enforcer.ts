@@ -1,13 +1,14 @@
 /** Checks nodes that have changed, and evicts the tasks that they can no longer run. It comes before the orchestrator in the loop. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
-import { isOnNode, isWanted } from "../task-life.js";
-import { evict } from "./eviction.js";
+import { isOnNode, isWanted, stateOf } from "../task-life.js";
+import { evict, evictInOrder } from "./eviction.js";
 import { type Eviction, isWaitingForEngine, planEvictions } from "./eviction-plan.js";
 import { sameFacts } from "./node-entry.js";
 
@@ -85,6 +86,9 @@ export class ConstraintEnforcer implements Reconciler {
   #write(tx: Transaction, seen: Node, { taskId, reason }: Eviction): void {
     const task = tx.get("task", taskId);
     if (!task || task.nodeId !== seen.id || !isOnNode(task) || !isWanted(task)) return;
-    if (sameFacts(tx.get("node", seen.id), seen)) evict(tx, task, reason);
+    if (!sameFacts(tx.get("node", seen.id), seen)) return;
+    const isReplica = tx.get("service", task.serviceId)?.spec?.mode?.$case === "replicated";
+    if (isReplica && stateOf(task) === TaskState.RUNNING) evictInOrder(tx, task, reason);
+    else evict(tx, task, reason);
   }
 }

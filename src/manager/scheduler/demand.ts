@@ -21,6 +21,15 @@ export function demandOf(task: Task): Demand {
   return { nanoCpus: reserved?.nanoCpus ?? 0, memoryBytes: reserved?.memoryBytes ?? 0, hostPorts: hostPortsOf(task) };
 }
 
+/** What a task holds beyond what another one on its node holds, when the two never run at the same time. */
+export function excessOver(demand: Demand, other: Demand): Demand {
+  return {
+    nanoCpus: Math.max(0, demand.nanoCpus - other.nanoCpus),
+    memoryBytes: Math.max(0, demand.memoryBytes - other.memoryBytes),
+    hostPorts: demand.hostPorts,
+  };
+}
+
 function hostPortsOf({ endpoint }: Task): readonly string[] {
   if (!endpoint) return NO_PORTS;
   const ports = endpoint.ports.length > 0 ? endpoint.ports : (endpoint.spec?.ports ?? []);

@@ -9,6 +9,7 @@ import {
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
 import { timestampMs } from "../../api/time.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
+import { startsAfter } from "../task-succession.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "./constraint.js";
 import { demandOf } from "./demand.js";
 import { coversGeneric, genericAmounts } from "./generic-resources.js";
@@ -36,8 +37,9 @@ export function planEvictions(
   if (node.status?.state === NodeState.DOWN) return [];
   if ((node.spec?.availability ?? Availability.ACTIVE) !== Availability.ACTIVE) return [];
   const remaining = new RemainingResources(node);
-  return tasks
-    .filter((task) => isOnNode(task) && isWanted(task))
+  const wanted = tasks.filter((task) => isOnNode(task) && isWanted(task));
+  const ids = new Set(wanted.map(({ id }) => id));
+  return wanted
     .sort((a, b) => createdMs(a) - createdMs(b) || (a.id < b.id ? -1 : 1))
     .flatMap((task): readonly Eviction[] => {
       const broken = brokenConstraint(task, node, serviceOf);
@@ -48,7 +50,8 @@ export function planEvictions(
         const why = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
         return [{ taskId: task.id, reason: `assigned node runs no containers any more${why ? ` (${why})` : ""}` }];
       }
-      const lacking = remaining.take(task);
+      // A successor counts on the resources of its predecessor.
+      const lacking = ids.has(startsAfter(task) ?? "") ? undefined : remaining.take(task);
       return lacking === undefined
         ? []
         : [{ taskId: task.id, reason: `assigned node no longer has the resources that are reserved (${lacking})` }];

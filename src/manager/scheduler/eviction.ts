@@ -13,12 +13,21 @@ export function evictionReason(task: Task): string | undefined {
   return task.annotations?.labels[EVICTED_LABEL];
 }
 
+/** Stops a task at once. */
 export function evict(tx: Transaction, task: Task, reason: string): void {
-  if (task.desiredState >= TaskState.SHUTDOWN) return;
+  if (task.desiredState < TaskState.SHUTDOWN) write(tx, task, TaskState.SHUTDOWN, reason);
+}
+
+/** Leaves it to the orchestrator to stop a task, which it does when the task's successor is ready. */
+export function evictInOrder(tx: Transaction, task: Task, reason: string): void {
+  if (evictionReason(task) === undefined) write(tx, task, task.desiredState, reason);
+}
+
+function write(tx: Transaction, task: Task, desiredState: TaskState, reason: string): void {
   const { annotations, status } = task;
   tx.update("task", {
     ...task,
-    desiredState: TaskState.SHUTDOWN,
+    desiredState,
     annotations: {
       name: annotations?.name ?? "",
       indices: annotations?.indices ?? [],

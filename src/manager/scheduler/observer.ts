@@ -3,6 +3,7 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOnNode, isSchedulable, isWanted } from "../task-life.js";
+import { isStaying } from "../task-succession.js";
 import { ClusterState } from "./cluster-state.js";
 import type { NodeEntry } from "./node-entry.js";
 import { PendingTasks } from "./pending-tasks.js";
@@ -138,7 +139,7 @@ function matters(task: Task, previous: Task | undefined): boolean {
   return (
     !isOnNode(previous) ||
     task.nodeId !== previous.nodeId ||
-    isWanted(task) !== isWanted(previous) ||
+    isStaying(task) !== isStaying(previous) ||
     task.assignedGenericResources !== previous.assignedGenericResources
   );
 }

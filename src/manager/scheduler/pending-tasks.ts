@@ -1,5 +1,6 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { startsAfter } from "../task-succession.js";
 import { mayHaveDemand } from "../volumes/task-demand.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
@@ -45,7 +46,8 @@ export class PendingTasks {
 
   /** Adds a task that any node may take. */
   addToGroup(task: Task): void {
-    const key = groupKey(task);
+    // Each successor has the resources of its own predecessor to count on, so that the refusal of one says nothing about the next.
+    const key = startsAfter(task) === undefined ? groupKey(task) : task.id;
     let group = this.#groups.get(key);
     if (!group) {
       group = new PendingGroup(key, task);

@@ -1,5 +1,4 @@
 /** Determines how many moves of a service are under way and which of its tasks may move, and writes moves to the store. */
-
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   TaskState,
@@ -8,19 +7,21 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, timestampMs } from "../../api/time.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { namesVolumes } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { isWanted, stateOf } from "../task-life.js";
+import { isMove, MOVE_FAILED, MOVED_FROM, movedReason, successorLabels } from "../task-succession.js";
+import { isExclusive } from "../volumes/slot-rules.js";
 import { evict } from "./eviction.js";
 import type { Move } from "./rebalance.js";
 import { type Strategy, strategyOf } from "./strategy.js";
 
 /** A label of services: with the value "auto", a service is rebalanced whenever nodes are added. */
 export const REBALANCE_LABEL = "tswarm.rebalance";
-/** A label of tasks that holds the node that the task was moved away from. */
-export const MOVED_FROM = "tswarm.moved-from";
+export { MOVED_FROM };
 
 export const UPDATING = "an update is in progress";
 export const UPDATE_PAUSED = "its update is paused";
@@ -36,6 +37,8 @@ export interface RebalanceStatus {
   readonly pauseEndsMs: number | undefined;
   /** A task that was moved and did not stay up, so that more moves would not help. */
   readonly failedTaskId: string | undefined;
+  /** Whether a slot has a task that serves and its successor, so that the counts of the nodes are about to change. */
+  readonly isHandingOver: boolean;
 }
 
 /** Returns why tasks of the service are not moved; undefined when they may be. */
@@ -44,9 +47,6 @@ export function whyNotRebalanced(service: Service, clusterDefault: Strategy): st
   if (service.pendingDelete) return "the service is being removed";
   if (strategyOf(service.spec.annotations, clusterDefault) === "binpack") {
     return "the service is packed onto few nodes, not spread (tswarm.placement.strategy)";
-  }
-  if (service.spec.update?.order === UpdateOrder.START_FIRST) {
-    return "its updates start the new task first (order start-first), and a move stops the old one first";
   }
   switch (service.updateStatus?.state) {
     case UpdateState.UPDATING:
@@ -81,7 +81,8 @@ export function rebalanceStatus(
   let failedTaskId: string | undefined;
   for (const task of tasks) {
     const state = stateOf(task);
-    const hasFailed = state === TaskState.FAILED || state === TaskState.REJECTED;
+    const isGivenUp = task.annotations?.labels[MOVE_FAILED] !== undefined;
+    const hasFailed = isGivenUp || state === TaskState.FAILED || state === TaskState.REJECTED;
     if (hasFailed && wasMoved(task, sinceMs)) failedTaskId = task.id;
     if (!isWanted(task) && state > TaskState.RUNNING) continue;
     const slot = slots.get(task.slot);
@@ -107,7 +108,8 @@ export function rebalanceStatus(
     }
   }
   const parallelism = update.parallelism === 0 ? Number.POSITIVE_INFINITY : update.parallelism;
-  return { movable, busy, parallelism, pauseEndsMs, failedTaskId };
+  const isHandingOver = [...slots.values()].some((own) => own.filter(isWanted).length > 1 && own.some(isMove));
+  return { movable, busy, parallelism, pauseEndsMs, failedTaskId, isHandingOver };
 }
 
 function isSteady(task: Task): boolean {
@@ -119,22 +121,21 @@ function wasMoved({ annotations, meta }: Task, sinceMs: number): boolean {
 }
 
 /**
- * Stops a task, and creates another one in its slot that starts when the first has stopped, as a stop-first update does. Nothing is written when
- * the task or its service has changed.
+ * Creates a task's successor, which takes over in the order of the service's updates. Nothing is written when the task or its service has changed.
  */
 export function writeMove(tx: Transaction, move: Move, service: Service, random: RandomBytes, nowMs: number): void {
   const task = tx.get("task", move.taskId);
   const current = tx.get("service", service.id);
   if (!task || !current || current.spec !== service.spec || current.updateStatus !== service.updateStatus) return;
   if (!isSteady(task) || task.nodeId !== move.from) return;
-  evict(tx, task, `moved so that the service is spread evenly again: node ${move.to} has fewer of its tasks`);
-  const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
+  const stopsFirst = current.spec?.update?.order !== UpdateOrder.START_FIRST || isExclusive(tx, current, task.slot);
+  // Another node may be unable to mount a volume while this one has it.
+  if (stopsFirst && namesVolumes(task.spec)) evict(tx, task, movedReason(move.to));
+  const desiredState = stopsFirst ? TaskState.READY : TaskState.RUNNING;
+  const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState };
+  const labels = { [MOVED_FROM]: move.from, ...successorLabels(task.id, stopsFirst) };
   tx.create(
     "task",
-    newTask(
-      taskSource(tx, current, task)!,
-      { ...place, labels: { [MOVED_FROM]: move.from }, logDriver: defaultLogDriver(tx) },
-      nowMs,
-    ),
+    newTask(taskSource(tx, current, task)!, { ...place, labels, logDriver: defaultLogDriver(tx) }, nowMs),
   );
 }

@@ -134,7 +134,12 @@ export class Rebalancer implements Reconciler {
       return;
     }
     const tasks = this.#store.view((read) => read.find("task", "service", id));
-    const { busy, parallelism, pauseEndsMs, failedTaskId } = rebalanceStatus(service, tasks, sinceMs, now);
+    const { busy, parallelism, pauseEndsMs, failedTaskId, isHandingOver } = rebalanceStatus(
+      service,
+      tasks,
+      sinceMs,
+      now,
+    );
     if (failedTaskId !== undefined) {
       this.#active.delete(id);
       return;
@@ -142,7 +147,7 @@ export class Rebalancer implements Reconciler {
     if (pauseEndsMs !== undefined) this.#wakeAtMs.set(id, pauseEndsMs);
     const free = parallelism - busy;
     // Every change of the service or of its tasks leads here again.
-    if (free <= 0) return;
+    if (free <= 0 || isHandingOver) return;
     const { moves, reason } = await this.#planMoves(service, sinceMs, free);
     await this.#store.batch(moves, (tx, move) => writeMove(tx, move, service, this.#random, this.#clock.now()));
     if (reason === BUSY) this.#wakeAtMs.set(id, now + SETTLE_MS);

@@ -126,7 +126,9 @@ export class Scheduler implements Reconciler {
       this.#store.view((read) => this.#placeWithVolumes(read, decisions, budget));
     }
     for (const group of this.#observer.pending.dueGroups) {
-      if (!budget.spend(GROUP_WORK) || !this.#placeGroup(group, decisions, budget, nowMs)) break;
+      if (!budget.spend(GROUP_WORK)) break;
+      const place = () => this.#placeGroup(group, decisions, budget, nowMs);
+      if (!this.#observer.state.withoutPredecessor(group.first()!.task, place)) break;
     }
     return decisions;
   }
@@ -170,7 +172,8 @@ export class Scheduler implements Reconciler {
         if (waits !== "") decisions.push({ taskId: task.id, reason: waits });
         continue;
       }
-      const decision = placeOnItsNode(task, state, requirementsOf(task, this.#strategy), rulesOf(task));
+      const wanted = requirementsOf(task, this.#strategy);
+      const decision = state.withoutPredecessor(task, () => placeOnItsNode(task, state, wanted, rulesOf(task)));
       if (decision.entry) pending.delete(task.id, task.nodeId);
       decisions.push(decision);
     }
@@ -181,7 +184,8 @@ export class Scheduler implements Reconciler {
     const placement = new VolumePlacement(state, this.#strategy, read);
     for (const task of pending.withVolumes.due) {
       if (!budget.spend(TASK_WORK)) return;
-      const outcome = placement.place(task, volumeDemand(read, task, this.#awaitsSurveys));
+      const demand = volumeDemand(read, task, this.#awaitsSurveys);
+      const outcome = state.withoutPredecessor(task, () => placement.place(task, demand));
       if (outcome.kind === "waits") {
         pending.withVolumes.rest(task, outcome.keys);
         if (outcome.reason !== "") decisions.push({ taskId: task.id, reason: outcome.reason });

@@ -6,10 +6,11 @@ import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } fro
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
-import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
+import { defaultLogDriver, inVersionOf, newTask } from "../orchestrator/new-task.js";
+import { updateSettings } from "../orchestrator/update-settings.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { evict } from "../scheduler/eviction.js";
-import { isOnNode, isWanted } from "../task-life.js";
+import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
 import { roleOf } from "./task-demand.js";
@@ -84,5 +85,8 @@ export function restartElsewhere(
     return;
   }
   const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
-  tx.create("task", newTask(taskSource(tx, service, task)!, { ...place, logDriver: defaultLogDriver(tx) }, nowMs));
+  const isServing = (other: Task) => other.slot === task.slot && stateOf(other) === TaskState.RUNNING;
+  const serving = updateSettings(service).isPaused ? tx.find("task", "service", service.id).find(isServing) : undefined;
+  const source = serving ? inVersionOf(service, serving) : taskSource(tx, service, task)!;
+  tx.create("task", newTask(source, { ...place, logDriver: defaultLogDriver(tx) }, nowMs));
 }

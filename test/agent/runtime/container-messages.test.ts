@@ -116,6 +116,9 @@ test("the termination cause is derived from the engine's events", (t) => {
   t.is(causeFromEvents([event("kill", 1000, "1"), end], 0), "itself", "told to read its configuration again");
   t.is(causeFromEvents([event("kill", 1000, "15"), end], 0), "somebody");
   t.is(causeFromEvents([event("kill", 1000, "3"), end], 0), "itself");
+  t.is(causeFromEvents([event("kill", 1000, "2"), end], 0), "somebody");
+  const hungUp = { ...end, Actor: { ID: "one", Attributes: { exitCode: "129" } } };
+  t.is(causeFromEvents([event("kill", 1000, "1"), hungUp], 0), "somebody", "it has died of the signal");
   t.is(causeFromEvents([event("kill", 1000, "3"), end], 0, "SIGQUIT"), "somebody");
   t.is(causeFromEvents([event("kill", 1000, "15"), end], 3000), "engine", "before the engine answered again");
   t.is(causeFromEvents([event("kill", 1000, "15"), end], 1001), "engine", "told before, and ended later");

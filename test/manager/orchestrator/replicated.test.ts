@@ -136,7 +136,7 @@ const CASES: readonly Case[] = [
     name: "a node that does not fit what its task asks for any more",
     replicas: 1,
     tasks: [{ ...run("t1", 1, "a"), spec: onlyZoneX }],
-    expected: ["t1 → SHUTDOWN, create 1 READY"],
+    expected: ["t1 leaves, create 1 READY"],
   },
   {
     name: "a node that fits keeps its task",
@@ -164,7 +164,7 @@ const CASES: readonly Case[] = [
     replicas: 1,
     tasks: [run("t1", 1, "a")],
     nodes: { ...A, a: "drained" },
-    expected: ["t1 → SHUTDOWN, create 1 READY"],
+    expected: ["t1 leaves, create 1 READY"],
   },
   {
     name: "a node that was removed",

@@ -56,6 +56,8 @@ export interface TaskRow {
   readonly at?: number;
   /** When the manager applied the task's status. */
   readonly since?: number;
+  /** When the task was last written; by default, when its status was applied. */
+  readonly changed?: number;
   readonly spec?: TaskSpec;
   readonly version?: number;
   /** The start time of the update that created the task. */
@@ -69,6 +71,7 @@ export interface TaskRow {
   readonly err?: string;
   /** Whether the task is on a network. */
   readonly isAttached?: boolean;
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
@@ -82,9 +85,9 @@ export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
       specVersion: { index: version },
       status: { state: TaskState[row.state], appliedAt: { seconds: since }, err: row.err ?? "" },
       desiredState: TaskState[row.wanted ?? "RUNNING"],
-      meta: { createdAt: { seconds: at } },
       networks: row.isAttached ? [{ network: { id: "shop" } }] : [],
-      annotations: { labels: marks(row, version) },
+      meta: { createdAt: { seconds: at }, updatedAt: { seconds: row.changed ?? since } },
+      annotations: { labels: { ...marks(row, version), ...row.labels } },
       ...(row.iteration === undefined ? {} : { jobIteration: { index: row.iteration } }),
     }),
   );
@@ -124,13 +127,15 @@ export interface Table {
   readonly now?: number;
   readonly nodes?: Readonly<Record<string, NodeRow>>;
   readonly history?: number;
+  readonly isExclusive?: boolean;
+  readonly isObsolete?: boolean;
 }
 
 /** Runs one reconciliation pass for a service with the given tasks and nodes. */
 export function reconcile(
   service: Service | undefined,
   rows: readonly TaskRow[],
-  { now = 1000, nodes = {}, history = 5 }: Table = {},
+  { now = 1000, nodes = {}, history = 5, isExclusive = false, isObsolete = false }: Table = {},
 ): Pass {
   const tasks = tasksOf(rows);
   const view: ServiceStoreView = {
@@ -139,6 +144,8 @@ export function reconcile(
     nodes: () => nodesOf(nodes),
     task: (id) => tasks.find((task) => task.id === id),
     tasksOf: () => tasks,
+    isObsolete: () => isObsolete,
+    volumesOf: () => (isExclusive ? { isExclusive: () => true, isOrdered: true, holder: undefined } : undefined),
   };
   return outcome(new ServiceReconciler("web", service).pass(view));
 }
@@ -175,7 +182,9 @@ export function lines({ steps }: { readonly steps: readonly Step[] }): readonly 
 function line(action: Action): string {
   switch (action.kind) {
     case "create":
-      return `create ${action.slot || action.nodeId} ${TaskState[action.desiredState]}`;
+      return `create ${action.slot || action.nodeId} ${TaskState[action.desiredState]}${action.like ? ` like ${action.like.id}` : ""}`;
+    case "label":
+      return `${action.taskId} ${action.value === undefined ? "stays" : "leaves"}`;
     case "desire":
       return `${action.taskId} → ${TaskState[action.desiredState]}`;
     case "remove":

@@ -70,7 +70,7 @@ test("a task that starts running during an update triggers reconciliation", (t) 
   ];
   const { change, pass } = reconciler(service, rows);
   t.true(change("t1", { state: TaskState.RUNNING }));
-  t.deepEqual(pass(), ["t2 → SHUTDOWN, create 2 READY"]);
+  t.deepEqual(pass(), ["create 2 READY"]);
 });
 
 test("one change among a thousand slots reconciles one slot", (t) => {

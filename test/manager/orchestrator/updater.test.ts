@@ -83,7 +83,7 @@ test("an outdated task starts an update", (t) => {
 });
 
 test("the first slot is replaced", (t) => {
-  t.deepEqual(lines(reconcile(service({}, UPDATING), [old(1), old(2), old(3)])), ["old1 → SHUTDOWN, create 1 READY"]);
+  t.deepEqual(lines(reconcile(service({}, UPDATING), [old(1), old(2), old(3)])), ["create 1 READY"]);
 });
 
 test("the next slot waits for the first to run", (t) => {
@@ -93,7 +93,7 @@ test("the next slot waits for the first to run", (t) => {
     "new1 → RUNNING",
   ]);
   t.deepEqual(lines(reconcile(going, [stopped(1), young(1, { state: "STARTING" }), ...rest])), []);
-  t.deepEqual(lines(reconcile(going, [stopped(1), young(1), ...rest])), ["old2 → SHUTDOWN, create 2 READY"]);
+  t.deepEqual(lines(reconcile(going, [stopped(1), young(1), ...rest])), ["create 2 READY"]);
 });
 
 test("a new task starts at once, without the delay of a restart, but not before the old one has stopped", (t) => {
@@ -107,20 +107,18 @@ test("between slots the update's delay passes, after a failure too", (t) => {
   const going = service({ delay: { seconds: 30 }, failureAction: FailureAction.CONTINUE }, UPDATING);
   for (const first of [young(1), young(1, { state: "FAILED", wanted: "SHUTDOWN", failed: BEGAN })]) {
     const early = reconcile(going, [stopped(1), first, old(2), old(3)], 130);
-    t.false(lines(early).some((line) => line.includes("old2")));
+    t.false(lines(early).some((line) => line.includes("create 2")));
     t.true(timers(early).includes(131));
-    t.true(
-      lines(reconcile(going, [stopped(1), first, old(2), old(3)], 131)).includes("old2 → SHUTDOWN, create 2 READY"),
-    );
+    t.true(lines(reconcile(going, [stopped(1), first, old(2), old(3)], 131)).includes("create 2 READY"));
   }
 });
 
 test("parallelism: so many at a time, 0 for all", (t) => {
   t.is(lines(reconcile(service({ parallelism: 2 }, UPDATING), [old(1), old(2), old(3)])).length, 2);
   t.deepEqual(lines(reconcile(service({ parallelism: 0 }, UPDATING), [old(1), old(2), old(3)])), [
-    "old1 → SHUTDOWN, create 1 READY",
-    "old2 → SHUTDOWN, create 2 READY",
-    "old3 → SHUTDOWN, create 3 READY",
+    "create 1 READY",
+    "create 2 READY",
+    "create 3 READY",
   ]);
 });
 
@@ -178,9 +176,7 @@ test("failures are tolerated up to a share of all slots that are updated", (t) =
   const half = service({ maxFailureRatio: 0.5 }, UPDATING);
   const failed = (slot: number) => young(slot, { state: "FAILED", wanted: "SHUTDOWN", failed: BEGAN });
   const retry = (slot: number) => young(slot, { id: `retry${slot}`, at: 110, since: 190 });
-  t.deepEqual(lines(reconcile(half, [stopped(1), failed(1), retry(1), old(2), old(3)])), [
-    "old2 → SHUTDOWN, create 2 READY",
-  ]);
+  t.deepEqual(lines(reconcile(half, [stopped(1), failed(1), retry(1), old(2), old(3)])), ["create 2 READY"]);
   t.deepEqual(lines(reconcile(half, [stopped(1), failed(1), retry(1), stopped(2), failed(2), retry(2), old(3)])), [
     "update paused due to failure or early termination of task new2",
   ]);
@@ -189,7 +185,7 @@ test("failures are tolerated up to a share of all slots that are updated", (t) =
 test("failure action continue: the update goes on", (t) => {
   const going = service({ failureAction: FailureAction.CONTINUE }, UPDATING);
   const tasks = [stopped(1), young(1, { state: "REJECTED" }), old(2), old(3)];
-  t.deepEqual(lines(reconcile(going, tasks)), ["new1 → SHUTDOWN, create 1 READY", "old2 → SHUTDOWN, create 2 READY"]);
+  t.deepEqual(lines(reconcile(going, tasks)), ["create 2 READY", "new1 → SHUTDOWN, create 1 READY"]);
 });
 
 test("failure action rollback: the previous specification comes back", (t) => {
@@ -233,7 +229,7 @@ test("a rollback keeps a running task of the old specification, and cancels its 
 test("a paused update makes no progress, but its slots are still reconciled", (t) => {
   t.deepEqual(lines(reconcile(service({}, PAUSED), [old(1), old(2), old(3)])), []);
   t.deepEqual(lines(reconcile(service({}, ROLLBACK_PAUSED), [old(1), old(2), old(3, { state: "FAILED" })])), [
-    "old3 → SHUTDOWN, create 3 READY",
+    "old3 → SHUTDOWN, create 3 READY like old3",
   ]);
 });
 

@@ -5,6 +5,7 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { evictionReason } from "../../../src/manager/scheduler/eviction.js";
+import { isWanted } from "../../../src/manager/task-life.js";
 import { ready } from "./sample-cluster.js";
 import { World } from "./world.js";
 
@@ -131,14 +132,46 @@ test("a service that cannot be rebalanced reports why", async (t) => {
   );
   t.is((await world.rebalancer.plan("g")).reason, "only replicated services are spread over nodes");
   t.regex((await world.rebalancer.plan("p")).reason!, /packed onto few nodes/);
-  await world.change((tx) => {
-    const { spec, ...rest } = tx.get("service", "p")!;
-    const annotations = { name: "p", labels: {}, indices: [] };
-    tx.update("service", {
-      ...rest,
-      spec: { ...spec!, annotations, update: { ...spec!.update!, order: UpdateOrder.START_FIRST } },
-    });
-  });
-  t.regex((await world.rebalancer.plan("p")).reason!, /order start-first/);
   t.is((await world.rebalancer.plan("none")).reason, "there is no such service");
+});
+
+for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
+  const name = UpdateOrder[order];
+  const service = (replicas: number) => {
+    const { id, spec } = web(replicas, undefined, 2);
+    return { id, spec: { ...spec, update: { ...spec.update, order } } };
+  };
+
+  test(`${name}: a moved task stops when its successor has come as far as the order says`, async (t) => {
+    const world = new World(t);
+    await world.create([ready("a")], service(2));
+    const seen: (TaskState | undefined)[] = [];
+    world.store.watch([{ kind: "task" }], (events) => {
+      for (const event of events) {
+        if (event.kind !== "task" || !event.previous || isWanted(event.object) || !isWanted(event.previous)) continue;
+        seen.push(world.tasks().find((task) => task.slot === event.object.slot && isWanted(task))?.status?.state);
+      }
+    });
+    await world.create([ready("b"), ready("c")]);
+    await world.pass(2000);
+    t.deepEqual(seen, [order === UpdateOrder.START_FIRST ? TaskState.RUNNING : TaskState.READY]);
+    t.is(world.counts().a, 1);
+  });
+}
+
+test("start-first: a move whose task does not come up leaves the old one running, and is not tried again", async (t) => {
+  for (const outcome of [TaskState.FAILED, TaskState.STARTING]) {
+    const world = new World(t);
+    const { id, spec } = web(2);
+    await world.create([ready("a")], {
+      id,
+      spec: { ...spec, update: { ...spec.update, order: UpdateOrder.START_FIRST } },
+    });
+    const before = world.tasks();
+    world.outcome = () => outcome;
+    await world.create([ready("b")]);
+    for (const ms of [2000, 600_000, 600_000]) await world.pass(ms);
+    t.deepEqual(world.tasks(), before);
+    t.is(world.store.view((read) => read.all("task")).length, 3);
+  }
 });

@@ -25,6 +25,8 @@ export class World {
   readonly loop: ControlLoop;
   /** Decides which state a task that should run reaches. */
   outcome: (task: Task) => TaskState = () => TaskState.RUNNING;
+  /** Decides which state a task that should wait in READY reaches. */
+  prepares: (task: Task) => TaskState = () => TaskState.READY;
   /** The highest number of a service's tasks that were down at once, meaning not running or not desired to run. */
   mostDown = 0;
 
@@ -112,8 +114,9 @@ export class World {
     const state = task.status!.state;
     if (state < TaskState.ASSIGNED) return [];
     if (desiredState > TaskState.COMPLETE) return [{ id, state: TaskState.SHUTDOWN }];
-    if (desiredState === TaskState.READY) return state < TaskState.READY ? [{ id, state: TaskState.READY }] : [];
-    return state < TaskState.RUNNING ? [{ id, state: this.outcome(task) }] : [];
+    if (state >= TaskState.RUNNING) return [];
+    const next = desiredState === TaskState.READY ? this.prepares(task) : this.outcome(task);
+    return next > state ? [{ id, state: next }] : [];
   }
 }
 

@@ -1,6 +1,7 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
 import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
 import type { Privilege } from "../../../api/spec-labels.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
@@ -83,10 +84,15 @@ export class ContainerController implements TaskController {
     payloadData(this.#task.payloads, this.#payloads, this.#task.label);
     await this.#withTaskErrors(async () => {
       if (await this.#find()) return;
-      const names = new Map<string, string>();
-      for (const one of this.#task.images) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
-      signal.throwIfAborted();
-      await this.#deps.creations.run(() => this.#create(withImageNames(this.#task.spec, names)));
+      const pullAndCreate = async () => {
+        const names = new Map<string, string>();
+        for (const one of this.#task.images)
+          names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
+        signal.throwIfAborted();
+        await this.#deps.creations.run(() => this.#create(withImageNames(this.#task.spec, names)));
+      };
+      // Somebody may remove the image between the two steps, as `docker image prune` does.
+      await pullAndCreate().catch((error: unknown) => (isStatus(error, 404) ? pullAndCreate() : Promise.reject(error)));
     });
   }
 
@@ -97,7 +103,7 @@ export class ContainerController implements TaskController {
       this.#isNew = false;
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
       if (found && found.State.Status !== "created") return this.#started(found);
-      if (isHostShuttingDown()) throw new TaskError(`${this.#task.label}: its host is shutting down`, false);
+      if (isHostShuttingDown()) throw new TaskError(`${this.#task.label}: ${OUTSIDE_ENDS.hostShuttingDown}`, false);
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#makeFiles();
       const id = this.#id!;
@@ -301,7 +307,7 @@ export class ContainerController implements TaskController {
   }
 
   #gone(): never {
-    this.#fail("its container is gone: somebody removed it");
+    this.#fail(OUTSIDE_ENDS.containerRemoved);
   }
 
   #fail(reason: string): never {

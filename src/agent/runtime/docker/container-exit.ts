@@ -1,5 +1,6 @@
 /** Describes how a container ended, or why it could not be started. This module is pure. */
 import { formatBytes } from "../../../api/format.js";
+import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
 import type { TaskExit } from "../contract.js";
 import { signalOfStatus } from "../process/exit-status.js";
 import type { ContainerState } from "./engine-types.js";
@@ -8,9 +9,9 @@ import type { TerminationCause } from "./termination-cause.js";
 /** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */
 const TERMINATED = 143;
 const FROM_OUTSIDE: Readonly<Record<Exclude<TerminationCause, "itself">, string>> = {
-  somebody: "somebody stopped its container",
-  engine: "the Docker Engine stopped and ended its containers: its setting live-restore keeps them",
-  host: "its host was restarted",
+  somebody: OUTSIDE_ENDS.containerStopped,
+  engine: OUTSIDE_ENDS.engineStopped,
+  host: OUTSIDE_ENDS.hostRestarted,
 };
 
 /** Describes how a container ended. @param memoryLimitBytes 0 when there is no limit */

@@ -4,7 +4,7 @@
  */
 import { bootTimeMs } from "../../../host/boot-time.js";
 import type { Clock } from "../../worker/clock.js";
-import { parseSignal } from "../process/exit-status.js";
+import { parseSignal, signalOfStatus } from "../process/exit-status.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError } from "./engine-error.js";
 import type { ContainerDetails, EngineEvent } from "./engine-types.js";
@@ -65,7 +65,10 @@ const isEnd = ({ Action: action }: EngineEvent) => action === "die";
  * @param own the container's events, including its end
  */
 export function causeFromEvents(own: readonly EngineEvent[], backMs: number, stopSignal = "SIGTERM"): TerminationCause {
-  const ending = new Set(["SIGKILL", "SIGTERM", parseSignal(stopSignal)]);
+  const ending = new Set(["SIGKILL", "SIGTERM", "SIGINT", parseSignal(stopSignal)]);
+  // Other signals ask many programs to reload or to report, and count only if the program has died of them.
+  const signalled = signalOfStatus(Number(own.findLast(isEnd)?.Actor.Attributes?.exitCode));
+  if (signalled) ending.add(signalled);
   const killEvent = own.findLast(
     ({ Action: action, Actor: actor }) => action === "kill" && ending.has(parseSignal(actor.Attributes?.signal ?? "")),
   );

@@ -2,6 +2,7 @@
 
 import { constants } from "node:os";
 import { formatBytes } from "../../../api/format.js";
+import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
 import type { TaskExit } from "../contract.js";
 
 /** The name of a signal, such as "SIGTERM". */
@@ -44,6 +45,6 @@ const TERMINATED = 143;
 
 /** Describes the end of a task whose unit was stopped. A program that exits with 0 because it was told to stop has not finished its work. */
 export function describeStop(status: number, by: "shutdown" | "somebody"): TaskExit {
-  const message = by === "shutdown" ? "its host was restarted" : "somebody stopped its unit";
+  const message = by === "shutdown" ? OUTSIDE_ENDS.hostRestarted : OUTSIDE_ENDS.unitStopped;
   return { code: status === 0 ? TERMINATED : status, message };
 }

@@ -1,6 +1,8 @@
 /** Runs one task as a process on the host's files, in a sandbox of its own. */
+
 import { closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
 import { Timeout } from "../../../api/timers/timeout.js";
 import type { Gate, Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
@@ -164,7 +166,7 @@ export class ProcessController implements TaskController {
     // The kernel closes the supervisor's lifeline before it kills the rest of the namespace, and a process in a system call ends only after it.
     await this.#supervision.kill();
     if (!lifeline && files.supervisor() === undefined) {
-      this.#fail(files.isFromBeforeBoot() ? "its host was restarted" : "this node has no trace of the task's process");
+      this.#fail(files.isFromBeforeBoot() ? OUTSIDE_ENDS.hostRestarted : OUTSIDE_ENDS.processGone);
     }
     this.#volumes.letGo();
     const status = files.exitStatus() ?? LOST_SUPERVISOR_STATUS;

@@ -1,6 +1,7 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, TaskStatus } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { errorOf } from "../../../api/task-label.js";
 import { port } from "./endpoint.js";
 import { attachedNetworkToJson } from "./network.js";
 import { metaToJson } from "./object-meta.js";
@@ -32,7 +33,7 @@ export function taskToJson(task: Task, version: number): object {
     ServiceID: task.serviceId || undefined,
     Slot: task.slot || undefined,
     NodeID: task.nodeId || undefined,
-    Status: statusToJson(status ?? TaskStatus.fromPartial({}), version),
+    Status: statusToJson({ ...(status ?? TaskStatus.fromPartial({})), err: errorOf(task) }, version),
     DesiredState: taskStateWord(task.desiredState),
     NetworksAttachments: attachments.length > 0 ? attachments : undefined,
     ...assigned,

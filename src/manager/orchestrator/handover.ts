@@ -1,0 +1,68 @@
+/**
+ * Decides how long a running task serves on while its successor gets ready, in an update, a drain, an eviction or a move. With stop-first the old
+ * task stops when the new one is READY, which means that its node has its image; with start-first, when the new one runs. The functions are pure.
+ */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  NodeStatus_State as NodeState,
+  TaskState,
+  UpdateConfig_UpdateOrder as UpdateOrder,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { namesVolumes } from "../../model/volume-use.js";
+import { stateOf } from "../task-life.js";
+import { predecessorId } from "../task-succession.js";
+import { haveSameSpec } from "./dirty.js";
+import { nodeCondition } from "./node-condition.js";
+import { DEFAULT_PROGRESS_DEADLINE_MS } from "./progress-deadline.js";
+import { type ClusterContext, createdMs, isExclusive, type Slot } from "./slot.js";
+import type { UpdateSettings } from "./update-settings.js";
+
+/** How long a task that has to leave its node waits for a successor that has no node: long enough for tasks that are stopping to make room. */
+export const PLACEMENT_TIMEOUT_MS = 30_000;
+
+/** Whether the slot's old task stops before its new one starts. A slot that must never have two live tasks always stops first. */
+export function stopsFirst(slot: Slot, order: UpdateOrder, context: ClusterContext): boolean {
+  return order !== UpdateOrder.START_FIRST || isExclusive(slot, context);
+}
+
+/** Whether the task runs, and may go on until its successor is ready. */
+export function isServing(slot: Slot, task: Task, order: UpdateOrder, context: ClusterContext): boolean {
+  if (stateOf(task) !== TaskState.RUNNING) return false;
+  const condition = nodeCondition(task, context);
+  if (condition !== "draining") return condition === "suitable";
+  // A global service has no successor on another node, and a job serves nobody.
+  if (slot.number === 0 || task.jobIteration !== undefined) return false;
+  if (context.node(task.nodeId)?.status?.state === NodeState.DOWN || isExclusive(slot, context)) return false;
+  // Another node may be unable to mount a volume while this one has it.
+  return order === UpdateOrder.START_FIRST || !namesVolumes(task.spec);
+}
+
+/** Whether a task needs nothing but the word to start. A node that has just fallen silent may never hear it. */
+export function isPrepared(task: Task, context: ClusterContext): boolean {
+  return stateOf(task) === TaskState.READY && context.node(task.nodeId)?.status?.state === NodeState.READY;
+}
+
+/**
+ * When a drain, an eviction or a move stops waiting for the successor, in ms since 1970.
+ * @param sinceMs when the wait began
+ */
+export function patienceEndsMs(old: Task, next: Task, sinceMs: number, settings: UpdateSettings): number {
+  const limitMs = Number.isFinite(settings.deadlineMs) ? settings.deadlineMs : DEFAULT_PROGRESS_DEADLINE_MS;
+  if (stateOf(next) >= TaskState.ASSIGNED) return sinceMs + limitMs;
+  // Stop-first makes no promise that the slot always runs, and the room that is lacking may be that of a task that waits in the same way.
+  if (settings.order !== UpdateOrder.START_FIRST && next.status?.err && haveSameSpec(old, next)) return sinceMs;
+  return Math.min(sinceMs + limitMs, Math.max(sinceMs, Math.floor(createdMs(next))) + PLACEMENT_TIMEOUT_MS);
+}
+
+/** Whether a task has yet to get its image, or has failed to. */
+export function isUnprepared(task: Task): boolean {
+  return stateOf(task) < TaskState.READY || stateOf(task) === TaskState.REJECTED;
+}
+
+/** Finds the predecessor of a task if that has stopped serving too early: it has ended by itself, or has lost or left its node. */
+export function lostPredecessor(slot: Slot, next: Task, context: ClusterContext): Task | undefined {
+  const id = predecessorId(next);
+  const old = id === undefined ? undefined : slot.tasks.find((task) => task.id === id);
+  if (!old || !isUnprepared(next) || old.desiredState === TaskState.REMOVE) return undefined;
+  return stateOf(old) === TaskState.RUNNING && nodeCondition(old, context) === "suitable" ? undefined : old;
+}
