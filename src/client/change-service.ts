@@ -6,6 +6,7 @@ import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
+import { type ImageOptions, type Written, writeService } from "./image/service-writes.js";
 import { serviceName } from "./objects.js";
 import { retryOnConflict } from "./retry-on-conflict.js";
 
@@ -18,16 +19,13 @@ export function changeService(
   connection: Connection,
   service: Service,
   change: (spec: ServiceSpec) => ServiceSpec,
-): Promise<void> {
+  images: ImageOptions = {},
+): Promise<Written> {
   return retryOnConflict(`service ${serviceName(service)}`, service, {
     async write(current) {
       if (current.spec === undefined) throw new ClientError(`service ${current.id} has no specification to change`);
-      await connection.call(ControlService.updateService, {
-        serviceId: current.id,
-        serviceVersion: current.meta?.version,
-        spec: change(current.spec),
-        rollback: Rollback.NONE,
-      });
+      const spec = change(current.spec);
+      return writeService(connection, { serviceId: current.id, serviceVersion: current.meta?.version, spec }, images);
     },
     async reread() {
       const request = { serviceId: service.id, insertDefaults: false };

@@ -275,7 +275,13 @@ export class Agent {
     });
     const tasks = taskAccess((taskId) => this.#worker.controller(taskId));
     this.#calls = new CallServer(
-      [...tasks, ...volumeAccess(volumes), ...this.#transfers.handlers, ...probeAccess(nodeId)],
+      [
+        ...tasks,
+        ...volumeAccess(volumes),
+        ...this.#transfers.handlers,
+        ...probeAccess(nodeId),
+        ...(this.#containers?.lookUps ?? []),
+      ],
       log,
     );
     this.#link = new LinkClient({

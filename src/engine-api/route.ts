@@ -9,6 +9,8 @@ export interface ApiCall {
   readonly params: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
+  /** The same object for all requests of one connection. */
+  readonly connection?: object;
   /** Reads the body as JSON; undefined when it is empty. @throws ApiError when it is malformed, or longer than the server accepts */
   json(): Promise<unknown>;
   /** Aborted when the client has disconnected. */

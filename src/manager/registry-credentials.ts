@@ -6,14 +6,19 @@ import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { parseImage } from "../model/image-reference.js";
+import { asWritten } from "../model/service-images.js";
 import { containerOf } from "../model/workload.js";
 
 /** Results are cached by specification, because very many tasks share one. */
 const redactedSpecs = new WeakMap<TaskSpec, TaskSpec>();
 
+/** Returns a service as clients see it: without credentials, and with the tags that they wrote. */
 export function redactService(service: Service): Service {
   const { spec, previousSpec } = service;
-  const [redacted, previous] = [spec && redactSpec(spec), previousSpec && redactSpec(previousSpec)];
+  const [redacted, previous] = [
+    spec && redactSpec(asWritten(spec)),
+    previousSpec && redactSpec(asWritten(previousSpec)),
+  ];
   return redacted === spec && previous === previousSpec
     ? service
     : { ...service, spec: redacted, previousSpec: previous };
@@ -33,6 +38,11 @@ export function withKnownCredentials(asked: ServiceSpec, current: ServiceSpec | 
   const [container, known] = [containerOf(asked.task), containerOf(current?.task)];
   if (!container || container.pullOptions || !known?.pullOptions) return asked;
   return withCredentialsOf(asked, current);
+}
+
+/** As {@link withKnownCredentials}, also with those of the previous specification, whose registry the client may return to. */
+export function withStoredCredentials(asked: ServiceSpec, stored: Service | undefined): ServiceSpec {
+  return [stored?.spec, stored?.previousSpec].reduce(withKnownCredentials, asked);
 }
 
 /** Replaces the credentials of a specification with those of a newer one, if that has any for the same registry. */

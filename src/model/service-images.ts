@@ -91,9 +91,9 @@ export function asWritten(spec: ServiceSpec): ServiceSpec {
 }
 
 /** Returns the specification to store. @param written a specification without records */
-export function withRecords(written: ServiceSpec, records: ImageRecords): ServiceSpec {
+export function withRecords(written: ServiceSpec, records: ImageRecords | undefined): ServiceSpec {
   const container = containerOf(written.task);
-  if (!container) return written;
+  if (!container || !records) return written;
   const used = namedImages(container).flatMap((tag) => (records.has(tag) ? [{ tag, ...records.get(tag)! }] : []));
   if (used.length === 0) return written;
   return rewritten(
@@ -137,4 +137,12 @@ function readMap(text: string | undefined): ReadonlyMap<string, string> {
 
 function isImageMount({ volumeOptions }: Mount): boolean {
   return volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER;
+}
+
+/** Describes a record for people, with twelve digits of its digest or its ids; empty for none. */
+export function recordText(record: ImageRecord | undefined): string {
+  const short = (digest: string) => digest.replace(/(?<=:.{12}).+$/, "");
+  if (!record) return "";
+  if (record.ids.length > 0) return `id ${record.ids.map((id) => short(id).replace("sha256:", "")).join(", ")}`;
+  return `digest ${short(record.image.replace(/^.*@/, ""))}`;
 }

@@ -1,9 +1,10 @@
-import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { writeNewService } from "../../client/image/service-writes.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { findForDraft } from "./find-references.js";
+import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsProgram } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
@@ -16,9 +17,11 @@ export const createService: Action = async (invocation) => {
   const waiting = readWaitFlags(invocation.flags);
   const draft = draftService(invocation.flags, invocation.args, invocation.terminal.env);
   const connection = await invocation.connect();
-  const spec = completeDraft(draft, await findForDraft(invocation, connection, draft));
+  const found = await findForDraft(invocation, connection, draft);
+  const spec = completeDraft(draft, found);
   await warnOfVolumes(invocation, connection, { current: undefined, spec });
-  const { service } = await connection.call(ControlService.createService, { spec });
+  const { service, report } = await writeNewService(connection, spec, { resolve: resolveFor(draft.image) });
+  warnOfImages(invocation, report, found.image);
   if (service === undefined) throw new CommandError("tswarmd accepted the service and did not say its id");
   const name = spec.annotations?.name ?? "";
   printChanged(invocation, [{ id: service.id, name }], "id");

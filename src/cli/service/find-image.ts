@@ -7,6 +7,13 @@ import type { Invocation } from "../invocation.js";
 import type { ImageEdit, ResolvedImage } from "./spec/image.js";
 import { platformText, runsOn } from "./spec/platforms.js";
 
+interface Finding {
+  readonly facts?: ImageFacts;
+  readonly warning?: string;
+}
+
+const NOT_ASKED: Finding = {};
+
 /**
  * Finds the digest of an image, so that every node runs the same one, and the platforms that it runs on.
  * @param text the image
@@ -19,12 +26,13 @@ export async function findImage(invocation: Invocation, text: string, edit: Imag
   const credentials = await findCredentials(invocation, image.domain, edit.withAuth);
   // With only new credentials the image is not looked up: its tag may mean another image by now, which would replace the tasks.
   const isNew = edit.image !== undefined || edit.platforms !== undefined;
-  const facts = isNew && edit.isLookedUp ? await findFacts(invocation, image, credentials) : undefined;
+  const { facts, warning } = isNew && edit.isLookedUp ? await findFacts(invocation, image, credentials) : NOT_ASKED;
   refuseOtherPlatforms(text, facts, edit.platforms);
   return {
     image: facts ? familiarText(withDigest(image, facts.digest)) : text,
     platforms: isNew ? (facts?.platforms ?? []) : undefined,
     registryAuth: edit.withAuth && credentials ? registryAuth(credentials) : undefined,
+    ...(warning === undefined ? {} : { warning }),
   };
 }
 
@@ -48,26 +56,27 @@ async function findCredentials(
   }
 }
 
-/** Looks up the image. Returns undefined, with a warning in Docker's words, when neither a registry nor the engine knows it. */
+/** Looks up the image. When that fails, the result is a warning in Docker's words. */
 async function findFacts(
   { terminal, settings }: Invocation,
   image: ImageReference,
   credentials: RegistryCredentials | undefined,
-): Promise<ImageFacts | undefined> {
+): Promise<Finding> {
   const { timeoutMs } = settings;
   try {
-    return await lookUpImage(image, { credentials, engineSocket: engineSocket(terminal.env.DOCKER_HOST), timeoutMs });
+    return {
+      facts: await lookUpImage(image, { credentials, engineSocket: engineSocket(terminal.env.DOCKER_HOST), timeoutMs }),
+    };
   } catch (error) {
     // With a digest all nodes run the same image, whatever the registry answers.
-    if (image.digest !== undefined) return undefined;
+    if (image.digest !== undefined) return {};
     const name = familiarText(image);
-    terminal.writeError(
+    const warning =
       `image ${name} could not be accessed on a registry to record\n` +
-        `its digest. Each node will access ${name} independently,\n` +
-        "possibly leading to different nodes running different\n" +
-        `versions of the image.\n(${(error as Error).message})\n`,
-    );
-    return undefined;
+      `its digest. Each node will access ${name} independently,\n` +
+      "possibly leading to different nodes running different\n" +
+      `versions of the image.\n(${(error as Error).message})\n`;
+    return { warning };
   }
 }
 

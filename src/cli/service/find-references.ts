@@ -1,5 +1,6 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { PULL_LABEL } from "../../api/spec-labels.js";
 import type { Connection } from "../../client/connection.js";
 import { findNetwork, findPayload, networkName } from "../../client/objects.js";
 import { readWorkload } from "../../model/workload.js";
@@ -52,13 +53,17 @@ async function findNewImage(
   const workload = readWorkload(service.spec?.task);
   const isConcerned = edit.image !== undefined || edit.platforms !== undefined || edit.withAuth;
   if (workload.kind !== "container" || !isConcerned) return undefined;
-  return find(invocation, edit.image ?? workload.spec.image, edit);
+  return find(invocation, edit.image ?? workload.spec.image, edit, workload.spec.labels[PULL_LABEL]);
 }
 
-/** Finds an image. The code is loaded only here, so that services that run processes are created faster. */
-async function find(invocation: Invocation, image: string, edit: ImageEdit): Promise<ResolvedImage> {
+/**
+ * Finds an image. The code is loaded only here, so that services that run processes are created faster.
+ * @param policy the service's pull policy so far. An image that is never pulled is not pinned to a digest that only its registry may have
+ */
+async function find(invocation: Invocation, image: string, edit: ImageEdit, policy?: string): Promise<ResolvedImage> {
   const { findImage } = await import("./find-image.js");
-  return findImage(invocation, image, edit);
+  const isPulled = (invocation.flags.pull ?? policy) !== "never";
+  return findImage(invocation, image, { ...edit, isLookedUp: edit.isLookedUp && isPulled });
 }
 
 /** Looks up the secrets and configs that flags name. @throws CommandError when one is unknown */

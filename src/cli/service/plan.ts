@@ -1,4 +1,5 @@
 import { PlannerService, type PlanUpdateResponse } from "../../api/generated/tswarm/v1/planner.js";
+import { hasTags, previewImages } from "../../client/image/service-writes.js";
 import { findService, serviceName } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
@@ -8,6 +9,7 @@ import { printJson } from "../render/list.js";
 import { renderTable } from "../render/table.js";
 import { updateText } from "./describe.js";
 import { findForUpdate } from "./find-references.js";
+import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { addChangeFlags, addForceFlag, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
@@ -20,7 +22,16 @@ export const planService: Action = async (invocation) => {
   const service = await findService(connection, name);
   refuseImageAsArgument(service, command);
   if (service.spec === undefined) throw new CommandError(`service ${service.id} has no specification to change`);
-  const spec = update.apply(service.spec, await findForUpdate(invocation, connection, service, update));
+  const found = await findForUpdate(invocation, connection, service, update);
+  const asked = update.apply(service.spec, found);
+  const write = { serviceId: service.id, serviceVersion: undefined, spec: asked, resolve: resolveFor(update.image) };
+  const [report] = (hasTags(asked) && (await previewImages(connection, [write]))) || [];
+  if (report?.refusal) throw new CommandError(report.refusal);
+  warnOfImages(invocation, report, found.image);
+  // A tag that stands for another image replaces all tasks, as a forced update does.
+  const spec = report?.changes.length
+    ? { ...asked, task: { ...asked.task!, forceUpdate: asked.task!.forceUpdate + 1 } }
+    : asked;
   const warnings = await warnOfVolumes(invocation, connection, { current: service, spec });
   const plan = await connection.call(PlannerService.planUpdate, { serviceId: service.id, spec });
   const nodeOf = await namesOf(

@@ -9,6 +9,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { findForUpdate } from "./find-references.js";
+import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
@@ -35,10 +36,12 @@ export const updateService: Action = async (invocation) => {
     const found = await findForUpdate(invocation, connection, service, update);
     if (service.spec)
       await warnOfVolumes(invocation, connection, { current: service, spec: update.apply(service.spec, found) });
-    await changeService(connection, service, (spec) => {
+    const change = (spec: ServiceSpec) => {
       after = update.apply(spec, found);
       return after;
-    });
+    };
+    const { report } = await changeService(connection, service, change, { resolve: resolveFor(update.image) });
+    warnOfImages(invocation, report, found.image);
   }
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");

@@ -4,11 +4,12 @@ import { closeSync, openSync, readSync } from "node:fs";
 import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { previewImages } from "../../client/image/service-writes.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { MAX_FILE_BYTES, TOO_LARGE } from "../../stacks/compose/parse-yaml.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";
 import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
-import { withImages } from "../../stacks/deploy/images.js";
+import { resolveImages, withRebuilds } from "../../stacks/deploy/images.js";
 import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stack.js";
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
@@ -128,14 +129,15 @@ export async function planStack(invocation: Invocation, connection: Connection, 
   const flags = new FlagReader(invocation.flags);
   const live = await readLiveObjects(connection, stack);
   checkConflicts(stack, live);
-  const specs = await withImages(stack, live.services, {
+  const images = await resolveImages(stack, live.services, {
     resolve: flags.value("--resolve-image", oneOf("always", "changed", "never")) ?? "always",
     withAuth: flags.isSet("--with-registry-auth"),
     env: terminal.env,
     timeoutMs: settings.timeoutMs,
     warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
+    preview: (writes) => previewImages(connection, writes, settings.longTimeoutMs),
   });
-  const plan = planDeployment(stack, live, specs);
+  const plan = withRebuilds(planDeployment(stack, live, images.specs), images);
   await checkChanges(connection, plan, live, flags.isFalse("--wait-order"));
   const warnings = (
     await Promise.all([

@@ -4,6 +4,7 @@ import { EVICTED_LABEL, errorOf } from "../../api/task-label.js";
 import { byName, createdMs, taskName } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/image-reference.js";
+import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Invocation } from "../invocation.js";
 import type { NameOf } from "../names.js";
@@ -55,7 +56,7 @@ export function taskColumns(
       value: ({ task, replaced }) => `${replaced ? "\\_ " : ""}${displayName(task, nodeOf)}`,
       cut: cutMiddle,
     },
-    ...imageColumn(tasks),
+    ...imageColumn(tasks, invocation.flags.trunc === false),
     { title: "NODE", value: ({ task }) => nodeCell(task, nodeOf, options.nodeStateOf) },
     { title: "DESIRED STATE", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
@@ -99,14 +100,18 @@ export function renderTasks(
 }
 
 /**
- * Returns the column of images, only when they differ, for example during an update: a line has no room for a value that is the same in all of them.
+ * Returns the column of images. A line has no room for a value that is the same in all of them, so it is there only while they differ, when the manager
+ * has resolved a tag, whose digest the service does not show, and when values are shown in full.
  */
-function imageColumn(tasks: readonly Task[]): Column<TaskRow>[] {
+function imageColumn(tasks: readonly Task[], isFull: boolean): Column<TaskRow>[] {
   const images = new Set(tasks.map(imageOf).filter((image) => image !== ""));
-  if (images.size < 2) return [];
-  const withoutDigest = (image: string) => image.replace(/@.*$/, "");
-  const isClear = new Set([...images].map(withoutDigest)).size === images.size;
-  const short = isClear ? withoutDigest : shortReference;
+  const isResolved = tasks.some(
+    ({ serviceAnnotations }) => serviceAnnotations?.labels[RESOLVED_IMAGES_LABEL] !== undefined,
+  );
+  if (images.size < (isFull || isResolved ? 1 : 2)) return [];
+  const tagOf = (image: string) => image.replace(/[@ ].*$/, "");
+  const isClear = !isResolved && new Set([...images].map(tagOf)).size === images.size;
+  const short = isFull ? String : isClear ? tagOf : shortReference;
   return [
     {
       title: "IMAGE",
@@ -117,8 +122,13 @@ function imageColumn(tasks: readonly Task[]): Column<TaskRow>[] {
   ];
 }
 
+/** Returns a task's image, with the ids of a local one: "app:1 (id 0123456789ab)". */
 function imageOf({ spec }: Task): string {
-  return containerOf(spec)?.image ?? "";
+  const container = containerOf(spec);
+  if (!container) return "";
+  const { image } = container;
+  const ids = recordedIds(container, image);
+  return ids.length === 0 ? image : `${image} (${recordText({ image, ids })})`;
 }
 
 function nodeCell({ nodeId }: Task, nodeOf: NameOf, nodeStateOf: NameOf | undefined): string {

@@ -13,7 +13,12 @@ export interface LookUpOptions {
   /** The engine's socket; undefined to send the request to the registry. */
   readonly engineSocket: string | undefined;
   readonly timeoutMs: number;
+  /** Whether the request to the engine gets {@link RELAYED_HEADER}. */
+  readonly isRelayed?: boolean;
 }
+
+/** Marks the requests that tswarm's Docker socket makes, so that it notices when its own path leads back to itself. */
+export const RELAYED_HEADER = "x-tswarm-relayed";
 
 const DEFAULT_ENGINE = "unix:///var/run/docker.sock";
 /** The system's error codes for a socket without an engine, or without permission to use it. */
@@ -32,25 +37,27 @@ export async function lookUpImage(image: ImageReference, options: LookUpOptions)
   const tagged = withDefaultTag(image);
   const signal = AbortSignal.timeout(options.timeoutMs);
   try {
-    const fromEngine =
-      options.engineSocket && (await askEngine(tagged, options.engineSocket, options.credentials, signal));
+    const fromEngine = options.engineSocket && (await askEngine(tagged, options.engineSocket, options, signal));
     return fromEngine || (await queryRegistry(tagged, options.credentials, signal));
   } catch (error) {
     if (signal.aborted) throw new Error(`no answer within ${options.timeoutMs / 1000} seconds`);
     // For a host with several addresses, Node.js reports one error for each address.
     const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
-    throw new Error(first instanceof Error ? first.message : String(first));
+    throw new Error((first instanceof Error ? first.message : String(first)).replace(/\s+/g, " ").trim());
   }
 }
 
 async function askEngine(
   image: ImageReference,
   socketPath: string,
-  credentials: RegistryCredentials | undefined,
+  { credentials, isRelayed }: LookUpOptions,
   signal: AbortSignal,
 ): Promise<ImageFacts | undefined> {
   const url = new URL(`http://docker/distribution/${normalizedText(image)}/json`);
-  const headers: Record<string, string> = credentials ? { "x-registry-auth": registryAuth(credentials) } : {};
+  const headers = {
+    ...(credentials && { "x-registry-auth": registryAuth(credentials) }),
+    ...(isRelayed && { [RELAYED_HEADER]: "1" }),
+  };
   let answer: Awaited<ReturnType<typeof send>>;
   try {
     answer = await send({ url, socketPath, headers, signal });

@@ -33,7 +33,7 @@ export async function queryRegistry(
   signal: AbortSignal,
 ): Promise<ImageFacts> {
   const host = hostOf(image);
-  const get = await openRegistry(host, credentials, signal);
+  const get = await openRegistry(image, credentials, signal);
   const answer = await get(`/v2/${image.path}/manifests/${image.digest ?? image.tag}`, MANIFEST_TYPES);
   const digest = `sha256:${createHash("sha256").update(answer.body).digest("hex")}`;
   const manifest = JSON.parse(answer.body.toString("utf8")) as Manifest;
@@ -54,7 +54,7 @@ export async function readRegistryConfig(
   credentials: RegistryCredentials | undefined,
   signal: AbortSignal,
 ): Promise<unknown> {
-  const get = await openRegistry(hostOf(image), credentials, signal);
+  const get = await openRegistry(image, credentials, signal);
   const read = async <Json>(path: string, accept: string) =>
     JSON.parse((await get(`/v2/${image.path}/${path}`, accept)).body.toString("utf8")) as Json;
   const top = await read<Manifest>(`manifests/${image.digest ?? image.tag}`, MANIFEST_TYPES);
@@ -71,10 +71,11 @@ function hostOf({ domain }: ImageReference): string {
 type Get = (path: string, accept: string) => Promise<BufferedHttpResponse>;
 
 async function openRegistry(
-  host: string,
+  image: ImageReference,
   credentials: RegistryCredentials | undefined,
   signal: AbortSignal,
 ): Promise<Get> {
+  const host = hostOf(image);
   const base = await connect(host, signal);
   let authorization: string | undefined;
   return async (path, accept) => {
@@ -83,7 +84,13 @@ async function openRegistry(
     let answer = await ask();
     const challenge = answer.status === 401 ? readChallenge(answer.headers["www-authenticate"]) : undefined;
     if (challenge) {
-      authorization = await answerChallenge(challenge, credentials, base);
+      // Some registries name no scope, and issue a token without any rights unless the client asks for one.
+      const scope = challenge.parameters.scope || `repository:${image.path}:pull`;
+      authorization = await answerChallenge(
+        { ...challenge, parameters: { ...challenge.parameters, scope } },
+        credentials,
+        base,
+      );
       if (authorization) answer = await ask();
     }
     if (answer.status !== 200) throw new Error(`${host}: ${reason(answer)}`);

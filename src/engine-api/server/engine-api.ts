@@ -44,7 +44,7 @@ const TIMEOUT_MS = 60_000;
  * others.
  */
 const BATCHES: Batches = {
-  includes: (path) => /^\/docker\.swarmkit\.v1\.Control\/(?!List)/.test(path),
+  includes: (path) => /^\/(?:docker\.swarmkit\.v1\.Control\/(?!List)|tswarm\.v1\.ServiceImages\/)/.test(path),
   over: (channel) => new CallBatcher(channel),
 };
 

@@ -20,14 +20,14 @@ export interface ServerRoute extends Pick<Route, "method" | "path"> {
 }
 
 export function serverCall(
-  { method = "GET", url = "/", headers }: IncomingMessage,
+  { method = "GET", url = "/", headers, socket }: IncomingMessage,
   { version, query }: Target,
   params: ServerCall["params"],
   body: RequestBody,
   client: DisconnectSignal,
 ): ServerCall {
   return {
-    ...{ method, url, version, params, query, headers },
+    ...{ method, url, version, params, query, headers, connection: socket },
     json: () => body.json(),
     text: () => body.text(),
     get signal() {

@@ -7,6 +7,7 @@ import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
+import type { ImageResolver } from "../images/image-resolver.js";
 import { writing } from "../write-error.js";
 import type { ClusterPort } from "./validation/endpoint-spec.js";
 
@@ -31,6 +32,8 @@ export interface ControlContext {
   readonly authorities: Authorities;
   /** Refuses what a specification asks of volumes in vain; see ServiceChecks. The id is empty for a new service. */
   readonly checkVolumes?: (serviceId: string, spec: ServiceSpec) => Promise<void> | undefined;
+  /** Returns what resolves the tags of images; undefined while this manager does not lead. */
+  readonly images?: () => ImageResolver | undefined;
   /** The id of this manager's node. */
   readonly nodeId?: string;
   /** Ports that no service may publish. */

@@ -1,6 +1,5 @@
 import {
   type CreateServiceRequest,
-  type CreateServiceResponse,
   type GetServiceRequest,
   type GetServiceResponse,
   type ListServiceStatusesRequest,
@@ -11,19 +10,22 @@ import {
   type RemoveServiceResponse,
   UpdateServiceRequest_Rollback as Rollback,
   type UpdateServiceRequest,
-  type UpdateServiceResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../api/status-error.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { asWritten, withRecords } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
+import type { ImageWrite, Resolution } from "../images/image-resolver.js";
+import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
 import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
 import { holdForSteps } from "../pre-start/pending-runs.js";
 import { checkSteps } from "../pre-start/step-checks.js";
@@ -32,7 +34,7 @@ import {
   differInCredentialsOnly,
   redactService,
   withCredentialsOf,
-  withKnownCredentials,
+  withStoredCredentials,
 } from "../registry-credentials.js";
 import { withReferences } from "../task-references.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
@@ -77,22 +79,25 @@ function listServices({ store }: ControlContext, { filters }: ListServicesReques
   return { services: found.map(redactService) };
 }
 
-async function createService(
+export async function createService(
   context: ControlContext,
-  { spec: asked }: CreateServiceRequest,
-): Promise<CreateServiceResponse> {
+  request: CreateServiceRequest,
+  options: ResolveOptions = DEFAULT_RESOLVE,
+): Promise<ServiceWriteResponse> {
   const { store, random } = context;
-  if (!asked) throw invalidArgument("invalid argument: the specification of the service is missing");
+  if (!request.spec) throw invalidArgument("invalid argument: the specification of the service is missing");
+  const asked = asWritten(request.spec);
   checkServiceSpec(asked, context.clusterPorts);
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
   await context.checkVolumes?.("", asked);
+  const { records, report } = await resolveImages(context, { written: asked, stored: undefined, options });
   const id = newObjectId(random);
   await store.update((tx) => {
-    const spec = checkReferences(id, asked, tx);
+    const spec = checkReferences(id, withRecords(asked, records), tx);
     const nowMs = store.clock.now();
     tx.create("service", holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs));
   });
-  return { service: shownService(store, id) };
+  return { service: shownService(store, id), report };
 }
 
 function newService(id: string, spec: ServiceSpec, nowMs: number): Service {
@@ -111,23 +116,33 @@ function newService(id: string, spec: ServiceSpec, nowMs: number): Service {
   return { ...service, endpoint: endpointWithoutChoice(service) };
 }
 
-async function updateService(context: ControlContext, request: UpdateServiceRequest): Promise<UpdateServiceResponse> {
+export async function updateService(
+  context: ControlContext,
+  request: UpdateServiceRequest,
+  options: ResolveOptions = DEFAULT_RESOLVE,
+): Promise<ServiceWriteResponse> {
   const { store } = context;
   const { serviceId, serviceVersion, rollback } = request;
   checkId("service", serviceId);
+  const stored = store.view((read) => read.get("service", serviceId));
+  const written = request.spec && asWritten(request.spec);
+  let images: Partial<Resolution> = {};
   if (rollback === Rollback.NONE) {
-    if (!request.spec) throw invalidArgument("invalid argument: the specification of the service is missing");
-    const stored = store.view((read) => read.get("service", serviceId)?.spec);
-    checkServiceSpec(request.spec, context.clusterPorts, stored);
-    store.view((read) => checkSteps(read, serviceId, request.spec!, context.nodeId));
-    await context.checkVolumes?.(serviceId, request.spec);
+    if (!written) throw invalidArgument("invalid argument: the specification of the service is missing");
+    checkServiceSpec(written, context.clusterPorts, stored?.spec);
+    store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
+    await context.checkVolumes?.(serviceId, written);
+    // A write with another version fails below.
+    if (stored && stored.meta?.version?.index === serviceVersion?.index) {
+      images = await resolveImages(context, { written: withStoredCredentials(written, stored), stored, options });
+    }
   }
   await store.update((tx) => {
     const service = tx.get("service", serviceId);
     if (!service) throw notFound(`service ${serviceId} not found`);
     const name = service.spec?.annotations?.name;
     const isRollback = rollback === Rollback.PREVIOUS;
-    const asked = isRollback ? service.previousSpec : request.spec;
+    const asked = isRollback ? service.previousSpec : written && withRecords(written, images.records);
     if (!asked) throw failedPrecondition(`service ${name} does not have a previous spec`);
     if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
     if (asked.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
@@ -137,16 +152,28 @@ async function updateService(context: ControlContext, request: UpdateServiceRequ
     const isRefresh = !isRollback && hasCredentials && differInCredentialsOnly(spec, service.spec!);
     const revise = isRollback ? rolledBack : isRefresh ? refreshed : updated;
     const jobStatus = nextJobStatus({ spec }, service, nowMs);
-    const revised = atVersion({ ...revise(service, spec, nowMs), jobStatus }, serviceVersion);
+    // A look-up may take seconds. What the cluster itself has written meanwhile, such as the status of an update, is no conflict.
+    const isCurrent = images.report?.isLookedUp && service.spec === stored?.spec;
+    const revised = atVersion(
+      { ...revise(service, spec, nowMs), jobStatus },
+      isCurrent ? service.meta?.version : serviceVersion,
+    );
     tx.update("service", isRollback ? revised : holdForSteps(tx, revised, service, nowMs));
   });
-  return { service: shownService(store, serviceId) };
+  return { service: shownService(store, serviceId), report: images.report };
+}
+
+/** Finds the records of a specification's tags. @throws StatusError (INVALID_ARGUMENT) for a tag that does not exist */
+async function resolveImages({ images }: ControlContext, write: ImageWrite): Promise<Partial<Resolution>> {
+  const resolution = await images?.()?.resolve(write);
+  if (resolution?.report.refusal) throw invalidArgument(resolution.report.refusal);
+  return resolution ?? {};
 }
 
 /** Adds the newest credentials that are known for the registry of the specification's image. */
 function withCredentials(asked: ServiceSpec, request: UpdateServiceRequest, service: Service): ServiceSpec {
   if (request.rollback === Rollback.PREVIOUS) return [service.spec, request.spec].reduce(withCredentialsOf, asked);
-  return [service.spec, service.previousSpec].reduce(withKnownCredentials, asked);
+  return withStoredCredentials(asked, service);
 }
 
 function shownService(store: Store, id: string): Service | undefined {

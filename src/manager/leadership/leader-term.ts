@@ -22,6 +22,7 @@ import { checkChanges } from "../control/dry-run.js";
 import type { ClusterPort } from "../control/validation/endpoint-spec.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
+import { ImageResolver } from "../images/image-resolver.js";
 import { KeyManager } from "../keymanager/key-manager.js";
 import { networkKeysService } from "../keymanager/network-keys-service.js";
 import { Inspector } from "../link/inspector.js";
@@ -101,6 +102,7 @@ export class LeaderTerm implements Term {
   readonly registrar: Registrar;
   /** The checks of a service's specification that need the nodes' answers. */
   readonly volumeChecks: ServiceChecks;
+  readonly images: ImageResolver;
   readonly #volumes: LeaderVolumes;
   readonly #relay: RelayService;
   readonly #links: LinkService;
@@ -131,6 +133,7 @@ export class LeaderTerm implements Term {
     const nodeCalls = new NodeCalls({ store, clock, random, identity, links: this.#links, log });
     this.#volumes = new LeaderVolumes({ store, random, identity, nodeId, caller: nodeCalls, log });
     this.volumeChecks = this.#volumes.checks;
+    this.images = new ImageResolver(store, nodeCalls, nodeId);
     this.services = {
       relay: this.#relay.service(),
       links: this.#links.handlers(),

@@ -19,7 +19,9 @@ import { type SealedKeys, UnlockKeyWatcher } from "../autolock/unlock-key-watche
 import type { ClusterDefaults } from "../bootstrap.js";
 import { ExternalAuthority } from "../ca/external/external-authority.js";
 import type { NewCluster } from "../ca/new-cluster.js";
+import type { ControlContext } from "../control/context.js";
 import { controlService } from "../control/control-service.js";
+import { serviceImageMethods } from "../control/service-image-methods.js";
 import { type ClusterPort, clusterPorts } from "../control/validation/endpoint-spec.js";
 import { Dispatcher } from "../dispatcher/dispatcher.js";
 import { LeaderConnector } from "../dispatcher/leader-connector.js";
@@ -109,6 +111,7 @@ export class RunningMember {
       log,
     });
     const dispatcher = this.#dispatcher;
+    const context = this.#controlContext();
     this.served = new ServedMember({
       store,
       raft,
@@ -116,7 +119,8 @@ export class RunningMember {
       route,
       dispatcher,
       dispatcherServices: dispatcherServices(dispatcher, log),
-      control: this.#control(),
+      control: controlService(context),
+      serviceImages: serviceImageMethods(context),
     });
     this.#watch = new StoreWatch(store, log);
     this.watch = this.#watch.service().implementation;
@@ -166,11 +170,11 @@ export class RunningMember {
     this.#external.stop();
   }
 
-  #control(): UntypedServiceImplementation {
+  #controlContext(): ControlContext {
     const { store, raft, clock, random, log } = this.#options;
     const ports = (): readonly ClusterPort[] => this.#clusterPorts();
     const memberOf = (nodeId: string) => raft.members().find((member) => member.nodeId === nodeId);
-    return controlService({
+    return {
       store,
       clock,
       random,
@@ -185,12 +189,13 @@ export class RunningMember {
       },
       nodeId: this.#options.nodeId,
       authorities: this.#external,
+      images: () => this.term?.images,
       checkVolumes: (serviceId, spec) => this.term?.volumeChecks.refuse(serviceId, spec),
       get clusterPorts() {
         return ports();
       },
       log,
-    });
+    };
   }
 
   #clusterPorts(): readonly ClusterPort[] {

@@ -22,6 +22,7 @@ import type { Clock } from "../../store/clock.js";
 import { Overlay } from "../../store/overlay.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { withKnownImages } from "../images/resolution-plan.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
 import { withKnownCredentials } from "../registry-credentials.js";
@@ -75,7 +76,7 @@ export class Planner {
   planUpdate({ serviceId, spec: asked }: PlanUpdateRequest): PlanUpdateResponse {
     const { store } = this.#options;
     const service = this.#service(serviceId);
-    const spec = asked && withKnownCredentials(asked, service.spec);
+    const spec = asked && withKnownImages(withKnownCredentials(asked, service.spec), service);
     if (!spec?.task) throw invalidArgument("invalid argument: the specification of the service is missing");
     if (spec.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
     const tasks = store.view((read) => read.find("task", "service", serviceId).filter(isAlive));

@@ -35,6 +35,8 @@ export interface ServedMemberOptions {
   readonly dispatcherServices: DispatcherServices;
   /** The handlers of the whole Control API. */
   readonly control: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.ServiceImages. */
+  readonly serviceImages?: UntypedServiceImplementation;
 }
 
 /** A call waits for a leader for this many election timeouts: one to notice the loss, and the others for split votes. */
@@ -53,6 +55,7 @@ export class ServedMember implements LeaderRetryHooks {
   /** The methods that every manager answers from its own store. */
   readonly reads: UntypedServiceImplementation;
   readonly #dispatcherServices: DispatcherServices;
+  readonly #serviceImages: UntypedServiceImplementation | undefined;
   readonly #terms: Terms<LeaderTerm>;
   readonly #route: LeaderRoute;
   readonly #wait: LeaderWait;
@@ -65,6 +68,7 @@ export class ServedMember implements LeaderRetryHooks {
     this.dispatcher = dispatcher;
     this.#dispatcherServices = dispatcherServices;
     this.reads = Object.fromEntries(Object.entries(control).filter(([name]) => /^(?:get|list)[A-Z]/.test(name)));
+    this.#serviceImages = options.serviceImages;
     this.#terms = terms;
     this.#route = route;
     const { tickMs, electionTicks } = raft.status();
@@ -80,6 +84,11 @@ export class ServedMember implements LeaderRetryHooks {
   /** The leader's services; undefined while this manager does not lead. */
   get leading(): LeaderServices | undefined {
     return this.#terms.current?.services;
+  }
+
+  /** The handlers of tswarm.v1.ServiceImages; undefined while this manager does not lead. */
+  get serviceImages(): UntypedServiceImplementation | undefined {
+    return this.leading && this.#serviceImages;
   }
 
   get target(): ProxyTarget | undefined {

@@ -9,7 +9,6 @@ import { CAService, NodeCAService } from "../../api/generated/docker/swarmkit/v1
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { DispatcherService } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import { HealthService } from "../../api/generated/docker/swarmkit/v1/health.js";
-
 import { RaftMembershipService } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { ResourceAllocatorService } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
@@ -22,6 +21,7 @@ import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
+import { ServiceImagesService } from "../../api/generated/tswarm/v1/service_images.js";
 import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { Log } from "../../api/log/log.js";
@@ -93,7 +93,9 @@ export class Services {
     this.#addNodeServices(server);
     const control = waiting(this.#service(ControlService, (member) => controlHere(member), this.#own));
     add(server, control);
-    server.addService(CallBatchesService, callBatches([control], manager.log));
+    const images = waiting(this.#service(ServiceImagesService, ({ serviceImages }) => serviceImages, this.#own));
+    add(server, images);
+    server.addService(CallBatchesService, callBatches([control, images], manager.log));
     add(server, waiting(this.#service(InspectorService, (member) => member.leading?.inspector, this.#own)));
     add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
     add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
@@ -126,6 +128,9 @@ export class Services {
     const waiting = (definition: ServiceDefinition, pick: HandlerPicker) =>
       add(server, this.#waiting(this.#service(definition, pick, this.#own)));
     waiting(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
+    waiting(ServiceImagesService, ({ serviceImages }) =>
+      isReader ? refusedToReaders(ServiceImagesService) : serviceImages,
+    );
     waiting(InspectorService, ({ leading }) => leading?.inspector);
     waiting(PlannerService, ({ leading }) =>
       isReader ? readerCalls(PlannerService, leading?.planner) : leading?.planner,
@@ -166,6 +171,7 @@ export class Services {
         this.#own,
       );
     add(server, this.#waiting(leaderOnly(ControlService, ({ control }) => control)));
+    add(server, this.#waiting(leaderOnly(ServiceImagesService, ({ serviceImages }) => serviceImages)));
     add(server, this.#waiting(leaderOnly(InspectorService, ({ leading }) => leading?.inspector)));
     add(server, this.#waiting(leaderOnly(PlannerService, ({ leading }) => leading?.planner)));
     add(server, this.#waiting(leaderOnly(VolumePinsService, ({ leading }) => leading?.volumePins)));

@@ -81,7 +81,7 @@ export class Surveyor {
   }
 }
 
-async function forEachNode(nodes: readonly Node[], ask: (node: Node) => Promise<void>): Promise<void> {
+export async function forEachNode(nodes: readonly Node[], ask: (node: Node) => Promise<void>): Promise<void> {
   const waiting = [...nodes];
   const askNext = async () => {
     for (let node = waiting.pop(); node; node = waiting.pop()) await ask(node);

@@ -2,15 +2,20 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasChosenPlatforms } from "../../api/spec-labels.js";
+import { type ImageReport, ResolveImages, type ServiceWrite } from "../../api/generated/tswarm/v1/service_images.js";
+import { hasChosenPlatforms, PULL_LABEL } from "../../api/spec-labels.js";
 import { ClientError } from "../../client/failure.js";
 import { credentialsFor, type RegistryCredentials, registryAuth } from "../../client/image/credentials.js";
 import type { ImageFacts } from "../../client/image/image-facts.js";
 import { engineSocket, lookUpImage } from "../../client/image/look-up.js";
+import { hasTags } from "../../client/image/service-writes.js";
 import { familiarText, type ImageReference, parseImage, withDigest } from "../../model/image-reference.js";
+import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import { IMAGE_LABEL, type Stack } from "../stack.js";
 import { nameOf } from "./live-stack.js";
+import type { Plan, ServicePlan } from "./plan.js";
+import type { FieldChange } from "./service-change.js";
 
 /** When images are looked up at their registries: for all services, for those whose image in the file has changed, or for none. */
 export type Resolve = "always" | "changed" | "never";
@@ -22,6 +27,8 @@ export interface ImageOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly timeoutMs: number;
   warn(text: string): void;
+  /** Asks the leader about the tags that this host cannot resolve; see `previewImages`. */
+  preview?(writes: readonly ServiceWrite[]): Promise<readonly ImageReport[] | undefined>;
 }
 
 /** The image that a service shall run. */
@@ -30,21 +37,147 @@ interface ResolvedImage {
   readonly platforms: readonly Platform[];
 }
 
+/** The images of a stack's services, by their names in the file. */
+export interface StackImages {
+  /** The specifications with the images that they shall run. */
+  readonly specs: ReadonlyMap<string, ServiceSpec>;
+  /** The tags that stay in the specifications, but stand for another image than the services run. */
+  readonly rebuilds: ReadonlyMap<string, readonly FieldChange[]>;
+  readonly resolve: Resolve;
+}
+
+/** A service with the result of this host's look-up. */
+interface Draft {
+  readonly name: string;
+  /** The specification with the image that was found, or else with the file's. */
+  readonly spec: ServiceSpec;
+  readonly present: Service | undefined;
+  /** The image to stay with unless the leader finds another; undefined once the image is decided. */
+  readonly kept?: ResolvedImage | undefined;
+  /** Whether the file's tags are to be resolved, even those that the service has. */
+  readonly isDue: boolean;
+  /** Why the look-up has failed. */
+  readonly problem?: string | undefined;
+}
+
 /** Returns the specifications of a stack's services, by their names in the file, with the images that they shall run. */
 export async function withImages(
   stack: Stack,
   live: readonly Service[],
   options: ImageOptions,
 ): Promise<ReadonlyMap<string, ServiceSpec>> {
+  return (await resolveImages(stack, live, options)).specs;
+}
+
+/** Finds the images of a stack: through this host where it can, otherwise through the nodes. @throws ClientError when a tag does not exist */
+export async function resolveImages(
+  stack: Stack,
+  live: readonly Service[],
+  options: ImageOptions,
+): Promise<StackImages> {
+  const { resolve } = options;
   const lookUps = new ImageLookUps(options);
-  const found = stack.services.map(async ({ name, spec }) => {
-    const image = containerOf(spec.task)?.image;
-    if (image === undefined) return [name, spec] as const;
-    const present = live.find((service) => nameOf(service) === spec.annotations?.name);
-    const chosen = await chooseImage(image, unchangedImage(spec, present?.spec), options.resolve, lookUps);
-    return [name, withImage(spec, chosen, await lookUps.auth(image))] as const;
+  const services = new Map(live.map((service) => [nameOf(service), service]));
+  const drafts = await Promise.all(
+    stack.services.map(({ name, spec }) =>
+      draftOf(name, spec, services.get(spec.annotations?.name ?? ""), resolve, lookUps),
+    ),
+  );
+  const open = resolve === "never" ? [] : drafts.filter(({ spec }) => hasTags(spec));
+  const answers = open.length === 0 ? undefined : await options.preview?.(open.map(writeOf));
+  const reports = new Map(open.map((draft, at) => [draft, answers?.[at]?.isLookedUp ? answers[at] : undefined]));
+  const specs = new Map<string, ServiceSpec>();
+  const rebuilds = new Map<string, readonly FieldChange[]>();
+  const warnings = new Set<string>();
+  for (const draft of drafts) {
+    const report = reports.get(draft);
+    if (report?.refusal) throw new ClientError(`service ${draft.name}: ${report.refusal}`);
+    for (const text of report?.warnings ?? ownWarnings(draft)) warnings.add(text);
+    const spec = finalSpec(draft, report);
+    specs.set(draft.name, spec);
+    if (report && draft.isDue) rebuilds.set(draft.name, rebuildsOf(spec, report));
+  }
+  for (const text of warnings) options.warn(text);
+  return { specs, rebuilds, resolve };
+}
+
+/** Adds to a plan the services whose tags stand for other images now, and how each service is to be written. */
+export function withRebuilds(plan: Plan, { rebuilds, resolve }: StackImages): Plan {
+  const services = plan.services.map((service): ServicePlan => {
+    if (resolve === "never") return { ...service, images: { resolve: ResolveImages.NEVER } };
+    const changes = rebuilds.get(service.wanted.name) ?? [];
+    if (changes.length === 0) return service;
+    return {
+      ...service,
+      action: "update",
+      changes: [...service.changes, ...changes],
+      images: { resolve: ResolveImages.ALWAYS },
+    };
   });
-  return new Map(await Promise.all(found));
+  return { ...plan, services };
+}
+
+async function draftOf(
+  name: string,
+  wanted: ServiceSpec,
+  present: Service | undefined,
+  resolve: Resolve,
+  lookUps: ImageLookUps,
+): Promise<Draft> {
+  const container = containerOf(wanted.task);
+  if (!container) return { name, spec: wanted, present, isDue: false };
+  const { image, labels } = container;
+  const kept = unchangedImage(wanted, present?.spec);
+  const auth = await lookUps.auth(image);
+  const asInFile = { image, platforms: [] };
+  const isDue = resolve === "always" || (resolve === "changed" && !kept);
+  if (!isDue) return { name, spec: withImage(wanted, kept ?? asInFile, auth), present, isDue };
+  // An image that is never pulled is not pinned to a digest that only its registry may have.
+  const { found, problem } = labels[PULL_LABEL] === "never" ? NOT_ASKED : await lookUps.find(image);
+  return {
+    name,
+    spec: withImage(wanted, found ?? asInFile, auth),
+    present,
+    isDue,
+    problem,
+    kept: found ? undefined : kept,
+  };
+}
+
+function writeOf({ spec, present, isDue }: Draft): ServiceWrite {
+  const resolve = isDue ? ResolveImages.ALWAYS : ResolveImages.WHEN_NEW;
+  return { serviceId: present?.id ?? "", serviceVersion: undefined, spec, resolve };
+}
+
+/** A registry that does not answer is no reason to replace the tasks. */
+function finalSpec({ spec, kept, isDue }: Draft, report: ImageReport | undefined): ServiceSpec {
+  const written = containerOf(spec.task)?.image;
+  const isSameRecord = kept?.image === written && !report?.changes.some(({ image }) => image === written);
+  if (kept && (!report || report.image === kept.image || isSameRecord)) return withImage(spec, kept, undefined);
+  return report && isDue && report.image !== written
+    ? withImage(spec, { image: report.image, platforms: [] }, undefined)
+    : spec;
+}
+
+function rebuildsOf(spec: ServiceSpec, { changes }: ImageReport): readonly FieldChange[] {
+  const images = namedImages(containerOf(spec.task)!);
+  return changes
+    .filter(({ image }) => images.includes(image))
+    .map(({ image, before, after }) => ({
+      part: "runtime",
+      field: `image ${image}`,
+      before: before || undefined,
+      after: after || undefined,
+    }));
+}
+
+/** Returns the warnings for a cluster that looks nothing up. */
+function ownWarnings({ spec, kept, problem }: Draft): readonly string[] {
+  if (problem === undefined) return [];
+  const effect = kept?.image.includes("@")
+    ? "its services keep the digest that they have"
+    : "each node uses what it has or finds under this name";
+  return [`image ${containerOf(spec.task)?.image} cannot be looked up, so ${effect}: ${problem}`];
 }
 
 /** Returns the image that a service runs, if the file names the same image as at the last deployment. */
@@ -54,19 +187,6 @@ function unchangedImage(wanted: ServiceSpec, present: ServiceSpec | undefined): 
   // The labels have the image as it was written, without the tag and digest that were added since.
   if (present.annotations?.labels[IMAGE_LABEL] !== wanted.annotations?.labels[IMAGE_LABEL]) return undefined;
   return { image, platforms: hasChosenPlatforms(present) ? [] : (present.task?.placement?.platforms ?? []) };
-}
-
-async function chooseImage(
-  image: string,
-  kept: ResolvedImage | undefined,
-  resolve: Resolve,
-  lookUps: ImageLookUps,
-): Promise<ResolvedImage> {
-  if (kept && resolve !== "always") return kept;
-  if (resolve === "never") return { image, platforms: [] };
-  const facts = await lookUps.find(image, kept !== undefined);
-  // A registry that does not answer is no reason to replace the tasks.
-  return facts ?? kept ?? { image, platforms: [] };
 }
 
 function withImage(spec: ServiceSpec, { image, platforms }: ResolvedImage, auth: string | undefined): ServiceSpec {
@@ -82,10 +202,17 @@ function withImage(spec: ServiceSpec, { image, platforms }: ResolvedImage, auth:
   };
 }
 
+interface Finding {
+  readonly found?: ResolvedImage;
+  readonly problem?: string;
+}
+
+const NOT_ASKED: Finding = {};
+
 /** Looks each image up once, however many services run it. */
 class ImageLookUps {
   readonly #options: ImageOptions;
-  readonly #found = new Map<string, Promise<ResolvedImage | undefined>>();
+  readonly #found = new Map<string, Promise<Finding>>();
   readonly #credentials = new Map<string, Promise<RegistryCredentials | undefined>>();
 
   constructor(options: ImageOptions) {
@@ -100,33 +227,26 @@ class ImageLookUps {
     return credentials && registryAuth(credentials);
   }
 
-  /**
-   * Resolves an image to its digest and platforms; undefined when the lookup fails.
-   * @param isRunning whether services run the image already, with a digest that was found before
-   */
-  find(text: string, isRunning: boolean): Promise<ResolvedImage | undefined> {
-    const found = this.#found.get(text) ?? this.#lookUp(text, isRunning);
+  /** Resolves an image to its digest and platforms. */
+  find(text: string): Promise<Finding> {
+    const found = this.#found.get(text) ?? this.#lookUp(text);
     this.#found.set(text, found);
     return found;
   }
 
-  async #lookUp(text: string, isRunning: boolean): Promise<ResolvedImage | undefined> {
+  async #lookUp(text: string): Promise<Finding> {
     const image = parseImage(text);
-    if (!image) return undefined;
-    const { env, timeoutMs, warn } = this.#options;
+    if (!image) return NOT_ASKED;
+    const { env, timeoutMs } = this.#options;
     let facts: ImageFacts;
     try {
       const credentials = await this.#credentialsFor(image);
       facts = await lookUpImage(image, { credentials, engineSocket: engineSocket(env.DOCKER_HOST), timeoutMs });
     } catch (error) {
-      const effect = isRunning
-        ? "its services keep the digest that they have"
-        : "each node pulls what it finds under this name";
-      if (image.digest === undefined)
-        warn(`image ${text} cannot be looked up, so ${effect}: ${(error as Error).message}`);
-      return undefined;
+      // With a digest all nodes run the same image, whatever the registry answers.
+      return image.digest === undefined ? { problem: (error as Error).message } : NOT_ASKED;
     }
-    return { image: familiarText(withDigest(image, facts.digest)), platforms: facts.platforms };
+    return { found: { image: familiarText(withDigest(image, facts.digest)), platforms: facts.platforms } };
   }
 
   #credentialsFor({ domain }: ImageReference): Promise<RegistryCredentials | undefined> {

@@ -3,6 +3,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
+import type { ImageOptions } from "../../client/image/service-writes.js";
 import { isPausedByStep } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
@@ -49,6 +50,8 @@ export interface ServicePlan {
   readonly live: Service | undefined;
   readonly action: "create" | "update" | "keep";
   readonly changes: readonly FieldChange[];
+  /** How the leader is to resolve the service's tags. */
+  readonly images?: ImageOptions;
 }
 
 /**

@@ -29,7 +29,9 @@ export async function rollBack(
   const before = live.services.filter(({ id }) =>
     changes.some((change) => change.kind === "service" && change.action === "updated" && change.id === id),
   );
-  for (const service of before) await changeService(connection, service, () => service.spec!);
+  for (const service of before) {
+    await changeService(connection, service, () => service.spec!, { restoredSpecVersion: service.specVersion });
+  }
   if (created.length > 0) await untilRemovedTasksStop(connection, stack, options);
   await untilAsBefore(connection, stack, before, options);
   for (const change of created.filter(({ kind }) => kind !== "service")) await remove(connection, change);

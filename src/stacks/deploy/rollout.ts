@@ -1,11 +1,10 @@
 /** Creates and updates the services of a stack, each as soon as those that it depends on are ready, and waits until all have converged. */
-import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
 import { ClientError } from "../../client/failure.js";
+import { writeNewService } from "../../client/image/service-writes.js";
 import { type PollOptions, pollOrFail } from "../../client/poll.js";
 import type { Dependency, StackService } from "../stack.js";
 import { checkService, checkSpec } from "./concurrent-changes.js";
@@ -224,24 +223,22 @@ export class Rollout {
     return next.length > 0;
   }
 
-  async #apply({ wanted, name, live }: ServicePlan): Promise<string> {
+  async #apply({ wanted, name, live, images }: ServicePlan): Promise<string> {
     const spec = withIds(wanted.spec, this.#references);
-    if (live === undefined) return this.#create(wanted.name, name, spec);
-    await changeService(this.#connection, live, (present) => {
+    if (live === undefined) return this.#create(wanted.name, name, spec, images);
+    const change = (present: ServiceSpec) => {
       if (live.spec) checkSpec(name, live.spec, present, this.#naming);
       const merged = mergedSpec(present, spec, this.#naming, !wanted.hasReplicas);
       this.#appliedSpecs.set(wanted.name, merged);
       return merged;
-    });
+    };
+    await changeService(this.#connection, live, change, images);
     this.#options.changed({ id: live.id, name }, "updated");
     return live.id;
   }
 
-  async #create(key: string, name: string, spec: ServiceSpec): Promise<string> {
-    const { service }: { readonly service: Service | undefined } = await this.#connection.call(
-      ControlService.createService,
-      { spec },
-    );
+  async #create(key: string, name: string, spec: ServiceSpec, images: ServicePlan["images"]): Promise<string> {
+    const { service } = await writeNewService(this.#connection, spec, images);
     if (!service) throw new ClientError(`the manager accepted the service ${name} and did not say its id`);
     this.#appliedSpecs.set(key, service.spec ?? spec);
     this.#options.changed({ id: service.id, name }, "created");

@@ -1,5 +1,7 @@
 /** Tests resolving an image's tag at a real registry, with and without a password. */
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
@@ -48,6 +50,28 @@ for (const listener of ["password", "token"] satisfies RegistryAuthMode[]) {
     });
   });
 }
+
+test("a Bearer challenge without a scope is answered with a token for the repository", async (t) => {
+  const bed = await RegistryBed.start("token");
+  const front = createServer(({ url, headers }, response) => {
+    request(`http://${bed.address}${url}`, { headers, agent: false }, (answer) => {
+      const challenge = answer.headers["www-authenticate"]?.replace(/,scope="[^"]*"/, "");
+      answer.pipe(
+        response.writeHead(answer.statusCode!, {
+          ...answer.headers,
+          ...(challenge && { "www-authenticate": challenge }),
+        }),
+      );
+    }).end();
+  });
+  t.teardown(() => {
+    front.close().closeAllConnections();
+    bed.stop();
+  });
+  await new Promise<void>((resolve) => front.listen(0, "127.0.0.1", resolve));
+  const digest = await bed.push("team/app", "1", [AMD64]);
+  t.like(await lookUp(`127.0.0.1:${(front.address() as AddressInfo).port}/team/app:1`, ANN), { digest });
+});
 
 test("the engine of the host is asked, with the credentials in its own form", async (t) => {
   t.timeout(300_000);

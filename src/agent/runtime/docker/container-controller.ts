@@ -40,6 +40,7 @@ import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails } from "./engine-types.js";
 import { withImageNames } from "./image-names.js";
 import type { ImageStore } from "./image-store.js";
+import { earlierBuilds } from "./recorded-images.js";
 
 export interface ContainerDependencies {
   readonly client: EngineClient;
@@ -85,9 +86,10 @@ export class ContainerController implements TaskController {
     await this.#withTaskErrors(async () => {
       if (await this.#find()) return;
       const pullAndCreate = async () => {
-        const names = new Map<string, string>();
-        for (const one of this.#task.images)
-          names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
+        const names = new Map(await earlierBuilds(this.#deps.client, this.#task.spec));
+        for (const one of this.#task.images) {
+          if (!names.has(one.image)) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
+        }
         signal.throwIfAborted();
         await this.#deps.creations.run(() => this.#create(withImageNames(this.#task.spec, names)));
       };

@@ -6,6 +6,7 @@ import type { Log } from "../../../api/log/log.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../../api/node-labels.js";
 import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PRIVILEGE_PLUGIN, type Privilege } from "../../../api/spec-labels.js";
 import { containerOf } from "../../../model/workload.js";
+import type { CallHandler } from "../../access/call-handler.js";
 import { Semaphore } from "../../concurrency.js";
 import type { TaskLogs } from "../../logs/task-logs.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
@@ -20,6 +21,7 @@ import { EngineClient } from "./engine-client.js";
 import { EngineContainers, tasksOf } from "./engine-containers.js";
 import { engineResources } from "./engine-resources.js";
 import { EngineWatch } from "./engine-watch.js";
+import { imageLookUp } from "./image-look-up.js";
 import { ImageStore } from "./image-store.js";
 import { linkNode } from "./oci-runtime.js";
 
@@ -105,6 +107,11 @@ export class DockerExecutor implements Executor {
 
   get images(): ImageStore {
     return this.#deps.images;
+  }
+
+  /** The handlers by which the leader resolves tags through this engine. */
+  get lookUps(): readonly CallHandler[] {
+    return imageLookUp(this.#client, this.images);
   }
 
   start(): void {

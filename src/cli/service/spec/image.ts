@@ -25,6 +25,8 @@ export interface ResolvedImage {
   readonly platforms: readonly Platform[] | undefined;
   /** The credentials in the form of X-Registry-Auth; undefined to keep those that the nodes have. */
   readonly registryAuth: string | undefined;
+  /** The lines to print about a look-up that has failed, unless the leader makes its own. */
+  readonly warning?: string;
 }
 
 /** Adds --image to `create` or `update`. */

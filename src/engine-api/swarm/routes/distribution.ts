@@ -1,29 +1,32 @@
-/** Resolves an image's name to its digest at the registry, so that all nodes run the same image. */
+/** Resolves an image's name to its digest. The node's engine asks the registry, with its certificates, mirrors and proxies; without one this server does. */
 
-import { lookUpImage } from "../../../client/image/look-up.js";
+import { lookUpImage, RELAYED_HEADER } from "../../../client/image/look-up.js";
 import { parseImage } from "../../../model/image-reference.js";
 import { ApiError } from "../../route.js";
+import { lookUpOnce } from "../client-look-ups.js";
 import type { Handlers } from "../handlers.js";
 import { credentialsOf } from "../registry-auth.js";
 import { noteResolved } from "../volume-warnings.js";
 
 /** The timeout of a lookup. It allows for several round trips to a registry, and bounds how long an unreachable one delays `docker service create`. */
-const TIMEOUT_MS = 15_000;
+const TIMEOUT_MS = 10_000;
 /** The OCI media types of a multi-platform image and of a single-platform one. */
 const INDEX = "application/vnd.oci.image.index.v1+json";
 const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 
 export const distributionHandlers: Handlers = {
-  "GET /distribution/{image}/json": async (_cluster, call) => {
+  "GET /distribution/{image}/json": async (cluster, call) => {
     const image = parseImage(call.params.image!);
     if (image === undefined) throw new ApiError(400, "invalid reference format");
     try {
-      // The engine of this host is not asked: behind this API there may be none, or this API itself.
-      const { digest, platforms } = await lookUpImage(image, {
-        credentials: credentialsOf(call.headers),
-        engineSocket: undefined,
-        timeoutMs: TIMEOUT_MS,
-      });
+      const { digest, platforms } = await lookUpOnce(call, image, () =>
+        lookUpImage(image, {
+          credentials: credentialsOf(call.headers),
+          engineSocket: call.headers[RELAYED_HEADER] === undefined ? cluster.engineSocket : undefined,
+          timeoutMs: TIMEOUT_MS,
+          isRelayed: true,
+        }),
+      );
       noteResolved(digest);
       return {
         status: 200,

@@ -6,12 +6,15 @@ import {
 import { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { ResolveImages } from "../../../api/generated/tswarm/v1/service_images.js";
 import { type Connection, RpcError } from "../../../client/connection.js";
+import { type Written, writeNewService, writeService } from "../../../client/image/service-writes.js";
 import { servicesRequest } from "../../../client/objects.js";
 import { randomName } from "../../../client/random-name.js";
 import { Status } from "../../../client/rpc/status.js";
 import { containerOf, runtimeName } from "../../../model/workload.js";
 import { type ApiCall, ApiError } from "../../route.js";
+import { isDockerCli, resolveOf } from "../client-look-ups.js";
 import { ConversionCache } from "../conversion-cache.js";
 import { restoreRuntime } from "../convert/process-container.js";
 import { serviceToJson, statusToJson } from "../convert/service.js";
@@ -83,9 +86,13 @@ export const serviceHandlers: Handlers = {
     const connection = cluster.manager();
     const spec = await readSpec(call, connection);
     const warnings = await warningsOf(cluster, call, { current: undefined, spec }).catch(asNameConflict);
-    const service = await create(connection, spec);
+    const resolve = resolveOf(call, spec);
+    const written = await writeNewService(connection, spec, { resolve }).catch(asNameConflict);
+    const service = written.service!;
     if (service.endpoint === undefined) await untilAllocated(connection, service.id);
-    return { status: 201, body: { ID: service.id, Warnings: warnings } };
+    // docker creates a service without a look-up when it is told not to resolve, and its user then expects no word about registries.
+    const isQuiet = isDockerCli(call) && resolve !== ResolveImages.ALWAYS;
+    return { status: 201, body: { ID: service.id, Warnings: isQuiet ? warnings : allWarnings(warnings, written) } };
   },
 
   "GET /services/{id}": async (cluster, call) => {
@@ -108,8 +115,11 @@ export const serviceHandlers: Handlers = {
     const isRollback = rollback === Rollback.PREVIOUS;
     const next = isRollback ? current.previousSpec : spec;
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
-    await connection.call(ControlService.updateService, { serviceId: current.id, serviceVersion, spec, rollback });
-    return { status: 200, body: { Warnings: warnings } };
+    const change = { serviceId: current.id, serviceVersion, spec };
+    const written = isRollback
+      ? await connection.call(ControlService.updateService, { ...change, rollback })
+      : await writeService(connection, change, { resolve: resolveOf(call, spec) });
+    return { status: 200, body: { Warnings: allWarnings(warnings, written) } };
   },
 
   "DELETE /services/{id}": async (cluster, call) => {
@@ -120,8 +130,9 @@ export const serviceHandlers: Handlers = {
   },
 };
 
-async function create(connection: Connection, spec: ServiceSpec): Promise<Service> {
-  return (await connection.call(ControlService.createService, { spec }).catch(asNameConflict)).service!;
+/** Returns the warnings about volumes and about images; null for none, as Docker's daemon does. */
+function allWarnings(ofVolumes: readonly string[] | null, { report }: Written): readonly string[] | null {
+  return report?.warnings.length ? [...(ofVolumes ?? []), ...report.warnings] : ofVolumes;
 }
 
 /** Throws an error of a creation, with Docker's words for a name that is taken. */

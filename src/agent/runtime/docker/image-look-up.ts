@@ -1,0 +1,92 @@
+/** Implements tswarm.v1.ImageLookUp with the node's Docker Engine. */
+import { text } from "node:stream/consumers";
+import {
+  type AskRegistryRequest,
+  type AskRegistryResponse,
+  type FindLocalRequest,
+  type FindLocalResponse,
+  ImageLookUpService,
+  type FindLocalResponse_Image as LocalImage,
+} from "../../../api/generated/tswarm/v1/image_look_up.js";
+import { NODE_LABEL } from "../../../api/spec-labels.js";
+import { invalidArgument, unavailable } from "../../../api/status-error.js";
+import { type ImageReference, normalizedName, normalizedText, parseImage } from "../../../model/image-reference.js";
+import { isImageId } from "../../../model/service-images.js";
+import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
+import type { EngineClient } from "./engine-client.js";
+import { EngineError } from "./engine-error.js";
+import type { ImageStore } from "./image-store.js";
+import { inspectImage } from "./recorded-images.js";
+
+/** The ways in which registries say that they have no such tag or repository: the error codes of the distribution specification, and Harbor's words. */
+const DENIAL = /manifest unknown|name unknown|not known to registry|(?:artifact|repository) \S+ not found/i;
+const MAX_PROBLEM_LENGTH = 500;
+const SERVICE_LABEL = "com.docker.swarm.service.id";
+
+interface ListedContainer {
+  /** The name that the container was created with; the image's id once that name stands for another image. */
+  readonly Image: string;
+  readonly ImageID: string;
+  readonly Labels: Readonly<Record<string, string>>;
+}
+
+export function imageLookUp(client: EngineClient, images: ImageStore): readonly CallHandler[] {
+  return [
+    unaryHandler(ImageLookUpService.askRegistry, (request) => askRegistry(client, request)),
+    unaryHandler(ImageLookUpService.findLocal, (request) =>
+      findLocal(client, images, request).catch((error: unknown) => {
+        throw error instanceof EngineError ? unavailable(error.message) : error;
+      }),
+    ),
+  ];
+}
+
+async function askRegistry(
+  client: EngineClient,
+  { image, registryAuth, timeoutMs }: AskRegistryRequest,
+): Promise<AskRegistryResponse> {
+  const path = `/distribution/${normalizedText(referenceOf(image))}/json`;
+  const headers: Record<string, string> = registryAuth === "" ? {} : { "x-registry-auth": registryAuth };
+  try {
+    // A stream has a connection of its own, so that a registry that hangs takes none from the tasks.
+    const answer = await client.stream({ path, headers, signal: AbortSignal.timeout(timeoutMs) });
+    const { Descriptor } = JSON.parse(await text(answer)) as { readonly Descriptor: { readonly digest: string } };
+    return { digest: Descriptor.digest, problem: "", isDenied: false };
+  } catch (error) {
+    const problem = (error as Error).message.replace(/\s+/g, " ").trim().slice(0, MAX_PROBLEM_LENGTH);
+    return { digest: "", problem, isDenied: DENIAL.test(problem) };
+  }
+}
+
+async function findLocal(
+  client: EngineClient,
+  images: ImageStore,
+  { nodeId, image, pinnedImage }: FindLocalRequest,
+): Promise<FindLocalResponse> {
+  const repository = normalizedName(referenceOf(image));
+  const describe = async (reference: string, name: string | undefined): Promise<LocalImage | undefined> => {
+    const found = name === undefined ? undefined : await inspectImage(client, name);
+    if (!found) return undefined;
+    const digests = (found.RepoDigests ?? []).flatMap((one) => parseImage(one) ?? []);
+    const hasDigest = digests.some((one) => normalizedName(one) === repository);
+    return { reference, id: found.Id, createdMs: Math.max(0, Date.parse(found.Created ?? "") || 0), hasDigest };
+  };
+  const tagged = await describe(image, image);
+  const reference = pinnedImage || (await images.lastPinned(image));
+  const pinned = reference === undefined ? undefined : await describe(reference, await images.find(reference));
+  return { tagged, pinned, outdatedServiceIds: tagged ? await outdatedServices(client, nodeId, tagged.id) : [] };
+}
+
+/** Lists the services with a running container whose image has lost its name, and is not this one. */
+async function outdatedServices(client: EngineClient, nodeId: string, imageId: string): Promise<readonly string[]> {
+  const filters = JSON.stringify({ label: [`${NODE_LABEL}=${nodeId}`, SERVICE_LABEL] });
+  const containers = await client.json<readonly ListedContainer[]>({ path: "/containers/json", query: { filters } });
+  const outdated = containers.filter(({ Image, ImageID }) => isImageId(Image) && ImageID !== imageId);
+  return [...new Set(outdated.map(({ Labels }) => Labels[SERVICE_LABEL]!))];
+}
+
+function referenceOf(image: string): ImageReference {
+  const reference = parseImage(image);
+  if (!reference) throw invalidArgument(`${JSON.stringify(image)} is not the name of an image`);
+  return reference;
+}

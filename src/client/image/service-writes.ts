@@ -1,0 +1,77 @@
+/** Creates and updates services, and learns what the leader has found out about their images. */
+import {
+  ControlService,
+  UpdateServiceRequest_Rollback as Rollback,
+} from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  type ImageReport,
+  ResolveImages,
+  ServiceImagesService,
+  type ServiceWrite,
+} from "../../api/generated/tswarm/v1/service_images.js";
+import { namedImages } from "../../model/service-images.js";
+import { containerOf } from "../../model/workload.js";
+import { type Connection, RpcError } from "../connection.js";
+import { Status } from "../rpc/status.js";
+
+export type ImageOptions = Partial<Pick<ServiceWrite, "resolve" | "restoredSpecVersion">>;
+
+export interface Written {
+  readonly service: Service | undefined;
+  /** Undefined when there was no tag to resolve, or when the manager runs an earlier release. */
+  readonly report?: ImageReport | undefined;
+}
+
+/** Returns whether a specification names an image without a digest. */
+export function hasTags(spec: ServiceSpec): boolean {
+  const container = containerOf(spec.task);
+  return container !== undefined && namedImages(container).some((image) => !image.includes("@"));
+}
+
+/** @throws RpcError */
+export async function writeNewService(
+  connection: Connection,
+  spec: ServiceSpec,
+  options: ImageOptions = {},
+): Promise<Written> {
+  const write = { serviceId: "", serviceVersion: undefined, spec, resolve: ResolveImages.WHEN_NEW, ...options };
+  const written = hasTags(spec) && (await connection.call(ServiceImagesService.create, write).catch(ifOutdated));
+  return written || connection.call(ControlService.createService, { spec });
+}
+
+/** @throws RpcError */
+export async function writeService(
+  connection: Connection,
+  change: { readonly serviceId: string; readonly serviceVersion: Version | undefined; readonly spec: ServiceSpec },
+  options: ImageOptions = {},
+): Promise<Written> {
+  const write = { ...change, resolve: ResolveImages.WHEN_NEW, ...options };
+  const written = hasTags(change.spec) && (await connection.call(ServiceImagesService.update, write).catch(ifOutdated));
+  return written || connection.call(ControlService.updateService, { ...change, rollback: Rollback.NONE });
+}
+
+/**
+ * Asks what writes would find out about their images.
+ * @returns undefined when the manager runs an earlier release, or the client may only read
+ * @throws RpcError
+ */
+export async function previewImages(
+  connection: Connection,
+  writes: readonly ServiceWrite[],
+  timeoutMs?: number,
+): Promise<readonly ImageReport[] | undefined> {
+  try {
+    return (await connection.call(ServiceImagesService.preview, { writes }, timeoutMs)).reports;
+  } catch (error) {
+    return error instanceof RpcError && error.code === Status.PERMISSION_DENIED ? undefined : ifOutdated(error);
+  }
+}
+
+/** A change that no manager supports, such as a new name, is refused with the same code. Control then refuses it again. */
+function ifOutdated(error: unknown): undefined {
+  if (error instanceof RpcError && error.code === Status.UNIMPLEMENTED) return undefined;
+  throw error;
+}
