@@ -53,7 +53,7 @@ export function checkChanges(
 
 /** Validates a service and stores it, with the ports that it asks for in place of those that it has. @throws StatusError */
 function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: CheckContext): void {
-  checkServiceSpec(service.spec!, clusterPorts);
+  checkServiceSpec(service.spec!, clusterPorts, read.get("service", service.id)?.spec);
   checkSteps(read, service.id, service.spec!, nodeId);
   const spec = checkReferences(service.id, service.spec!, read);
   read.put("service", { ...service, spec, endpoint: undefined });

@@ -124,6 +124,7 @@ export class ContainerController implements TaskController {
       until: (condition: ContainerCondition, signal: AbortSignal) => this.#until(condition, signal),
       exec: (spec: ExecSpec) => this.exec(spec),
       mayForgetChecks: () => this.#deps.containers.mayForgetChecks,
+      startInterval: this.#task.spec.healthcheck?.startInterval,
     };
     return new ContainerHealthMonitor(source, options);
   }

@@ -1,7 +1,9 @@
 /**
  * Watches the health of a container, which the engine checks by the specification's health check or the image's own. An engine before
- * Docker 23 that restarts and keeps its containers no longer checks them; the agent then runs the checks.
+ * Docker 23 that restarts and keeps its containers no longer checks them; the agent then runs the checks. It also runs those of the start period
+ * for an engine before Docker 25, which has no start interval.
  */
+import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { type CheckResult, notYetText, unhealthyText } from "../../health/health-text.js";
 import { HealthWatch } from "../../health/health-watch.js";
@@ -19,6 +21,8 @@ export interface HealthSource {
   exec(spec: ExecSpec): Promise<ExecSession>;
   /** Whether the engine may have stopped its health checks, judging by its version and configuration. */
   mayForgetChecks(): boolean;
+  /** The start interval that the service asks for. */
+  readonly startInterval?: Duration | undefined;
 }
 
 /** The interval for polling a starting container, which sends no events between its checks. It is also the longest delay before a failed check is noticed. */
@@ -39,6 +43,7 @@ export class ContainerHealthMonitor implements HealthMonitor {
   #phase: HealthOptions["phase"];
   /** When the last known check ended, and since when there has been no other. */
   #lastCheck: { readonly end: string | undefined; readonly seenMs: number } | undefined;
+  #hasEarlyChecks = false;
   #resolveHealthy!: () => void;
   #resolveUnhealthy!: (reason: string) => void;
 
@@ -104,8 +109,32 @@ export class ContainerHealthMonitor implements HealthMonitor {
     }
     if (this.#haveChecksStalled(health, spec)) return true;
     if (this.#phase === "healthy") return this.#source.mayForgetChecks() ? spec.times.intervalMs : false;
+    this.#checkEarly(container);
     if (health.Log?.length) this.#options.onNotYet(notYetText(lastResult(health), spec.times.timeoutMs));
     return POLL_INTERVAL_MS;
+  }
+
+  /** Checks the container until it is healthy, if its engine has dropped the start interval. The engine still decides when it is unhealthy. */
+  #checkEarly(container: ContainerDetails): void {
+    const { seconds = 0, nanos = 0 } = this.#source.startInterval ?? {};
+    const { Healthcheck: check } = container.Config;
+    if (this.#hasEarlyChecks || seconds + nanos === 0 || check?.StartInterval || !check?.StartPeriod) return;
+    const spec = specOf({ ...check, StartInterval: seconds * 1e9 + nanos });
+    if (!spec) return;
+    this.#hasEarlyChecks = true;
+    const { clock, onNotYet } = this.#options;
+    const watch = new HealthWatch(
+      new ContainerExecCheck(spec, container, clock, this.#source),
+      clock,
+      "starting",
+      onNotYet,
+    );
+    this.#stopped.signal.addEventListener("abort", () => watch.stop(), { once: true });
+    void watch.healthy.then(() => {
+      this.#phase = "healthy";
+      this.#resolveHealthy();
+    });
+    void this.healthy.then(() => watch.stop());
   }
 
   #haveChecksStalled({ Log: log }: ContainerHealth, { times }: HealthSpec): boolean {

@@ -73,11 +73,16 @@ const limits = objectCodec<Limits>(() => ({ ...Resources.fromPartial({}), pids: 
 interface Requirements {
   readonly limits: Limits | undefined;
   readonly reservations: Resources | undefined;
+  readonly swapBytes?: number | undefined;
+  readonly memorySwappiness?: number | undefined;
 }
 
 const requirements = objectCodec<Requirements>(() => ({ limits: undefined, reservations: undefined }), {
   Limits: ["limits", limits],
   Reservations: ["reservations", resources],
+  // These two came with version 1.52. A client that sends them in an earlier one means them all the same.
+  SwapBytes: ["swapBytes", always(int64)],
+  MemorySwappiness: ["memorySwappiness", always(int64)],
 });
 
 const rest = objectCodec<TaskSpec>(() => TaskSpec.fromPartial({}), {
@@ -90,9 +95,10 @@ const rest = objectCodec<TaskSpec>(() => TaskSpec.fromPartial({}), {
 
 function requirementsOf(given: ResourceRequirements | undefined, pids: number): Requirements | undefined {
   if (given === undefined && pids === 0) return undefined;
-  const { limits: most, reservations } = given ?? {};
+  const { limits: most, reservations, swapBytes, memorySwappiness } = given ?? {};
   const hasLimits = most !== undefined || pids !== 0;
-  return { limits: hasLimits ? { ...(most ?? Resources.fromPartial({})), pids } : undefined, reservations };
+  const limits = hasLimits ? { ...(most ?? Resources.fromPartial({})), pids } : undefined;
+  return { limits, reservations, swapBytes, memorySwappiness };
 }
 
 /** The API's names of runtimes; an empty one means containers. */
@@ -130,7 +136,7 @@ export const taskTemplate: Codec<TaskSpec> = {
       ...rest.decode(json, version, where),
       runtime: { $case: "container", value: spec },
       resources: needs && {
-        ...ResourceRequirements.fromPartial({}),
+        ...ResourceRequirements.fromPartial({ swapBytes: needs.swapBytes, memorySwappiness: needs.memorySwappiness }),
         limits: needs.limits && { ...Resources.fromPartial({}), ...most },
         reservations: needs.reservations,
       },
