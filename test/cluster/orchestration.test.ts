@@ -184,7 +184,7 @@ test.serial(
     const task = (await operator.tasks(web.id)).find(({ id }) => id === failed);
     t.is(task?.status?.state, TaskState.REJECTED, message);
     t.regex(task?.status?.err ?? "", /no\/such\/program/);
-    t.is(lives.running("paused").filter(({ release }) => release === "1").length, 3, "the others run on");
+    t.is(lives.running("paused").filter(({ release }) => release === "1").length, 4, "the old tasks run on");
     await operator.release(web.id, command("paused", { release: "3" }));
     await operator.untilUpdate(web.id, UpdateState.COMPLETED);
     await untilRuns("paused", web, upTo(4), "3");
