@@ -47,6 +47,12 @@ function soakWithoutHistory() {
   return ["!build/test/cluster/volume-upgrade.test.js"];
 }
 
+function filesOf(series) {
+  // `npm run engines` names its files.
+  if (series === "any") return ["build/test/**/*.test.js"];
+  return [...SERIES[series], ...(series === "soak" ? [...DEEPER, ...soakWithoutHistory()] : [])];
+}
+
 /** In `npm test`, files that only compute are joined: see scripts/joined/join-tests.ts. */
 const JOINED = "build/test/joined";
 const replaced = process.env.TSWARM_TEST_RUN
@@ -85,7 +91,7 @@ function rank(path) {
 
 export default {
   files: chosen
-    ? [...SERIES[chosen], ...(chosen === "soak" ? [...DEEPER, ...soakWithoutHistory()] : [])]
+    ? filesOf(chosen)
     : [
         "build/test/**/*.test.js",
         ...[...Object.values(SERIES).flat(), ...replaced, ...unavailable].map((path) => `!${path}`),

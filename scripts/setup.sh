@@ -5,7 +5,8 @@
 #   setup.sh run     what tswarmd needs, and the demo with --processes
 #   setup.sh demo    that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh test    that, and what the tests and the bench need
-#   setup.sh systems that, and what boots whole machines
+#   setup.sh engines that, and what prepares other engines and boots Debian's kernel
+#   setup.sh systems what the tests need, and what boots whole machines
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # npm puts node_modules/.bin first on PATH, where other packages' programs hide the system's: there is an `nft` among them.
@@ -19,7 +20,7 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in run | demo | test | systems) ;; *) fail "\"$mode\" is no mode: run, demo, test or systems" ;; esac
+case $mode in run | demo | test | engines | systems) ;; *) fail "\"$mode\" is no mode: run, demo, test, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
 [ "$(id -u)" = 0 ] || fail "namespaces, links and packages need root; run this as root (sudo npm run demo, sudo npm test)"
@@ -73,6 +74,12 @@ fish fish
 setfacl acl
 setfattr attr
 zsh zsh'
+
+packages_of_engines='
+patchelf patchelf
+qemu-system-x86_64 qemu-system-x86
+cpio cpio
+mkfs.ext4 e2fsprogs'
 
 packages_of_systems='
 qemu-system-x86_64 qemu-system-x86
@@ -131,8 +138,9 @@ demo)
   install "$packages_to_run"
   (install "$packages_of_engine" && bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-) || say "there will be no Docker Engine: the demo shows processes"
   ;;
-test)
+test | engines)
   install "$packages_to_run$packages_of_engine$packages_of_test"
+  [ "$mode" = test ] || install "$packages_of_engines"
   bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
   bash scripts/setup/fetch-package.sh prometheus usr/bin/prometheus 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
@@ -140,10 +148,10 @@ test)
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;
 esac
 
-case $mode in test | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
+case $mode in test | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
-case $mode in test | systems) mkdir -p /lib/modules ;; esac
+case $mode in test | engines | systems) mkdir -p /lib/modules ;; esac
 
 wait "$building"
 say "ready"

@@ -4,6 +4,7 @@
 # From the kernel's command line:
 #   BED_MODULES  folder of the kernel's modules
 #   BED_PROJECT  where the command runs
+#   BED_SYSTEMD  if set, systemd takes over as process 1
 # The share with the command is /run/share, as in init.sh.
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8
@@ -29,8 +30,26 @@ done
 sysctl -qw net.bridge.bridge-nf-call-iptables=0 net.ipv4.ip_forward=1
 
 cd "$BED_PROJECT" || exit 1
+cat >/run/bed <<'RUN'
 bash /run/share/run
 echo $? >/run/share/status
 sync
 echo o >/proc/sysrq-trigger
 sleep 60
+RUN
+[ -n "${BED_SYSTEMD:-}" ] || exec bash /run/bed
+
+# Without dependencies, none of the services that are installed on this machine's files is started.
+mkdir -p /run/systemd/system
+cat >/run/systemd/system/bed.service <<UNIT
+[Unit]
+DefaultDependencies=no
+[Service]
+WorkingDirectory=$BED_PROJECT
+Environment=PATH=$PATH HOME=$HOME LANG=$LANG TMPDIR=$TMPDIR
+ExecStart=/bin/bash /run/bed
+StandardOutput=file:/dev/console
+TasksMax=infinity
+OOMPolicy=continue
+UNIT
+exec /lib/systemd/systemd --unit=bed.service

@@ -25,11 +25,12 @@ const NO_STRING_INSTRUCTIONS = "clearcpuid=erms,rep_good,fsrm";
 
 /**
  * Boots the machine, runs the command in it, and waits until the machine has ended.
+ * @param options with `withSystemd`, process 1 is systemd, and the command its only service
  * @param clock what the machine's clock follows
  * @param disks raw images, which become /dev/vda, /dev/vdb and so on
  */
 export async function runDebianKernel(
-  options: MachineOptions,
+  options: MachineOptions & { readonly withSystemd?: boolean },
   clock: keyof typeof CLOCKS = "real time",
   disks: readonly string[] = [],
 ): Promise<MachineResult> {
@@ -51,7 +52,7 @@ export async function runDebianKernel(
       ...["-no-reboot", "-display", "none", "-monitor", "none", "-serial", `file:${consolePath}`, "-nic", "none"],
       ...["-kernel", `${kernel}/vmlinuz`, "-initrd", `${kernel}/initrd`],
       "-append",
-      `console=ttyS0 quiet panic=-1 ${counts ? NO_STRING_INSTRUCTIONS : ""} BED_MODULES=${kernel}/modules BED_PROJECT=${project}`,
+      `console=ttyS0 quiet panic=-1 ${counts ? NO_STRING_INSTRUCTIONS : ""} BED_MODULES=${kernel}/modules BED_PROJECT=${project}${options.withSystemd ? " BED_SYSTEMD=1" : ""}`,
       ...virtfs("/", "files", ",readonly=on"),
       ...virtfs(share, "share"),
       ...disks.flatMap((disk) => ["-drive", `file=${disk},if=virtio,format=raw`]),

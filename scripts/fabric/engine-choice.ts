@@ -21,13 +21,17 @@ export function chosenEngine(): EngineChoice {
   return { release, store };
 }
 
+/** Reads TEST_CGROUP_DRIVER. The driver systemd needs systemd as process 1, and cgroup v2. */
+export function chosenCgroupDriver(): "cgroupfs" | "systemd" {
+  return oneOf("TEST_CGROUP_DRIVER", ["cgroupfs", "systemd"]);
+}
+
 export function hasStore({ release, store }: EngineChoice): boolean {
   return release !== "bookworm" || store === "classic";
 }
 
 /** Returns the PATH in which the chosen dockerd, and its containerd and runc, come first. @throws Error when they are missing */
-export function enginePath(): string | undefined {
-  const { release } = chosenEngine();
+export function enginePath(release = chosenEngine().release): string | undefined {
   if (release === "bookworm") return process.env.PATH;
   const folder = join(BUILD, "engines", release, "bin");
   if (!existsSync(folder)) throw new Error(`${folder} is missing: npm run engines downloads it`);

@@ -63,6 +63,7 @@ done
 end_processes
 umount --lazy $plugins $shims
 ! flock --exclusive --nonblock 9 || rmdir $plugins $shims 2>/dev/null || true
+[[ $group != *.slice ]] || systemctl --quiet stop "$group"
 # With cgroup version 2 the cgroups are directly below the mount point, with version 1 below one folder per hierarchy. A cgroup is busy for a moment
 # after its last process.
 for groups in /sys/fs/cgroup/"$group" /sys/fs/cgroup/*/"$group"; do

@@ -3,22 +3,27 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
+import { chosenCgroupDriver } from "./engine-choice.js";
 
 const PROGRAM = resolve(import.meta.dirname, "../../../scripts/fabric/engine-host.sh");
 
 export class EngineHost {
+  /** The name of the cgroup that contains those of the host's containers. */
+  readonly controlGroup: string;
   readonly #holder: ChildProcess;
   readonly #lines: Interface;
   readonly #ended: Promise<unknown>;
   #errors = "";
 
-  /** @param namespace the name in /run/netns of the host's network namespace, which its cgroup has as well */
+  /** @param namespace the name in /run/netns of the host's network namespace */
   constructor(namespace: string, folder: string, name: string) {
+    // In the name of a slice, a dash stands for a level of the hierarchy.
+    this.controlGroup = chosenCgroupDriver() === "systemd" ? `${namespace.replaceAll("-", "_")}.slice` : namespace;
     const unshare = ["unshare", "--mount", "--uts", "--propagation", "unchanged", "--"];
     // It has a session of its own, so that Ctrl-C in the terminal does not end it.
     this.#holder = spawn(
       "nsenter",
-      [`--net=/run/netns/${namespace}`, "--", ...unshare, "bash", PROGRAM, folder, name, namespace],
+      [`--net=/run/netns/${namespace}`, "--", ...unshare, "bash", PROGRAM, folder, name, this.controlGroup],
       { detached: true },
     );
     this.#ended = once(this.#holder, "exit");

@@ -9,7 +9,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } f
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { askEngine } from "./engine-api.js";
-import { chosenEngine, enginePath } from "./engine-choice.js";
+import { chosenCgroupDriver, chosenEngine, enginePath } from "./engine-choice.js";
 import { EngineHost } from "./engine-host.js";
 import { LoadAwareDeadline } from "./poll.js";
 
@@ -59,7 +59,7 @@ export class Engine {
     this.pidFile = join(folder, "docker.pid");
     this.logFile = join(folder, "dockerd.log");
     mkdirSync(join(folder, "etc"), { recursive: true });
-    writeFileSync(this.configFile, `${JSON.stringify({ ...storeSettings(), ...options.settings }, null, 2)}\n`);
+    writeFileSync(this.configFile, `${JSON.stringify(options.settings ?? {}, null, 2)}\n`);
     this.#host = new EngineHost(namespace, folder, name);
   }
 
@@ -127,18 +127,20 @@ export class Engine {
   }
 
   async #launch(): Promise<void> {
-    const { folder, name, namespace } = this.#options;
+    const { folder, name } = this.#options;
+    const driver = chosenCgroupDriver();
     // containerd ends with dockerd, but may stay a zombie for a while if process 1 of the machine is slow to reap it. The next dockerd would take it
     // for a running one.
     rmSync(join(folder, "exec/containerd/containerd.pid"), { force: true });
+    chooseStore(this.configFile);
     const log = openSync(this.logFile, "a");
     const [program, ...args] = this.#host.command([
       "dockerd",
       ...["--data-root", join(folder, "data"), "--exec-root", join(folder, "exec")],
       ...["--pidfile", this.pidFile, "--config-file", this.configFile],
       ...["--host", `unix://${this.socket}`, "--group", "root"],
-      // The cgroups are below that of the host, and are created without systemd.
-      ...["--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", `/${namespace}`],
+      ...["--exec-opt", `native.cgroupdriver=${driver}`],
+      ...["--cgroup-parent", `${driver === "systemd" ? "" : "/"}${this.#host.controlGroup}`],
     ]);
     const child = spawn(program!, args, {
       detached: true,
@@ -182,8 +184,11 @@ export class Engine {
   }
 }
 
-function storeSettings(): EngineSettings {
+/** Sets the image store before each start, since tests replace daemon.json, and an engine with another store sees none of its images and containers. */
+function chooseStore(configFile: string): void {
   const { release, store } = chosenEngine();
-  // The default of the later engines depends on their version.
-  return release === "bookworm" ? {} : { features: { "containerd-snapshotter": store === "containerd" } };
+  if (release === "bookworm") return;
+  const settings = JSON.parse(readFileSync(configFile, "utf8")) as { readonly features?: object };
+  const features = { ...settings.features, "containerd-snapshotter": store === "containerd" };
+  writeFileSync(configFile, `${JSON.stringify({ ...settings, features }, null, 2)}\n`);
 }

@@ -126,7 +126,7 @@ check("containers and processes resolve their own hostname and their peers', fro
 
 check("/info and /version have both halves, and events of both come in one stream", async (t) => {
   const form = "{{.Swarm.LocalNodeState}} {{.Swarm.Nodes}} {{.Driver}} {{.Images}}";
-  t.regex(docker("info", "--format", form), /^active 1 overlay2 [1-9]/);
+  t.regex(docker("info", "--format", form), /^active 1 overlay(2|fs) [1-9]/);
   t.regex(docker("version", "--format", "{{json .Server.Components}}"), /"Engine".*"tswarm"/);
   const begunS = Math.floor(Date.now() / 1000);
   const client = new Docker({ socketPath: socket });

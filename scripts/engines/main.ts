@@ -1,0 +1,89 @@
+/** `npm run engines`: runs the tests that use a Docker Engine on each combination, and ends with one line for each. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { TapResult } from "../bed/tap.js";
+import { enginePath } from "../fabric/engine-choice.js";
+import { BUILD } from "../fabric/programs.js";
+import { type Combination, type EnginesOptions, parseOptions, USAGE } from "./options.js";
+import { type CombinationReport, runCombination } from "./run-combination.js";
+
+const PROJECT = resolve(BUILD, "..");
+const LOGS = "build/engine-logs";
+const MARKS: Readonly<Record<TapResult["outcome"], string>> = { passed: "✔", failed: "✘", skipped: "-" };
+
+interface Outcome {
+  readonly line: string;
+  readonly hasPassed: boolean;
+}
+
+function readOptions(): EnginesOptions {
+  try {
+    const options = parseOptions(process.argv.slice(2), PROJECT);
+    if (options) return options;
+    console.log(USAGE);
+    process.exit(0);
+  } catch (error) {
+    console.error(`engines: ${(error as Error).message.split(". ")[0]} (--help lists the flags)`);
+    process.exit(2);
+  }
+}
+
+/** Downloads the engines first, so that a missing one does not end the run half-way. */
+function fetchEngines(combinations: readonly Combination[]): void {
+  for (const release of new Set(combinations.map(({ release }) => release))) {
+    if (release === "bookworm") continue;
+    const { status } = spawnSync("bash", [join(PROJECT, "scripts/setup/fetch-engine.sh"), release], {
+      stdio: "inherit",
+    });
+    if (status !== 0) process.exit(1);
+  }
+}
+
+function titleOf({ release, store, kernel }: Combination): string {
+  const said = execFileSync("dockerd", ["--version"], { encoding: "utf8", env: { PATH: enginePath(release) } });
+  return `${release} ${/\d+\.\d+\.\d+/.exec(said)?.[0]}, ${store}${kernel === "debian" ? ", Debian's kernel" : ""}`;
+}
+
+function judge({ results, planned, status }: CombinationReport): Outcome {
+  const failed = results.filter(({ outcome }) => outcome !== "passed").length;
+  const isWhole = planned !== undefined && (status === 0 || failed > 0);
+  return {
+    line: `${results.length - failed} passed, ${failed} failed${isWhole ? "" : ", broken off"}`,
+    hasPassed: isWhole && failed === 0 && results.length > 0,
+  };
+}
+
+async function run(combination: Combination, options: EnginesOptions, signal: AbortSignal): Promise<Outcome> {
+  const title = titleOf(combination);
+  const log = `${LOGS}/${Object.values(combination).join("-")}.log`;
+  console.log(`\n${title}`);
+  const folder = mkdtempSync(join(PROJECT, LOGS, "run-"));
+  const begunMs = performance.now();
+  try {
+    const onResult = ({ outcome, title }: TapResult) => console.log(`  ${MARKS[outcome]} ${title}`);
+    const report = await runCombination({ ...options, combination, project: PROJECT, folder, signal, onResult });
+    writeFileSync(join(PROJECT, log), report.output);
+    const { line, hasPassed } = judge(report);
+    for (const { outcome, title, diagnostics } of report.results) {
+      if (outcome === "failed") console.log(`\n  ✘ ${title}\n${diagnostics}`);
+    }
+    if (!hasPassed) console.log(`\n  The whole output is in ${log}`);
+    const seconds = Math.round((performance.now() - begunMs) / 1000);
+    return { line: `${MARKS[hasPassed ? "passed" : "failed"]} ${title.padEnd(42)} ${line}, ${seconds} s`, hasPassed };
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+const options = readOptions();
+fetchEngines(options.combinations);
+mkdirSync(join(PROJECT, LOGS), { recursive: true });
+const interrupted = new AbortController();
+process.once("SIGINT", () => interrupted.abort());
+const outcomes: Outcome[] = [];
+for (const combination of options.combinations) {
+  if (!interrupted.signal.aborted) outcomes.push(await run(combination, options, interrupted.signal));
+}
+console.log(`\n${outcomes.map(({ line }) => line).join("\n")}`);
+process.exitCode = outcomes.every(({ hasPassed }) => hasPassed) && !interrupted.signal.aborted ? 0 : 1;
