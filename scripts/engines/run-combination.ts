@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { quote } from "../../src/agent/runtime/process/launch-scripts.js";
 import { runDebianKernel } from "../bed/debian-kernel.js";
 import { parseTap, type TapReport, type TapResult } from "../bed/tap.js";
+import { enginePath } from "../fabric/engine-choice.js";
 import type { Combination, EnginesOptions } from "./options.js";
 
 export interface CombinationRun extends Pick<EnginesOptions, "files" | "titles"> {
@@ -83,6 +84,8 @@ async function onDebian(run: CombinationRun): Promise<Ending> {
     "modprobe -a virtio_blk ext4",
     'mount /dev/vda "$TMPDIR"',
     'chmod 1777 "$TMPDIR"',
+    // dockerd gives containerd 15 seconds to start, which is too short to read it from the host's files as well.
+    `cat "$(PATH=${quote(enginePath(run.combination.release) ?? "")} command -v containerd)" >/dev/null`,
     "export TEST_CGROUP_DRIVER=systemd",
     `${command(run, "--concurrency=1").map(quote).join(" ")} >>/run/share/tap 2>&1`,
   ];

@@ -7,6 +7,11 @@ import { chosenCgroupDriver } from "./engine-choice.js";
 
 const PROGRAM = resolve(import.meta.dirname, "../../../scripts/fabric/engine-host.sh");
 
+/** Names the cgroup of a host. In the name of a slice, a dash would stand for a level of the hierarchy. */
+export function controlGroupOf(namespace: string): string {
+  return chosenCgroupDriver() === "systemd" ? `${namespace.replaceAll("-", "_")}.slice` : namespace;
+}
+
 export class EngineHost {
   /** The name of the cgroup that contains those of the host's containers. */
   readonly controlGroup: string;
@@ -17,8 +22,7 @@ export class EngineHost {
 
   /** @param namespace the name in /run/netns of the host's network namespace */
   constructor(namespace: string, folder: string, name: string) {
-    // In the name of a slice, a dash stands for a level of the hierarchy.
-    this.controlGroup = chosenCgroupDriver() === "systemd" ? `${namespace.replaceAll("-", "_")}.slice` : namespace;
+    this.controlGroup = controlGroupOf(namespace);
     const unshare = ["unshare", "--mount", "--uts", "--propagation", "unchanged", "--"];
     // It has a session of its own, so that Ctrl-C in the terminal does not end it.
     this.#holder = spawn(

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { Engine } from "../../scripts/fabric/engine.js";
+import { controlGroupOf } from "../../scripts/fabric/engine-host.js";
 import { HostFabric } from "../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { until } from "../../scripts/fabric/poll.js";
@@ -25,6 +26,7 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
     rmSync(folder, { recursive: true, force: true });
   });
   const { namespace } = fabric.host("a");
+  const group = controlGroupOf(namespace);
   const engine = await Engine.start({ namespace, folder: join(folder, "a"), name: "a" });
   const docker = (...args: string[]) => run("docker", "--host", `unix://${engine.socket}`, ...args);
   try {
@@ -58,14 +60,14 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
 
     const traces = tracesOnMachine().join("\n");
     t.true(traces.includes(`folder ${folder}`));
-    t.regex(traces, new RegExp(`^cgroup .*/${namespace}$`, "m"));
+    t.regex(traces, new RegExp(`^cgroup .*/${group}$`, "m"));
     const processes = processesNaming(folder).join("\n");
     for (const program of [": dockerd ", ": containerd ", "/containerd-shim-runc-v2 "])
       t.true(processes.includes(program));
   } finally {
     await engine.remove();
   }
-  t.false(tracesOnMachine().some((line) => line.startsWith("cgroup ") && line.endsWith(`/${namespace}`)));
+  t.false(tracesOnMachine().some((line) => line.startsWith("cgroup ") && line.endsWith(`/${group}`)));
   t.deepEqual(readdirSync(folder), []);
   t.deepEqual(processesNaming(folder), []);
 
