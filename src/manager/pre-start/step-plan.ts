@@ -1,10 +1,12 @@
 /** Decides what to do next about a service's pre-start steps. The functions are pure. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeStatus_State as NodeState,
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { endedFromOutside } from "../../api/outside-ends.js";
 import { timestampMs } from "../../api/time.js";
 import { PRE_START_MESSAGE, stepsOf } from "../../model/pre-start.js";
 import { iterationOf } from "../orchestrator/new-task.js";
@@ -113,10 +115,10 @@ function hasBegun(task: Task, facts: StepFacts): boolean {
   return stateOf(task) >= TaskState.STARTING && !hasEnded(task) && !isNodeSilent(task, facts);
 }
 
-/** Whether the step was cut short by the loss or the drain of its node, so that its result is unknown. */
+/** Whether the step was cut short by the loss or the drain of its node, or by a restart of its engine, so that its result is unknown. */
 function isLost(task: Task, facts: StepFacts): boolean {
   const state = stateOf(task);
-  if (state === TaskState.SHUTDOWN || state === TaskState.ORPHANED) return true;
+  if (state === TaskState.SHUTDOWN || state === TaskState.ORPHANED || endedFromOutside(task)) return true;
   return state >= TaskState.STARTING && !hasEnded(task) && isNodeSilent(task, facts);
 }
 

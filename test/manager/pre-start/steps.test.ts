@@ -1,4 +1,5 @@
 /** Pre-start steps through a whole manager, with agents that speak the real protocol. The tests decide how each step ends. */
+
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -9,6 +10,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { OUTSIDE_ENDS } from "../../../src/api/outside-ends.js";
 import { PRE_START_LABEL, writePreStart } from "../../../src/model/pre-start.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { admit } from "../admitted-nodes.js";
@@ -263,6 +265,14 @@ test("a step whose node is lost runs again on another", async (t) => {
   await one.report(await one.step("v2 migrate", ({ id }) => id !== first.id), TaskState.COMPLETE);
   await one.cluster.until("v2 runs", () => one.cluster.running(one.id).some((task) => versionOf(task) === "v2"));
   t.regex(one.status, /update in progress/);
+});
+
+test("a step that a restart of its engine ends runs again, and pauses nothing", async (t) => {
+  const one = await App.updating(t);
+  const first = await one.step("v2 migrate");
+  await one.cluster.agents[0]!.report(first.id, TaskState.FAILED, `app-pre-start.1: ${OUTSIDE_ENDS.engineStopped}`);
+  await one.step("v2 migrate", ({ id }) => id !== first.id);
+  t.regex(one.status, /^UPDATING/);
 });
 
 test("removing the job fails the step, and removing the service or its steps removes the job", async (t) => {
