@@ -7,10 +7,13 @@ import { existsSync, readFileSync } from "node:fs";
  */
 const SERIES = {
   soak: [
+    "address-change",
     "at-most-one",
     "identity-rotation",
     "identity-storm",
     "leader-loss",
+    "manager-life",
+    "net-check",
     "network-faults",
     "orchestration-thousand",
     "service-updates",
@@ -18,14 +21,14 @@ const SERIES = {
     "volume-upgrade",
   ]
     .map((name) => `build/test/cluster/${name}.test.js`)
-    .concat("build/test/deployments/*.test.js"),
+    .concat("build/test/deployments/*.test.js", "build/test/packaging/lifecycle.test.js"),
   systems: ["build/test/systems/**/*.test.js"],
 };
 /** `npm test` tries a few of their seeds and cases, `npm run soak` many: see test/soak.ts. */
 const DEEPER = [
   "agent/crash/*",
   "agent/dns/mutation",
-  "cluster/{address-change,database}",
+  "cluster/database",
   "daemon/flows",
   "native-bindings/*/{codec,message,mutation}",
   "overlay/{crash,plan-convergence}",
@@ -63,12 +66,8 @@ const replaced = process.env.TSWARM_TEST_RUN
 const FIRST = [
   "bed/bed",
   "cluster/database",
-  "cluster/net-check",
-  "packaging/lifecycle",
   "cluster/ipv6",
   "daemon/flows",
-  "cluster/manager-life",
-  "cluster/address-change",
   "cluster/cluster",
   "cluster/logs",
   "security/secrets",
