@@ -40,7 +40,7 @@ interface AllowedFlows {
   readonly drained: ReadonlySet<string>;
   /** Whether any destination takes new connections. If so, untranslated connections are left over from before. */
   readonly callable: boolean;
-  /** The destinations that were removed; undefined when they are not known. */
+  /** The destinations that were removed or have begun to drain; undefined when they are not known. */
   readonly lost?: readonly string[];
   /** Whether the service may just have begun to accept connections, so that untranslated conntrack entries may be left over. */
   readonly awoken: boolean;
@@ -94,7 +94,11 @@ export function flowQueries({ virtual, published }: FlowRules): FlowQuery[] {
     const original = { destination };
     if (!allowed?.lost) queries.push({ original });
     else {
-      for (const source of allowed.lost) queries.push({ original, reply: { source } });
+      for (const source of allowed.lost) {
+        // A busy destination has thousands of TCP connections, which all stay while it drains.
+        const protocol = allowed.drained.has(source) ? { protocol: PROTOCOL_NUMBERS.udp } : {};
+        queries.push({ original: { ...original, ...protocol }, reply: { source } });
+      }
       if (allowed.awoken) queries.push({ original, reply: { source: destination } });
     }
   }
@@ -102,7 +106,10 @@ export function flowQueries({ virtual, published }: FlowRules): FlowQuery[] {
     const [protocol, destinationPort] = key.split("/").map(Number);
     const original = { protocol, destinationPort };
     if (!allowed?.lost || allowed.awoken) queries.push({ original });
-    else for (const source of allowed.lost) queries.push({ original, reply: { source } });
+    else {
+      const lost = allowed.lost.filter((source) => protocol === PROTOCOL_NUMBERS.udp || !allowed.drained.has(source));
+      for (const source of lost) queries.push({ original, reply: { source } });
+    }
   }
   return queries;
 }

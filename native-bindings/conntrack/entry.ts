@@ -95,6 +95,16 @@ export function writeConntrackKey(writer: MessageWriter, key: ConntrackKey): voi
   writeIdentity(writer, key);
 }
 
+/**
+ * Writes the payload of CT_DELETE for one connection, selected by its reply tuple. A client may reuse its port at any time, and the new entry then
+ * has the same original tuple. It often has the same id too, which is a hash of that tuple and of the entry's address in the kernel's memory.
+ */
+export function writeConntrackReplyKey(writer: MessageWriter, entry: ConntrackEntry): void {
+  writeGenericHeader(writer, familyOfTuple(entry.reply));
+  writeTuple(writer, ct.CTA_TUPLE_REPLY, entry.reply);
+  writeIdentity(writer, entry);
+}
+
 export type ConntrackKey = Pick<ConntrackEntry, "original"> & Partial<Pick<ConntrackEntry, "id" | "zone">>;
 
 /**

@@ -18,6 +18,7 @@ import {
   writeConntrackDump,
   writeConntrackFlush,
   writeConntrackKey,
+  writeConntrackReplyKey,
 } from "./entry.js";
 import { describeTuple } from "./tuple.js";
 
@@ -85,7 +86,7 @@ export class ConntrackSocket implements Disposable {
    * @returns false when there was no such connection
    */
   delete(key: ConntrackKey): boolean {
-    return this.#deleteAll([key]) === 1;
+    return this.#deleteAll([key], writeConntrackKey) === 1;
   }
 
   /** Deletes every connection of the address family, or only those whose mark equals `value` in the bits of `mask`. */
@@ -106,7 +107,7 @@ export class ConntrackSocket implements Disposable {
     for (let round = 0; ; round++) {
       const found = this.entries(filter).filter(matches);
       if (found.length === 0 || round === MAX_DELETE_ROUNDS) return { deleted, left: found.length };
-      deleted += this.#deleteAll(found);
+      deleted += this.#deleteAll(found, writeConntrackReplyKey);
     }
   }
 
@@ -136,14 +137,17 @@ export class ConntrackSocket implements Disposable {
    * Deletes connections. An entry that has expired meanwhile is not an error.
    * @returns the number of entries that existed
    */
-  #deleteAll(keys: readonly ConntrackKey[]): number {
+  #deleteAll<Key extends ConntrackKey>(
+    keys: readonly Key[],
+    writeKey: (writer: MessageWriter, key: Key) => void,
+  ): number {
     let gone = 0;
     for (let start = 0; start < keys.length; start += DELETE_BATCH_SIZE) {
       const batch = keys.slice(start, start + DELETE_BATCH_SIZE);
       const writer = new MessageWriter(batch.length * 128);
       for (const key of batch) {
         writer.begin(CT_DELETE, 0);
-        writeConntrackKey(writer, key);
+        writeKey(writer, key);
         writer.end();
       }
       const failures = this.#netlink.batch(writer, (index) => `delete ${describeTuple(batch[index]!.original)}`);

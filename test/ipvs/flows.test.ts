@@ -134,7 +134,11 @@ test("a draining destination keeps its TCP connections, but not its UDP flows", 
     [udp(A), udp(B), flows["VIP→A"]].map((flow) => isStale(flow, rules)),
     [true, false, false],
   );
-  t.deepEqual(flowQueries(rules), [{ original: { destination: VIP }, reply: { source: A } }], "nothing else is listed");
+  t.deepEqual(
+    flowQueries(rules),
+    [{ original: { destination: VIP, protocol: 17 }, reply: { source: A } }],
+    "nothing else is listed",
+  );
   t.false(isStale(udp(A), flowRulesOfChanges(serviceChanges([web(300, { [A]: 1 })], [alone]))), "there is no other");
 });
 

@@ -30,16 +30,20 @@ function flow(backend: string, sourcePort: number, protocol = ct.IPPROTO_UDP, ba
   };
 }
 
+function track(entries: readonly ConntrackEntry[]): void {
+  using netlink = NetlinkSocket.open(NETLINK_NETFILTER);
+  const writer = new MessageWriter();
+  for (const entry of entries) {
+    writer.begin(ct.CT_NEW, NLM_F_CREATE | NLM_F_EXCL);
+    writeConntrackEntry(writer, entry);
+    writer.end();
+  }
+  for (const error of netlink.batch(writer, (index) => `track connection ${index}`).values()) throw error;
+}
+
 function withEntries(entries: readonly ConntrackEntry[], work: (socket: ConntrackSocket) => void): void {
   inNewNetworkNamespace(() => {
-    using netlink = NetlinkSocket.open(NETLINK_NETFILTER);
-    const writer = new MessageWriter();
-    for (const entry of entries) {
-      writer.begin(ct.CT_NEW, NLM_F_CREATE | NLM_F_EXCL);
-      writeConntrackEntry(writer, entry);
-      writer.end();
-    }
-    for (const error of netlink.batch(writer, (index) => `track connection ${index}`).values()) throw error;
+    track(entries);
     using socket = ConntrackSocket.open();
     work(socket);
   });
@@ -98,6 +102,21 @@ kernelTest("one entry is deleted; the one that took its place is not", NEEDS, (t
     t.true(socket.delete(entry!));
     t.false(socket.delete(entry!));
     t.deepEqual(ports(socket), []);
+  });
+});
+
+kernelTest("a connection that reuses the port of a listed one, and gets its id, is not deleted", NEEDS, (t) => {
+  withEntries([flow("10.0.0.5", 1, ct.IPPROTO_TCP)], (socket) => {
+    const isStale = (entry: ConntrackEntry): boolean => {
+      if (entry.reply.source !== "10.0.0.5") return false;
+      socket.delete(entry);
+      track([flow("10.0.0.6", 1, ct.IPPROTO_TCP)]);
+      // The kernel gives the same id whenever it reuses the memory, which a test cannot demand.
+      Object.assign(entry, { id: socket.entries()[0]!.id });
+      return true;
+    };
+    t.deepEqual(socket.deleteMatching(isStale), { deleted: 0, left: 0 });
+    t.is(socket.entries()[0]?.reply.source, "10.0.0.6");
   });
 });
 
