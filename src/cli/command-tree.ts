@@ -16,6 +16,7 @@ import {
 import { COMPLETION_GROUP } from "./completion/commands.js";
 import { CONTEXT_GROUP } from "./context/commands.js";
 import { DEBUG_GROUP } from "./debug/commands.js";
+import { IMAGE_GROUP } from "./image/commands.js";
 import { NET_GROUP } from "./net/commands.js";
 import { NETWORK_GROUP } from "./network/commands.js";
 import { NODE_GROUP } from "./node/commands.js";
@@ -37,6 +38,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     EXEC_ENTRY,
     NETWORK_GROUP,
     VOLUME_GROUP,
+    IMAGE_GROUP,
     SECRET_GROUP,
     CONFIG_GROUP,
     CLUSTER_GROUP,

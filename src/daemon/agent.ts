@@ -15,6 +15,8 @@ import { ContainerAttachments } from "../agent/attachments/container-attachments
 import { ContainerRecords } from "../agent/attachments/container-records.js";
 import { isUnitProcess } from "../agent/daemon-unit.js";
 import { NameServer } from "../agent/dns/name-server.js";
+import { imageAccess, namedImagesCall } from "../agent/images/image-calls.js";
+import { DEFAULT_IMAGE_THRESHOLDS } from "../agent/images/thresholds.js";
 import { Ipv6Clients } from "../agent/ipv6-clients/ipv6-clients.js";
 import { LinkClient } from "../agent/link/link-client.js";
 import { RelayDirectory } from "../agent/link/relay-directory.js";
@@ -220,7 +222,13 @@ export class Agent {
     if (containers.engineSocket !== undefined) {
       const { engineSocket: socketPath, allowed } = containers;
       const onRemoved = (id: string) => this.attachments?.removed(id);
-      this.#containers = new DockerExecutor({ socketPath, nodeId, stateDir, runDir, allowed, volumes, onRemoved, log });
+      const imageCleanUp = {
+        thresholds: containers.imageThresholds ?? DEFAULT_IMAGE_THRESHOLDS,
+        tasks: () => this.#worker.tasks(),
+        listNamed: namedImagesCall(() => this.#managers.ofSession()),
+      };
+      const node = { nodeId, stateDir, runDir, log };
+      this.#containers = new DockerExecutor({ ...node, socketPath, allowed, volumes, onRemoved, imageCleanUp });
       this.#containers.onChange(() => this.describeAnew());
       this.attachments = this.#attachmentsOf(this.#containers);
     }
@@ -278,6 +286,7 @@ export class Agent {
       [
         ...tasks,
         ...volumeAccess(volumes),
+        ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
         ...probeAccess(nodeId),
         ...(this.#containers?.lookUps ?? []),

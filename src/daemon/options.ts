@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
+import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
 import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
 import { DEFAULT_CONTROL_SOCKET } from "../api/local-sockets.js";
 import type { Privilege } from "../api/spec-labels.js";
@@ -33,6 +34,8 @@ export interface ContainerSettings {
   readonly engineSocket: string | undefined;
   /** The privileges that containers may have beyond Docker's defaults. */
   readonly allowed: readonly Privilege[];
+  /** When unused images are removed; by default {@link DEFAULT_IMAGE_THRESHOLDS}. */
+  readonly imageThresholds?: ImageThresholds;
 }
 
 /** The flags as given on the command line. What is not given comes from the state folder, or has a default. */
@@ -78,6 +81,7 @@ export type DaemonCommand =
   | { readonly kind: "engine-setup"; readonly stateDir: string; readonly setup: EngineSetup };
 
 const DEFAULT_STATE_DIR = "/var/lib/swarmd";
+const THRESHOLD_GAP = DEFAULT_IMAGE_THRESHOLDS.highPercent - DEFAULT_IMAGE_THRESHOLDS.lowPercent;
 
 type Flags = Readonly<Record<string, unknown>>;
 
@@ -162,6 +166,17 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
       privileges,
     )
     .option(
+      "--image-gc-high-threshold <percent>",
+      "disk usage at which unused images that tswarm has pulled are removed; 100: never",
+      integerInRange(0, 100),
+      DEFAULT_IMAGE_THRESHOLDS.highPercent,
+    )
+    .option(
+      "--image-gc-low-threshold <percent>",
+      `disk usage at which their removal ends (default: ${THRESHOLD_GAP} below the high threshold, at most ${DEFAULT_IMAGE_THRESHOLDS.lowPercent})`,
+      integerInRange(0, 100),
+    )
+    .option(
       "--metrics-addr <address:port>",
       "serve figures for Prometheus at http://ADDRESS:PORT/metrics, to whoever reaches it, such as 127.0.0.1:9323 (default: none)",
       addressAndPort,
@@ -181,6 +196,12 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
       integerInRange(2, 1000),
     )
     .action((flags: Flags) => {
+      const { highPercent, lowPercent } = imageThresholds(flags);
+      if (lowPercent > highPercent) {
+        program.error(
+          `error: --image-gc-low-threshold ${lowPercent} is above --image-gc-high-threshold ${highPercent}: lower the first, or raise the second`,
+        );
+      }
       command = { kind: "run", flags: readRunFlags(flags) };
     });
   program
@@ -261,6 +282,7 @@ function readRunFlags(flags: Flags): RunFlags {
     containers: {
       engineSocket: flags.engineSocket === "off" ? undefined : resolve(String(flags.engineSocket)),
       allowed: (flags.allow as readonly Privilege[] | undefined) ?? [],
+      imageThresholds: imageThresholds(flags),
     },
     metrics: flags.metricsAddr as RunFlags["metrics"],
     engineApi: {
@@ -274,6 +296,12 @@ function readRunFlags(flags: Flags): RunFlags {
       heartbeatTicks: flags.heartbeatTick,
     }),
   };
+}
+
+function imageThresholds(flags: Flags): ImageThresholds {
+  const highPercent = Number(flags.imageGcHighThreshold);
+  const low = Math.max(0, Math.min(highPercent - THRESHOLD_GAP, DEFAULT_IMAGE_THRESHOLDS.lowPercent));
+  return { highPercent, lowPercent: (flags.imageGcLowThreshold as number | undefined) ?? low };
 }
 
 /** Drops the values that are undefined. The others have the right type, since flags are checked when they are parsed. */

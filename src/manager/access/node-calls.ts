@@ -7,6 +7,7 @@ import type { ServiceDefinition, UntypedHandleCall, UntypedServiceImplementation
 import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
+import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import type { Log } from "../../api/log/log.js";
@@ -30,7 +31,12 @@ import { type NodeCaller, ownCall, type UnaryMethod } from "./own-call.js";
 import { type NodeStream, PipedCall } from "./piped-call.js";
 
 /** The services whose calls go to nodes. Each first message names the node in its field `nodeId`. */
-export const NODE_SERVICES: readonly ServiceDefinition[] = [TASK_ACCESS, VolumeAccessService, NetworkProbeService];
+export const NODE_SERVICES: readonly ServiceDefinition[] = [
+  TASK_ACCESS,
+  VolumeAccessService,
+  ImageAccessService,
+  NetworkProbeService,
+];
 
 export interface NodeCallsOptions {
   readonly store: Store;

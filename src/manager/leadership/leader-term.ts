@@ -22,6 +22,7 @@ import { checkChanges } from "../control/dry-run.js";
 import type { ClusterPort } from "../control/validation/endpoint-spec.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
+import { imageNeedsService } from "../images/image-needs.js";
 import { ImageResolver } from "../images/image-resolver.js";
 import { KeyManager } from "../keymanager/key-manager.js";
 import { networkKeysService } from "../keymanager/network-keys-service.js";
@@ -77,6 +78,8 @@ export interface LeaderServices {
   readonly volumePins: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.VolumeNeeds. */
   readonly volumeNeeds: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.ImageNeeds. */
+  readonly imageNeeds: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.NetworkKeys. */
   readonly networkKeys: UntypedServiceImplementation;
   readonly membership: UntypedServiceImplementation;
@@ -141,6 +144,7 @@ export class LeaderTerm implements Term {
       nodeCalls,
       volumePins: this.#volumes.pins.service(),
       volumeNeeds: this.#volumes.pins.needs(),
+      imageNeeds: imageNeedsService(store, log),
       planner: {
         ...new Planner({ store, clock, planning: () => this.#planning, log }).service(),
         checkChanges: unary(

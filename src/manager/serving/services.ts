@@ -17,6 +17,7 @@ import { CallBatchesService } from "../../api/generated/tswarm/v1/calls.js";
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { NodeSessionService, SessionRelayService } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
+import { ImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
 import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
@@ -222,6 +223,7 @@ export class Services {
     );
     add(server, this.#waiting(containerNetworks));
     add(server, this.#waiting(this.#service(VolumeNeedsService, ({ leading }) => leading?.volumeNeeds, this.#nodes)));
+    add(server, this.#waiting(this.#service(ImageNeedsService, ({ leading }) => leading?.imageNeeds, this.#nodes)));
     add(server, this.#waiting(this.#service(NodeIdentityService, ({ leading }) => leading?.nodeIdentity, this.#nodes)));
     add(
       server,

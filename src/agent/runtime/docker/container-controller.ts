@@ -40,12 +40,15 @@ import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails } from "./engine-types.js";
 import { withImageNames } from "./image-names.js";
 import type { ImageStore } from "./image-store.js";
+import type { LogLimits } from "./log-limit.js";
 import { earlierBuilds } from "./recorded-images.js";
 
 export interface ContainerDependencies {
   readonly client: EngineClient;
   readonly containers: EngineContainers;
-  readonly images: ImageStore;
+  readonly images: Pick<ImageStore, "ensure">;
+  /** Without it, containers have the log options of their service and their engine only. */
+  readonly logLimits?: LogLimits;
   readonly creations: Semaphore;
   readonly clock: Clock;
   /** Privileges beyond Docker's defaults that this node allows containers to have. */
@@ -235,7 +238,8 @@ export class ContainerController implements TaskController {
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, spec.mounts));
     await this.#makeFiles();
     const files = this.#files.mounts(this.#task.payloads, network === "sandbox");
-    const config = containerConfig({ ...this.#task, spec: { ...spec, mounts }, files });
+    const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
+    const config = containerConfig({ ...this.#task, task: limited, spec: { ...spec, mounts }, files });
     const { id, platformNote } = await this.#deps.containers.create(task.id, name, config);
     this.#id = id;
     this.#isNew = true;

@@ -8,6 +8,8 @@ import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PRIVILEGE_PLUGIN, type Privilege } fro
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../access/call-handler.js";
 import { Semaphore } from "../../concurrency.js";
+import { EngineImages } from "../../images/engine-images.js";
+import { type ImageCleanUp, NodeImages } from "../../images/node-images.js";
 import type { TaskLogs } from "../../logs/task-logs.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Clock, systemClock } from "../../worker/clock.js";
@@ -23,6 +25,7 @@ import { engineResources } from "./engine-resources.js";
 import { EngineWatch } from "./engine-watch.js";
 import { imageLookUp } from "./image-look-up.js";
 import { ImageStore } from "./image-store.js";
+import { LogLimits } from "./log-limit.js";
 import { linkNode } from "./oci-runtime.js";
 
 export interface DockerExecutorOptions {
@@ -42,6 +45,8 @@ export interface DockerExecutorOptions {
   readonly pullTimeoutMs?: number;
   readonly clock?: Clock;
   readonly random?: () => number;
+  /** Without it, pulls are not recorded and no image is removed. */
+  readonly imageCleanUp?: ImageCleanUp;
   readonly log: Log;
 }
 
@@ -53,6 +58,9 @@ const MAX_CONCURRENT_CREATIONS = 8;
 export class DockerExecutor implements Executor {
   readonly runtime = "container";
   readonly logs: TaskLogs;
+  readonly images: ImageStore;
+  /** Records the pulls of tasks, and removes unused images. */
+  readonly nodeImages: NodeImages | undefined;
   readonly #client: EngineClient;
   readonly #options: DockerExecutorOptions;
   readonly #watch: EngineWatch;
@@ -88,10 +96,21 @@ export class DockerExecutor implements Executor {
       onRemoved: (id) => options.onRemoved?.(id),
       log,
     });
+    const store = new ImageStore(this.#client, log, options.pullTimeoutMs, options.stateDir);
+    this.images = store;
+    this.nodeImages =
+      options.imageCleanUp &&
+      new NodeImages({
+        ...options.imageCleanUp,
+        ...{ stateDir: options.stateDir, store, engine: new EngineImages(this.#client), clock, log },
+        info: () => (this.#watch.state.kind === "available" ? this.#watch.state.info : undefined),
+      });
+    const containers = new EngineContainers(this.#client, this.#watch, nodeId, clock);
     this.#deps = {
       client: this.#client,
-      containers: new EngineContainers(this.#client, this.#watch, nodeId, clock),
-      images: new ImageStore(this.#client, log, options.pullTimeoutMs, options.stateDir),
+      containers,
+      images: this.nodeImages ?? store,
+      logLimits: new LogLimits(containers, this.#watch, nodeId),
       creations: new Semaphore(MAX_CONCURRENT_CREATIONS),
       clock,
       allowed,
@@ -105,10 +124,6 @@ export class DockerExecutor implements Executor {
     return this.#deps.containers;
   }
 
-  get images(): ImageStore {
-    return this.#deps.images;
-  }
-
   /** The handlers by which the leader resolves tags through this engine. */
   get lookUps(): readonly CallHandler[] {
     return imageLookUp(this.#client, this.images);
@@ -118,9 +133,11 @@ export class DockerExecutor implements Executor {
     const { stateDir, runDir, socketPath } = this.#options;
     linkNode(stateDir, sandboxesFolder(runDir), socketPath);
     this.#watch.start();
+    this.nodeImages?.start();
   }
 
   async stop(): Promise<void> {
+    await this.nodeImages?.stop();
     await this.#watch.stop();
     this.#client.close();
   }

@@ -5,6 +5,10 @@ export interface EngineInfo {
   readonly Runtimes?: Readonly<Record<string, unknown>>;
   readonly LiveRestoreEnabled?: boolean;
   readonly CgroupVersion?: string;
+  readonly DockerRootDir?: string;
+  /** Pairs of a name and a value that describe the image store. */
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
+  readonly Containerd?: { readonly Address?: string } | null;
   readonly Plugins?: { readonly Volume?: readonly string[] | null; readonly Log?: readonly string[] | null };
   /** The engine's `node-generic-resources`. */
   readonly GenericResources?: readonly EngineResource[] | null;
@@ -42,6 +46,11 @@ export interface ContainerState {
   readonly StartedAt: string;
   readonly FinishedAt: string;
   readonly Health?: ContainerHealth | null;
+}
+
+export interface LogConfig {
+  readonly Type: string;
+  readonly Config?: Readonly<Record<string, string>> | null;
 }
 
 export interface ContainerDetails {

@@ -1,6 +1,6 @@
 /** Tests containers that users change by hand, and containers that end by themselves. */
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { TaskController } from "../../../../src/agent/runtime/contract.js";
 import { sandboxesFolder } from "../../../../src/agent/runtime/docker/container-files.js";
@@ -119,4 +119,24 @@ check("a command in a container that ends is killed with it", async (t) => {
     message: "web.1: its container does not run",
   });
   await controller.remove();
+});
+
+check("a container's log is limited to 8 MiB, unless the service sets a limit", async (t) => {
+  // The lines are long, because the engine takes its time for each.
+  const args = ["sh", "-c", 'yes "$(printf %9999s)" | head -n 1500; echo last'];
+  const logBytes = async (logDriver?: { name: string; options: Record<string, string> }) => {
+    const controller = bed.agent().controller(bed.task({ args }, { spec: { logDriver } }));
+    await controller.prepare(never, () => {});
+    const { containerId } = await controller.start(bed.sandbox);
+    await controller.wait();
+    t.is(bed.docker("logs", "--tail", "1", containerId!), "last");
+    const folder = dirname(bed.docker("inspect", "--format", "{{.LogPath}}", containerId!));
+    const logs = readdirSync(folder).filter((name) => name.includes("-json.log"));
+    const bytes = logs.reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
+    await controller.remove();
+    return bytes;
+  };
+  const limited = await logBytes();
+  t.true(limited > 4 << 20 && limited < (8 << 20) + 30_000, `${limited} bytes`);
+  t.true((await logBytes({ name: "json-file", options: { "max-size": "1g" } })) > 15_000_000);
 });

@@ -190,7 +190,9 @@ check("an unreadable log is reported once, also to a follower", async (t) => {
 
 check("a reader who is slower than the writer holds no more than it reads", async (t) => {
   const lines = 30_000;
-  const { executor, task, controller } = await prepare(t, `yes ${"x".repeat(999)} | head -n ${lines}`);
+  // With the default limit the engine would discard lines before they are read.
+  const spec = { logDriver: { name: "json-file", options: { "max-size": "1g" } } };
+  const { executor, task, controller } = await prepare(t, `yes ${"x".repeat(999)} | head -n ${lines}`, {}, spec);
   await controller.start(bed.sandbox);
   const { reader, done } = read(t, executor, task, { follow: true });
   let release = () => {};

@@ -1,0 +1,70 @@
+/** Serves tswarm.v1.ImageNeeds while this manager leads: tells nodes which of their images the services name. */
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  ImageNeedsService,
+  type ListNamedImagesRequest,
+  type NamedImage,
+} from "../../api/generated/tswarm/v1/images.js";
+import type { Log } from "../../api/log/log.js";
+import { partialService } from "../../api/partial-service.js";
+import { unary } from "../../api/server-call.js";
+import { imageKey } from "../../model/image-key.js";
+import { PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
+import { taskImages } from "../../model/service-images.js";
+import type { Store } from "../../store/store.js";
+
+export function imageNeedsService(store: Store, log: Log): UntypedServiceImplementation {
+  return partialService(
+    ImageNeedsService,
+    {
+      listNamed: unary(
+        async ({ keys }: ListNamedImagesRequest) => ({
+          images: store.view((read) => namedImages(read.all("service"), new Set(keys))),
+        }),
+        log,
+      ),
+    },
+    log,
+  );
+}
+
+/** Finds the services that name each of the images. Images that none names are left out. This function is pure. */
+export function namedImages(services: Iterable<Service>, keys: ReadonlySet<string>): NamedImage[] {
+  const found = new Map<string, { key: string; current: string[]; previous: string[] }>();
+  for (const { id, spec, previousSpec } of services) {
+    for (const [role, one] of [
+      ["current", spec],
+      ["previous", previousSpec],
+    ] as const) {
+      for (const key of keysOf(one)) {
+        if (!keys.has(key)) continue;
+        const image = found.get(key) ?? { key, current: [], previous: [] };
+        found.set(key, image);
+        image[role].push(spec?.annotations?.name || id);
+      }
+    }
+  }
+  return [...found.values()];
+}
+
+/** Specifications in the store never change, and every node with a full disk asks about all of them. */
+const KEYS = new WeakMap<ServiceSpec, ReadonlySet<string>>();
+
+function keysOf(spec: ServiceSpec | undefined): ReadonlySet<string> {
+  if (!spec) return new Set();
+  const keys = KEYS.get(spec) ?? new Set([...taskImages(spec.task), ...stepImages(spec)].map(imageKey));
+  KEYS.set(spec, keys);
+  return keys;
+}
+
+function stepImages(spec: ServiceSpec): readonly string[] {
+  try {
+    return readPreStart(preStartLabel(spec) ?? "").flatMap(({ image }) => image ?? []);
+  } catch (error) {
+    // A manager of an earlier release has stored the label without checking it; such steps never run.
+    if (!(error instanceof PreStartError)) throw error;
+    return [];
+  }
+}
