@@ -1,0 +1,178 @@
+/** The rows for names, networks and ports. */
+import { match } from "node:assert";
+import { BUSYBOX, inContainer, inDeploy, inTask, isLocal, type Row, type Seen, type Setting } from "./row.js";
+
+export function nameRows(setting: Setting): readonly Row[] {
+  const { network, nodeAddress, tag, way } = setting;
+  const external = { $: { networks: { [network]: { external: true } } } };
+  /** Only a service on an overlay network has names. */
+  const hasNames = network === "overlay" || network === "internal";
+  const alias = { Target: network, Aliases: [`${tag}-alias`] };
+  const attachments: readonly Row[] = [
+    {
+      fields: "task.networks.target task.networks.aliases",
+      joins: true,
+      tsctl: ["--network", `${network},alias=${tag}-alias`],
+      compose: { networks: { [network]: { aliases: [`${tag}-alias`] } }, ...external },
+      api: inTask({ Networks: [alias] }),
+      refused: !hasNames && /network (?:host|bridge) ha(?:s|ve) no names.* alias/,
+      probe: [`nslookup -type=a ${tag}-alias.`, /Name:.*\nAddress: 10\./],
+    },
+    {
+      fields: "networks.target networks.aliases",
+      service: "rights",
+      joins: true,
+      tsctl: null,
+      compose: null,
+      api: { Networks: [{ ...alias, Aliases: [`${tag}-older`] }] },
+      refused: !hasNames && /network (?:host|bridge) has no names.* alias/,
+      probe: [`nslookup -type=a ${tag}-older.`, /Name:.*\nAddress: 10\./],
+    },
+    {
+      fields: "task.networks.driver_attachment_opts",
+      joins: true,
+      tsctl: ["--network", `${network},driver-opt=speed=high`],
+      compose: { networks: { [network]: { driver_opts: { speed: "high" } } }, ...external },
+      api: inTask({ Networks: [{ Target: network, DriverOpts: { speed: "high" } }] }),
+      refused: /driver option speed has no effect|"driver-opt=speed=high" is not alias/,
+    },
+    {
+      fields: "networks.driver_attachment_opts",
+      joins: true,
+      tsctl: null,
+      compose: null,
+      api: { Networks: [{ Target: network, DriverOpts: { speed: "high" } }] },
+      refused: /driver option speed has no effect/,
+    },
+  ];
+  return [
+    ...(network === "none" ? [] : attachments),
+    {
+      fields: "container.hostname",
+      tsctl: ["--hostname", "db-{{.Task.Slot}}"],
+      compose: { hostname: "db-{{.Task.Slot}}" },
+      api: inContainer({ Hostname: "db-{{.Task.Slot}}" }),
+      probe: ["hostname; hostname -i", /^db-1\n\d+\./],
+    },
+    {
+      fields: "container.hosts",
+      tsctl: ["--host", "printer:192.0.2.7", "--host", "node:host-gateway"],
+      compose: { extra_hosts: ["printer:192.0.2.7", "node=host-gateway"] },
+      api: inContainer({ Hosts: ["192.0.2.7 printer", "host-gateway node"] }),
+      // An internal network has no way to the node.
+      probe:
+        network === "internal"
+          ? ["grep -w -e printer -e node /etc/hosts", new RegExp(`^192.0.2.7\\sprinter\n${nodeAddress}\\snode$`)]
+          : ["grep printer /etc/hosts; wget -qO- http://node:81/file", /^192.0.2.7\sprinter\nof the node$/],
+    },
+    {
+      fields: "container.dns_config.nameservers container.dns_config.search container.dns_config.options",
+      tsctl: ["--dns", nodeAddress, "--dns-search", "example.test", "--dns-option", "attempts:3"],
+      compose: { dns: nodeAddress, dns_search: "example.test", dns_opt: ["attempts:3"] },
+      api: inContainer({
+        DNSConfig: { Nameservers: [nodeAddress], Search: ["example.test"], Options: ["attempts:3"] },
+      }),
+      probe: [
+        `cat /etc/resolv.conf${network === "internal" ? "" : "; nslookup -type=a outside.test."}`,
+        network === "internal"
+          ? /^search example.test\noptions.* attempts:3/m
+          : /^search example.test\noptions.* attempts:3.*192\.0\.2\.9/ms,
+      ],
+    },
+    {
+      fields: "endpoint.mode",
+      service: "rights",
+      tsctl: ["--endpoint-mode", "dnsrr"],
+      compose: inDeploy({ endpoint_mode: "dnsrr" }),
+      api: { EndpointSpec: { Mode: "dnsrr" } },
+      // The name stands for the task's own address, and not for a virtual one.
+      probe:
+        hasNames || (network === "none" && way === "compose")
+          ? [`nslookup -type=a ${tag}-rights_s. | grep -c "Address: $(hostname -i)$"`, /^1$/]
+          : undefined,
+      stored: { EndpointSpec: { Mode: "dnsrr" } },
+    },
+  ];
+}
+
+/** The image serves HTTP at the port in $PORT, and DNS at the next one. */
+export function portRows(setting: Setting): readonly Row[] {
+  const { network, nodeAddress, port } = setting;
+  const ports = (...Ports: readonly object[]): object => ({ EndpointSpec: { Ports } });
+  /** Returns a port in all three ways. */
+  const publish = (published: number, target: number, mode: string, protocol = "tcp") => ({
+    tsctl: [
+      "--publish",
+      `${published === 0 ? "" : `published=${published},`}target=${target},mode=${mode},protocol=${protocol}`,
+    ],
+    compose: { ports: [{ published, target, mode, protocol }] },
+    api: ports({ PublishedPort: published, TargetPort: target, PublishMode: mode, Protocol: protocol }),
+  });
+  const answers = (seen: Seen, what: RegExp, ...command: readonly string[]): Promise<void> =>
+    seen.until(`${command.join(" ")} answers`, () =>
+      what.test(seen.onNode("sh", "-c", '"$@" || true', "-", ...command)),
+    );
+  const serves = (seen: Seen, at: number): Promise<void> =>
+    answers(seen, /from the registry/, "curl", "--silent", "--max-time", "5", `http://${nodeAddress}:${at}/release`);
+  const fields = "endpoint.ports.published_port endpoint.ports.target_port endpoint.ports.publish_mode";
+  const udpPort = network === "host" ? port + 1 : port + 5;
+  return [
+    {
+      fields: "container.env",
+      tsctl: ["--env", `PORT=${port}`],
+      compose: { environment: { PORT: port } },
+      api: inContainer({ Env: [`PORT=${port}`] }),
+      probe: ["echo $PORT", new RegExp(`^${port}$`)],
+    },
+    {
+      fields,
+      ...publish(port + 2, port, "ingress"),
+      refused: isLocal(setting) && /cannot publish ports in ingress mode/,
+      check: (seen) => serves(seen, port + 2),
+    },
+    { fields, ...publish(port, port, "host"), check: (seen) => serves(seen, port) },
+    {
+      fields,
+      ...publish(port + 3, port, "host"),
+      refused: network === "host" && /on network host, port \d+ cannot be published as \d+/,
+      check: (seen) => serves(seen, port + 3),
+    },
+    {
+      fields,
+      ...publish(0, port, "host"),
+      refused: !isLocal(setting) && /port \d+ in host mode needs a published port/,
+      async check(seen) {
+        if (network === "host") return serves(seen, port);
+        const text = await seen.tsctl("service", "ps", "--format", "{{.Ports}}", seen.name);
+        const numbers = [...text.matchAll(/:(\d+)->/g)].map(([, number]) => Number(number));
+        const chosen = numbers.find((number) => number < port || number >= port + 10);
+        match(String(chosen), /^\d+$/, text);
+        await serves(seen, chosen!);
+      },
+    },
+    {
+      fields: "endpoint.ports.protocol",
+      ...publish(udpPort, port + 1, "host", "udp"),
+      check: (seen) =>
+        answers(seen, /192\.0\.2\.8/, BUSYBOX, "nslookup", "-type=a", "inside.test.", `${nodeAddress}:${udpPort}`),
+    },
+    {
+      // The name only describes the port.
+      fields: "endpoint.ports.name",
+      service: "rights",
+      tsctl: ["--publish", `name=web,published=${port + 6},target=${port + 6},protocol=udp,mode=host`],
+      compose: { ports: [{ name: "web", published: port + 6, target: port + 6, protocol: "udp", mode: "host" }] },
+      api: ports({ Name: "web", PublishedPort: port + 6, TargetPort: port + 6, Protocol: "udp", PublishMode: "host" }),
+      stored: { EndpointSpec: { Ports: [{ Name: "web" }] } },
+    },
+    ...["ingress", "host"].map((mode) => ({
+      fields,
+      tsctl: ["--publish", mode === "host" ? "published=80,target=80,mode=host,host_ip=127.0.0.1" : "127.0.0.1:80:80"],
+      compose: {
+        ports: [mode === "host" ? { published: 80, target: 80, mode, host_ip: "127.0.0.1" } : "127.0.0.1:80:80"],
+      },
+      api: ports({ PublishedPort: 80, TargetPort: 80, PublishMode: mode, HostIp: "127.0.0.1" }),
+      refused: /127\.0\.0\.1.*(?:names an address|alone \(host_ip\))/,
+    })),
+  ];
+}
