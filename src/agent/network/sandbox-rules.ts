@@ -11,7 +11,7 @@ export interface SandboxRulesInput {
   /** The interface and bare address on the ingress network; absent for a task that publishes nothing there. */
   readonly ingress?: { readonly interfaceName: string; readonly address: string; readonly subnet: string };
   /** The interface and bare address on the gateway bridge. */
-  readonly gateway?: { readonly interfaceName: string; readonly address: string };
+  readonly gateway?: { readonly interfaceName: string; readonly address: string; readonly subnet: string };
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
   readonly gateways: readonly Endpoint[];
@@ -107,24 +107,25 @@ function onlyPublished(interfaceName: string, address: string, ports: readonly P
 
 /**
  * Sends UDP packets for host ports to the ingress address. That is the preferred source address, so a UDP server would otherwise
- * answer a host port's client from the wrong address.
+ * answer a host port's client from the wrong address. Clients on the node itself arrive from the bridge's subnet, and answers to
+ * that have the gateway address as their source.
  */
 function hostPortsToIngressAddress(
-  gateway: { readonly interfaceName: string; readonly address: string },
+  gateway: NonNullable<SandboxRulesInput["gateway"]>,
   ingressAddress: string,
   ports: readonly PublishedPort[],
 ): PacketRule[] {
-  return ports
-    .filter((port) => port.protocol === "udp")
-    .map((port) => ({
-      key: `host-port/${port.protocol}/${port.targetPort}`,
-      hook: "prerouting",
-      match: {
-        inInterface: gateway.interfaceName,
-        destination: `${gateway.address}/32`,
-        protocol: port.protocol,
-        destinationPorts: [port.targetPort],
-      },
-      action: { kind: "dnat", address: ingressAddress, port: port.targetPort },
-    }));
+  const targets = new Set(ports.filter((port) => port.protocol === "udp").map((port) => port.targetPort));
+  return [...targets].map((target) => ({
+    key: `host-port/udp/${target}`,
+    hook: "prerouting",
+    match: {
+      inInterface: gateway.interfaceName,
+      destination: `${gateway.address}/32`,
+      notSource: gateway.subnet,
+      protocol: "udp",
+      destinationPorts: [target],
+    },
+    action: { kind: "dnat", address: ingressAddress, port: target },
+  }));
 }

@@ -168,7 +168,13 @@ export class WantedState {
       }),
       ...(gatewayPrefix === undefined
         ? {}
-        : { gateway: { interfaceName: names.gateway!, address: bareAddress(gatewayPrefix) } }),
+        : {
+            gateway: {
+              interfaceName: names.gateway!,
+              address: bareAddress(gatewayPrefix),
+              subnet: this.#addresses.subnet,
+            },
+          }),
       ingressPorts: task.ingressPorts,
       hostPorts: task.hostPorts,
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],

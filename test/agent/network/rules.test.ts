@@ -27,7 +27,7 @@ test("a sandbox without published ports has the resolver's rules and no others",
 test("a published task translates its port, marks the return path, and rejects other ports on the ingress network", (t) => {
   const rules = sandboxRules({
     ingress: { interfaceName: "eth0", address: "10.0.0.7", subnet: "10.0.0.0/24" },
-    gateway: { interfaceName: "eth1", address: "172.18.0.5" },
+    gateway: { interfaceName: "eth1", address: "172.18.0.5", subnet: "172.18.0.0/16" },
     ingressPorts: [published],
     hostPorts: [],
     gateways: [gateway(2), gateway(3)],
@@ -49,6 +49,20 @@ test("a published task translates its port, marks the return path, and rejects o
   );
   const allow = rules.find((rule) => rule.key === "ingress/allow/tcp");
   t.deepEqual(allow?.match.destinationPorts, [80], "after translation the packet has the target port");
+});
+
+test("datagrams for a host port go to the ingress address, unless they come from the node itself", (t) => {
+  const rules = sandboxRules({
+    ingress: { interfaceName: "eth0", address: "10.0.0.7", subnet: "10.0.0.0/24" },
+    gateway: { interfaceName: "eth1", address: "172.18.0.5", subnet: "172.18.0.0/16" },
+    ingressPorts: [published],
+    hostPorts: [53, 5353].map((publishedPort) => ({ protocol: "udp", targetPort: 53, publishedPort })),
+    gateways: [],
+  });
+  t.deepEqual(
+    rules.filter(({ key }) => key.startsWith("host-port/")).map(({ match, action }) => [match.notSource, action]),
+    [["172.18.0.0/16", { kind: "dnat", address: "10.0.0.7", port: 53 }]],
+  );
 });
 
 test("marks of return routes and of the rules that set them are the same", (t) => {
