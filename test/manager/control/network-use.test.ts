@@ -30,6 +30,11 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
     INVALID_ARGUMENT,
     /^EndpointSpec: on network host, port 80 cannot be published as 8080/,
   ],
+  [
+    { task: { networks: on("vault") }, endpoint: port(HOST) },
+    INVALID_ARGUMENT,
+    /^EndpointSpec: port 80 cannot be published in host mode: all networks of the service are internal/,
+  ],
   [{ endpoint: port(HOST, 0) }, INVALID_ARGUMENT, /^EndpointSpec: port 80 in host mode needs a published port/],
   [
     { task: { runtime: CONTAINER, networks: [{ target: "bridge", aliases: ["db"] }] } },
@@ -46,6 +51,7 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
 test("services on host and bridge", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   await cluster.createNetwork("shop");
+  await cluster.createNetwork("vault", { internal: true });
   for (const [service, code, text] of REFUSED) {
     const error = await t.throwsAsync<Error & { code: status; details: string }>(
       cluster.createService(processService("bad", 1, service)),
@@ -55,6 +61,9 @@ test("services on host and bridge", async (t) => {
     t.is(error?.code, code, String(text));
     t.regex(error?.details ?? "", text);
   }
+  await cluster.createService(
+    processService("both", 1, { task: { networks: on("vault", "shop") }, endpoint: port(HOST) }),
+  );
   for (const name of ["host", "bridge"]) {
     const task = { runtime: CONTAINER, networks: on(name) };
     const { spec } = await cluster.createService(processService(name, 1, { task, endpoint: port(HOST) }));

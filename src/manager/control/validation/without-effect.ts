@@ -30,25 +30,33 @@ function problemsOf(spec: ServiceSpec, read: StoreReader): readonly string[] {
 }
 
 function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: StoreReader): Iterable<string> {
+  const attachments = task?.networks.length ? task.networks : older;
+  const ports = endpoint?.ports ?? [];
   let local: string | undefined;
-  for (const { target, aliases, addresses, driverAttachmentOpts } of task?.networks.length ? task.networks : older) {
+  // A port in ingress mode puts the tasks on the ingress network, which is never internal.
+  let isCutOff = attachments.length > 0 && ports.every(({ publishMode }) => publishMode === PublishMode.HOST);
+  for (const { target, aliases, addresses, driverAttachmentOpts } of attachments) {
     const network = read.get("network", target) ?? read.find("network", "name", nameKey(target))[0];
     const of = `TaskSpec: network ${network?.spec?.annotations?.name ?? target}`;
     const predefined = predefinedNetwork(network);
     local ??= predefined;
+    if (!network?.spec?.internal) isCutOff = false;
     for (const alias of predefined ? aliases : []) yield `${of} has no names, so the alias ${alias} has no effect`;
     for (const address of addresses) yield `${of}: the address ${address} cannot be chosen: use an alias`;
     for (const option of Object.keys(driverAttachmentOpts)) {
       yield `${of}: the driver option ${option} has no effect in this version of tswarm: leave it out`;
     }
   }
-  for (const { publishMode, publishedPort, targetPort } of endpoint?.ports ?? []) {
+  for (const { publishMode, publishedPort, targetPort } of ports) {
     if (publishMode !== PublishMode.HOST) continue;
     if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
       yield `EndpointSpec: on network host, port ${targetPort} cannot be published as ${publishedPort}: the container listens on the node's own ports`;
     }
     if (local === undefined && publishedPort === 0) {
       yield `EndpointSpec: port ${targetPort} in host mode needs a published port: nodes choose one only on network bridge`;
+    }
+    if (isCutOff) {
+      yield `EndpointSpec: port ${targetPort} cannot be published in host mode: all networks of the service are internal: add one that is not, or use ingress mode`;
     }
   }
 }
