@@ -2,7 +2,8 @@
  * Takes every field of the service specification through tsctl, a Compose file and the Engine API, on every kind of network, and shows it in effect
  * in a real container or refused by name. The rows are in ./fields, and test/api/field-table.test.ts checks that none is missing.
  */
-import test, { type ExecutionContext } from "ava";
+import { deepStrictEqual, match, ok } from "node:assert";
+import test from "ava";
 import { FieldBed, HOST, PASSWORD } from "./fields/field-bed.js";
 import { NETWORKS, type Row, type Setting, WAYS } from "./fields/row.js";
 import { rowsOf } from "./fields/table.js";
@@ -19,75 +20,98 @@ let prepared: Promise<FieldBed> | undefined;
 for (const way of WAYS) {
   for (const network of NETWORKS) {
     test.serial(`${way} on network ${network}`, async (t) => {
-      t.timeout(600_000);
+      t.timeout(300_000);
       prepared ??= FieldBed.prepare(registryBed());
       const bed = await prepared;
       const setting = bed.setting(way, network);
       const hasAll = NETWORKS.indexOf(network) === WAYS.indexOf(way);
       const rows = rowsOf(setting).filter((row) => row[way] !== null && (hasAll || !row.isOnOneNetwork));
       const services = new Map<string, Row[]>();
+      const wrong: string[] = [];
+      const attempt: Attempt = async (what, check) => {
+        try {
+          await check();
+        } catch (error) {
+          wrong.push(`${what}: ${(error as Error).message}`);
+        }
+      };
       for (const row of rows) {
-        if (row.refused) await expectRefusal(t, bed, setting, row);
+        if (row.refused) await attempt(row.fields, () => expectRefusal(bed, setting, row));
         else services.set(row.service ?? "main", [...(services.get(row.service ?? "main") ?? []), row]);
       }
-      const results = await Promise.allSettled(
-        [...services].map(([name, own]) => expectEffects(t, bed, setting, `${setting.tag}-${name}`, own)),
+      await Promise.all(
+        [...services].map(([name, own]) =>
+          attempt(`service ${name}`, () => expectEffects(attempt, bed, setting, `${setting.tag}-${name}`, own)),
+        ),
       );
-      for (const result of results) if (result.status === "rejected") throw result.reason;
+      t.is(wrong.length, 0, wrong.join("\n"));
     });
   }
 }
 
-async function expectRefusal(t: ExecutionContext, bed: FieldBed, setting: Setting, row: Row): Promise<void> {
+/** Runs a check and notes its failure, so that a case reports all its wrong rows. */
+type Attempt = (what: string, check: () => unknown) => Promise<void>;
+
+async function expectRefusal(bed: FieldBed, setting: Setting, row: Row): Promise<void> {
   const { isAccepted, message } = await bed.create("refused", [row], setting);
-  t.false(isAccepted, `${row.fields}: ${message}`);
-  t.regex(message, row.refused as RegExp, row.fields);
-  t.is(await bed.stored("refused_s"), undefined, row.fields);
+  const isStored = (await bed.stored("refused_s")) !== undefined;
+  if (isStored) await bed.seen("refused_s").tsctl("service", "rm", "refused_s");
+  ok(!isAccepted && !isStored, "the service is accepted");
+  match(message, row.refused as RegExp);
 }
 
 async function expectEffects(
-  t: ExecutionContext,
+  attempt: Attempt,
   bed: FieldBed,
   setting: Setting,
   stack: string,
   rows: readonly Row[],
 ): Promise<void> {
   const { isAccepted, message } = await bed.create(stack, rows, setting);
-  t.true(isAccepted, `${stack}: ${message}`);
+  ok(isAccepted, message);
   const seen = bed.seen(`${stack}_s`);
   try {
     const spec = await bed.stored(seen.name);
-    for (const { stored, fields } of rows) if (stored) t.like(spec, stored, fields);
+    for (const { stored, fields } of rows) if (stored) await attempt(fields, () => expectPart(spec, stored));
     const error = rows.find(({ taskError }) => taskError)?.taskError;
     await seen.until(error ? `a task has the error ${error}` : "a container has started", async () => {
       const tasks = await bed.tasks(seen.name);
       if (error) return tasks.some(({ Err = "" }) => error.test(Err));
       return tasks.some(({ State }) => ["running", "complete", "failed", "rejected"].includes(State));
     });
-    if (!error) await expectContainer(t, bed, seen.name, rows);
-    for (const { check } of rows) await check?.(seen);
+    if (!error) await expectContainer(attempt, bed, seen.name, rows);
+    for (const { check, fields } of rows) await attempt(fields, () => check?.(seen));
   } catch (error) {
-    t.log(stack, await bed.tasks(seen.name));
-    throw error;
+    throw new Error(`${(error as Error).message}; its tasks: ${JSON.stringify(await bed.tasks(seen.name))}`);
   } finally {
     await seen.tsctl("service", "rm", seen.name);
   }
 }
 
-async function expectContainer(t: ExecutionContext, bed: FieldBed, name: string, rows: readonly Row[]): Promise<void> {
+async function expectContainer(attempt: Attempt, bed: FieldBed, name: string, rows: readonly Row[]): Promise<void> {
   if (!rows.some(({ probe, inspect }) => probe || inspect)) return;
   const [task] = await bed.tasks(name);
-  t.is(task?.State, "running", task?.Err);
-  const id = task!.ContainerStatus!.ContainerID;
+  ok(task?.State === "running", "the task does not run");
+  const id = task.ContainerStatus!.ContainerID;
   const details = await bed.seen(name).engine(`/containers/${id}/json`);
-  for (const { inspect, fields } of rows) if (inspect) t.like(details, inspect, fields);
+  for (const { inspect, fields } of rows) if (inspect) await attempt(fields, () => expectPart(details, inspect));
   const probed = rows.filter(({ probe }) => probe);
   const outputs = await bed.probe(
     id,
     probed.map(({ probe }) => probe![0]),
   );
-  const wrong = probed
-    .map(({ fields, probe }, at) => ({ fields, expected: probe![1], output: outputs[at] ?? "" }))
-    .filter(({ expected, output }) => !expected.test(output));
-  t.deepEqual(wrong, []);
+  for (const [at, { fields, probe }] of probed.entries())
+    await attempt(fields, () => match(outputs[at] ?? "", probe![1]));
+}
+
+function expectPart(whole: unknown, part: object): void {
+  deepStrictEqual(shapedLike(part, whole), part);
+}
+
+/** Returns a value with only those keys that a model has, at every depth. */
+function shapedLike(model: unknown, value: unknown): unknown {
+  if (typeof model !== "object" || typeof value !== "object" || !model || !value) return value;
+  if (Array.isArray(model)) return Object.values(value).map((one, at) => shapedLike(model[at], one));
+  const known = value as Readonly<Record<string, unknown>>;
+  return Object.fromEntries(Object.entries(model).map(([key, one]) => [key, shapedLike(one, known[key])]));
 }

@@ -24,11 +24,12 @@ import {
 
 export const HOST = "host1";
 export const PASSWORD = "first secret";
+const WAIT_MS = 45_000;
+const NAME_SERVER = [process.execPath, join(import.meta.dirname, "name-server.js")];
 const SERVE = `#!/bin/sh
 trap exit TERM USR1
 printf '%s|%s' "$1" "$2" >/dev/shm/arguments
 [ -z "$PORT" ] || httpd -p "$PORT" -h /
-[ -z "$PORT" ] || dnsd -s -c /etc/names -p $((PORT + 1)) &
 sleep 100000 &
 wait
 `;
@@ -58,7 +59,6 @@ export class FieldBed {
     const files = {
       "shared/file": "of the node\n",
       "seccomp.json": JSON.stringify(SECCOMP),
-      names: "outside.test 192.0.2.9\n",
       key: "a key",
       site: "a site",
     };
@@ -66,11 +66,11 @@ export class FieldBed {
     // The mount is in the host's own mount namespace, and ends with it.
     cluster.run(HOST, ["sh", "-c", 'mount -t tmpfs none "$1" && echo below >"$1/file"', "-", `${folder}/shared/below`]);
     cluster.spawn(HOST, [BUSYBOX, "httpd", "-f", "-p", "81", "-h", join(folder, "shared")]);
-    cluster.spawn(HOST, [BUSYBOX, "dnsd", "-c", join(folder, "names"), "-i", nodeAddress]);
+    cluster.spawn(HOST, [...NAME_SERVER, nodeAddress, "53", "192.0.2.9"]);
     bed.logIn(PASSWORD);
     // Each way has an image of its own, so that none can use what another has pulled.
     for (const way of WAYS) {
-      const own = { "/release": "from the registry\n", "/filled/way": way, "/etc/names": "inside.test 192.0.2.8\n" };
+      const own = { "/release": "from the registry\n", "/filled/way": way };
       await registry.push(`${way}:1`, { files: { ...own, "/bin/serve": SERVE }, config: { Cmd: ["/bin/serve"] } });
     }
     cluster.control(["network", "create", "overlay"]);
@@ -126,9 +126,10 @@ export class FieldBed {
     const host = `unix://${this.#cluster.engines.of(HOST).socket}`;
     const { stdout } = await promisify(execFile)(
       "docker",
-      ["-H", host, "exec", containerId, "sh", "-c", `${script}; true`],
+      ["-H", host, "exec", containerId, "sh", "-c", `${script}\ntrue`],
       {
         env: { PATH: process.env.PATH, DOCKER_CONFIG: this.#common.folder },
+        timeout: WAIT_MS,
       },
     );
     return stdout.split("~~~").map((output) => output.trim());
@@ -142,7 +143,9 @@ export class FieldBed {
       name,
       engine,
       onNode: (...command) => cluster.run(HOST, command),
-      until: (what, condition) => cluster.until(`${name}: ${what}`, condition),
+      until: (what, condition) => cluster.until(`${name}: ${what}`, condition, WAIT_MS),
+      serveNames: (pid, port, address) =>
+        cluster.spawn(HOST, ["nsenter", `--target=${pid}`, "--net", ...NAME_SERVER, "0.0.0.0", String(port), address]),
       async tsctl(...args) {
         const { status, stdout, stderr } = await cluster.outcomeMeanwhile(args);
         if (status !== 0) throw new Error(`tsctl ${args.join(" ")}: ${stderr}`);
@@ -163,12 +166,15 @@ export class FieldBed {
     const headers = { "content-type": "application/json", "x-registry-auth": btoa(JSON.stringify(auth)) };
     const socketPath = localSockets(this.#cluster.socket).docker;
     return new Promise((resolve, reject) => {
-      const call = request({ socketPath, method, path, headers, agent: false }, (response) => {
-        response.toArray().then((chunks) => {
-          const [text, isAccepted] = [Buffer.concat(chunks).toString(), response.statusCode! < 400];
-          resolve({ isAccepted, message: isAccepted ? text : JSON.parse(text).message });
-        }, reject);
-      });
+      const call = request(
+        { socketPath, method, path, headers, agent: false, signal: AbortSignal.timeout(WAIT_MS) },
+        (response) => {
+          response.toArray().then((chunks) => {
+            const [text, isAccepted] = [Buffer.concat(chunks).toString(), response.statusCode! < 400];
+            resolve({ isAccepted, message: isAccepted ? text : JSON.parse(text).message });
+          }, reject);
+        },
+      );
       call.on("error", reject).end(body === undefined ? undefined : JSON.stringify(body));
     });
   }

@@ -59,11 +59,8 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: ["--host", "printer:192.0.2.7", "--host", "node:host-gateway"],
       compose: { extra_hosts: ["printer:192.0.2.7", "node=host-gateway"] },
       api: inContainer({ Hosts: ["192.0.2.7 printer", "host-gateway node"] }),
-      // An internal network has no way to the node.
-      probe:
-        network === "internal"
-          ? ["grep -w -e printer -e node /etc/hosts", new RegExp(`^192.0.2.7\\sprinter\n${nodeAddress}\\snode$`)]
-          : ["grep printer /etc/hosts; wget -qO- http://node:81/file", /^192.0.2.7\sprinter\nof the node$/],
+      // The service has a port in ingress mode, and so a way to the node even with an internal network.
+      probe: ["grep printer /etc/hosts; wget -qO- http://node:81/file", /^192.0.2.7\sprinter\nof the node$/],
     },
     {
       fields: "container.dns_config.nameservers container.dns_config.search container.dns_config.options",
@@ -73,10 +70,8 @@ export function nameRows(setting: Setting): readonly Row[] {
         DNSConfig: { Nameservers: [nodeAddress], Search: ["example.test"], Options: ["attempts:3"] },
       }),
       probe: [
-        `cat /etc/resolv.conf${network === "internal" ? "" : "; nslookup -type=a outside.test."}`,
-        network === "internal"
-          ? /^search example.test\noptions.* attempts:3/m
-          : /^search example.test\noptions.* attempts:3.*192\.0\.2\.9/ms,
+        "grep -e ^search -e ^options /etc/resolv.conf; nslookup -type=a outside.test.",
+        /^search example.test\noptions.* attempts:3.*192\.0\.2\.9/s,
       ],
     },
     {
@@ -95,7 +90,7 @@ export function nameRows(setting: Setting): readonly Row[] {
   ];
 }
 
-/** The image serves HTTP at the port in $PORT, and DNS at the next one. */
+/** The image serves HTTP at the port in $PORT. */
 export function portRows(setting: Setting): readonly Row[] {
   const { network, nodeAddress, port } = setting;
   const ports = (...Ports: readonly object[]): object => ({ EndpointSpec: { Ports } });
@@ -110,10 +105,10 @@ export function portRows(setting: Setting): readonly Row[] {
   });
   const answers = (seen: Seen, what: RegExp, ...command: readonly string[]): Promise<void> =>
     seen.until(`${command.join(" ")} answers`, () =>
-      what.test(seen.onNode("sh", "-c", '"$@" || true', "-", ...command)),
+      what.test(seen.onNode("sh", "-c", 'timeout 3 "$@" || true', "-", ...command)),
     );
   const serves = (seen: Seen, at: number): Promise<void> =>
-    answers(seen, /from the registry/, "curl", "--silent", "--max-time", "5", `http://${nodeAddress}:${at}/release`);
+    answers(seen, /from the registry/, "curl", "--silent", `http://${nodeAddress}:${at}/release`);
   const fields = "endpoint.ports.published_port endpoint.ports.target_port endpoint.ports.publish_mode";
   const udpPort = network === "host" ? port + 1 : port + 5;
   return [
@@ -153,8 +148,24 @@ export function portRows(setting: Setting): readonly Row[] {
     {
       fields: "endpoint.ports.protocol",
       ...publish(udpPort, port + 1, "host", "udp"),
-      check: (seen) =>
-        answers(seen, /192\.0\.2\.8/, BUSYBOX, "nslookup", "-type=a", "inside.test.", `${nodeAddress}:${udpPort}`),
+      async check(seen) {
+        const [container] = await seen.containers();
+        const server = seen.serveNames(container!.Pid, port + 1, "192.0.2.8");
+        try {
+          await answers(
+            seen,
+            /192\.0\.2\.8/,
+            BUSYBOX,
+            "nslookup",
+            "-type=a",
+            "-timeout=1",
+            "inside.test.",
+            `${nodeAddress}:${udpPort}`,
+          );
+        } finally {
+          server.kill();
+        }
+      },
     },
     {
       // The name only describes the port.
@@ -163,6 +174,9 @@ export function portRows(setting: Setting): readonly Row[] {
       tsctl: ["--publish", `name=web,published=${port + 6},target=${port + 6},protocol=udp,mode=host`],
       compose: { ports: [{ name: "web", published: port + 6, target: port + 6, protocol: "udp", mode: "host" }] },
       api: ports({ Name: "web", PublishedPort: port + 6, TargetPort: port + 6, Protocol: "udp", PublishMode: "host" }),
+      // The service with the other ports is on the ingress network as well.
+      refused:
+        network === "internal" && /port \d+ cannot be published in host mode: all networks of the service are internal/,
       stored: { EndpointSpec: { Ports: [{ Name: "web" }] } },
     },
     ...["ingress", "host"].map((mode) => ({

@@ -1,4 +1,5 @@
 /** The shape of the table that takes every field of the service specification to a container. */
+import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { BUILD } from "../../../scripts/fabric/programs.js";
 
@@ -35,6 +36,8 @@ export interface Seen {
   readonly name: string;
   /** Runs a command on the node. */
   onNode(...command: readonly string[]): string;
+  /** Starts a name server in the network of a container, whose busybox has no server for UDP. It gives every name the address. */
+  serveNames(pid: number, port: number, address: string): ChildProcess;
   /** Runs a command of tsctl. @throws Error when it fails */
   tsctl(...args: readonly string[]): Promise<string>;
   /** Asks the node's engine. */
@@ -46,6 +49,7 @@ export interface Seen {
 
 export interface ContainerState {
   readonly Running: boolean;
+  readonly Pid: number;
   readonly StartedAt: string;
   readonly FinishedAt: string;
 }
