@@ -152,8 +152,13 @@ export class FieldBed {
         return stdout;
       },
       async containers() {
-        const listed = await engine<{ Id: string }[]>(`/containers/json?all=1&filters={"name":["${name}"]}`);
-        const found = listed.map(({ Id }) => engine<{ State: ContainerState }>(`/containers/${Id}/json`));
+        const listed = await engine<{ Id: string; State: string }[]>(
+          `/containers/json?all=1&filters={"name":["${name}"]}`,
+        );
+        // The engine lists a new container before it can be inspected.
+        const found = listed
+          .filter(({ State }) => State !== "created")
+          .map(({ Id }) => engine<{ State: ContainerState }>(`/containers/${Id}/json`));
         const states = (await Promise.all(found)).map(({ State }) => State);
         return states.sort((a, b) => Date.parse(a.StartedAt) - Date.parse(b.StartedAt));
       },

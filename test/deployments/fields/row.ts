@@ -42,7 +42,7 @@ export interface Seen {
   tsctl(...args: readonly string[]): Promise<string>;
   /** Asks the node's engine. */
   engine<Answer>(path: string): Promise<Answer>;
-  /** Returns the states of the service's containers, the oldest first. */
+  /** Returns the states of the service's containers that have started, the oldest first. */
   containers(): Promise<readonly ContainerState[]>;
   until(what: string, condition: () => boolean | Promise<boolean>): Promise<void>;
 }
