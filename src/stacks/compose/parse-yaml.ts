@@ -24,6 +24,9 @@ const MAX_CHARACTERS = 20_000_000;
 export const MAX_FILE_BYTES = 2 * 1024 * 1024;
 /** The maximum number of YAML tokens, of which a line has about eight. The parser needs up to 500 bytes for each, so a small file can exhaust memory too. */
 const MAX_TOKENS = 500_000;
+/** The tokens that begin a collection or an entry of one in a single character. They take more memory, and count as {@link DENSE_WEIGHT} tokens. */
+const DENSE_TOKENS: ReadonlySet<string> = new Set(["[", "{", ",", "-", "?"]);
+const DENSE_WEIGHT = 3;
 const MERGE_KEY = "<<";
 const ODD_SPACES = /[\u00a0\u2007\u200b\u202f\u3000\ufeff]/;
 const NULLS = ["", "~", "null", "Null", "NULL"];
@@ -80,7 +83,8 @@ function* tokensOf(text: string, source: Source): Generator<CST.Token, void> {
   const parser = new Parser();
   let count = 0;
   for (const lexeme of new Lexer().lex(text)) {
-    if (++count > MAX_TOKENS) {
+    count += DENSE_TOKENS.has(lexeme) ? DENSE_WEIGHT : 1;
+    if (count > MAX_TOKENS) {
       const reason = `the file has more than ${MAX_TOKENS} YAML tokens, about 60,000 lines: split it with include`;
       throw errorAt({ source, offset: parser.offset }, "", reason);
     }

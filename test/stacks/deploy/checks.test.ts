@@ -113,6 +113,6 @@ test("a file that is too large is refused before it is parsed", async (t) => {
     t.is(status, 2);
     t.regex(stderr, /^tsctl: .*cannot read \S+: it is larger than 2 MiB, the limit for the files of a stack\n/);
   }
-  const dense = await execute(["stack", "config", "-c", fileWith(t, `a: [${"a,".repeat(500_000)}]`)]);
+  const dense = await execute(["stack", "config", "-c", fileWith(t, `a: [${"[[]],".repeat(50_000)}]`)]);
   t.regex(dense.stderr, /has more than 500000 YAML tokens/);
 });
