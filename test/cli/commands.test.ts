@@ -1,3 +1,4 @@
+import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   NodeStatus_State as NodeState,
@@ -5,6 +6,7 @@ import {
   UpdateConfig,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES_LABEL } from "../../src/api/node-labels.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { documentedKeys } from "./documentation.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
@@ -65,6 +67,8 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   const web = peer.services.find((service) => service.spec?.annotations?.name === "web")!;
   web.spec!.annotations!.labels["com.docker.stack.namespace"] = "shop";
   t.teardown(() => delete web.spec!.annotations!.labels["com.docker.stack.namespace"]);
+  const engine = { labels: { [FEATURES_LABEL]: "image-access" } };
+  peer.nodes = peer.nodes.map((node) => Node.fromPartial({ ...node, description: { ...node.description, engine } }));
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];

@@ -1,4 +1,5 @@
 /** A fake manager for tests: a real gRPC server with TLS on a unix socket, with the cluster that the test sets up in memory. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,6 +21,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
+import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
@@ -87,6 +89,7 @@ export class Peer {
       LocalManagerService,
       CAService,
       TaskAccessService,
+      ImageAccessService,
       VolumeAccessService,
       VolumePinsService,
     ];
@@ -235,7 +238,9 @@ export class Peer {
       this.nodes = this.nodes.filter(({ id }) => id !== request.nodeId);
       return {};
     },
+    // Volumes and images have methods of this name.
     list: ({ nodeId, name }: { nodeId: string; name: string }) => ({
+      images: [NodeImage.fromPartial({ id: `sha256:${"a".repeat(64)}`, names: ["nginx:1.27"] })],
       volumes: (this.volumes.get(nodeId) ?? []).filter((volume) => name === "" || volume.name === name),
       problem: "",
     }),

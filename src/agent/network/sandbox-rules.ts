@@ -10,8 +10,8 @@ const RESOLVER = "127.0.0.11/32";
 export interface SandboxRulesInput {
   /** The interface and bare address on the ingress network; absent for a task that publishes nothing there. */
   readonly ingress?: { readonly interfaceName: string; readonly address: string; readonly subnet: string };
-  /** The interface and bare address on the gateway bridge. */
-  readonly gateway?: { readonly interfaceName: string; readonly address: string; readonly subnet: string };
+  /** The interface and bare address on the gateway bridge, and the bridge's subnet. */
+  readonly gateway?: { readonly interfaceName: string; readonly address: string; readonly subnet?: string };
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
   readonly gateways: readonly Endpoint[];
@@ -122,7 +122,7 @@ function hostPortsToIngressAddress(
     match: {
       inInterface: gateway.interfaceName,
       destination: `${gateway.address}/32`,
-      notSource: gateway.subnet,
+      ...(gateway.subnet !== undefined && { notSource: gateway.subnet }),
       protocol: "udp",
       destinationPorts: [target],
     },
