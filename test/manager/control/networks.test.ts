@@ -116,8 +116,7 @@ test("the ingress network is replaced by a larger one while nothing is published
   const [task] = await cluster.untilRunning(web.id, 1);
   await cluster.updateService(web.id, (spec) => ({ ...spec, endpoint: undefined }));
   await cluster.pass(1000);
-  await cluster.untilRunning(web.id, 1);
-  t.notDeepEqual((await cluster.untilRunning(web.id, 1))[0]?.id, task?.id);
+  await cluster.until("another task runs", () => cluster.running(web.id).some(({ id }) => id !== task?.id));
   await cluster.pass(60_000);
   await remove();
   const addresses = () =>
