@@ -61,5 +61,5 @@ test("a job's task that fails is tried again in its slot, after its delay, and s
   const newest = cluster
     .tasks(job.id)
     .find(({ desiredState, status }) => desiredState && /not restarted/.test(status!.message));
-  t.regex(newest?.status?.message ?? "", /its 1 restart attempts are used up/);
+  t.regex(newest?.status?.message ?? "", /its restart attempt is used up/);
 });
