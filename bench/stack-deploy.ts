@@ -10,7 +10,7 @@ import { openConnection } from "../src/client/connection.js";
 import { listTasks } from "../src/client/objects.js";
 import { type Figure, printFigures, spread } from "./table.js";
 
-const SIZES = (process.env.STACK_SIZES ?? "3,1000").split(",").map(Number);
+const SIZES = (process.env.STACK_SIZES ?? "3,100").split(",").map(Number);
 const RUNS = 3;
 /** The default of --verify. */
 const VERIFY_MS = 1000;
