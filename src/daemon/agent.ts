@@ -28,16 +28,8 @@ import { DataPlaneClient } from "../agent/network/data-plane-client.js";
 import type { DataPlaneFacts, LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../agent/network/dns-items.js";
 import { ipv6Blocker } from "../agent/network/ipv6-support.js";
-import {
-  hostListeningPorts,
-  hostServicePorts,
-  isServing,
-  servedPorts,
-  silentPorts,
-} from "../agent/network/listening-ports.js";
-import type { PublishedPort } from "../agent/network/local-task.js";
+import { isServing, servedPorts, silentPorts } from "../agent/network/listening-ports.js";
 import { encryptionsOf } from "../agent/network/network-facts.js";
-import { transportProtocol } from "../agent/network/virtual-services.js";
 import { probeAccess } from "../agent/probe/probes.js";
 import type { Executor } from "../agent/runtime/contract.js";
 import { DockerExecutor } from "../agent/runtime/docker/docker-executor.js";
@@ -56,9 +48,7 @@ import { systemClock } from "../agent/worker/clock.js";
 import { Worker } from "../agent/worker/worker.js";
 import type { Node, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription, NodeTLSInfo, WeightedPeer } from "../api/generated/docker/swarmkit/v1/types.js";
-import type { ObserveRequest } from "../api/generated/tswarm/v1/link.js";
 import type { Log } from "../api/log/log.js";
-import { formatListeners } from "../model/host-listeners.js";
 import type { Encryption } from "../model/network-encryption.js";
 import { describeClash, formatRoutes, subnetClashes } from "../model/subnet-clash.js";
 import { expandTask, type TemplateNode } from "../model/task-template.js";
@@ -68,6 +58,7 @@ import { describeAgent } from "./agent-description.js";
 import { DiskPressure } from "./disk-pressure.js";
 import type { Underlay } from "./host-addresses.js";
 import type { ContainerSettings } from "./options.js";
+import { PortsInUse } from "./ports-in-use.js";
 import { startThread } from "./v8-settings.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
@@ -133,6 +124,7 @@ export class Agent {
   readonly #link: LinkClient;
   readonly #outputs: OutputRecorder;
   readonly #ipv6Clients: Ipv6Clients;
+  readonly #ports: PortsInUse;
   readonly #logs: LogListener;
   readonly #disk: DiskPressure;
 
@@ -184,7 +176,11 @@ export class Agent {
       const answers: AnswersByName["answers"] = (...question) => this.#names.answers(...question);
       const known = { networks: this.#network.networks, answers };
       const names = dnsItems(this.#directory.view(), known, facts.balancesIpv6, request);
-      return { ...result, items: [...result.items, ...names], paths: [...result.paths, ...this.#takenPorts(request)] };
+      return {
+        ...result,
+        items: [...result.items, ...names],
+        paths: [...result.paths, ...this.#ports.hidden(request.serviceId)],
+      };
     });
     this.#names = new NameServer({ directory: this.#directory, balancesIpv6: facts.balancesIpv6, log });
     const templateNode = this.#templateNode();
@@ -212,6 +208,12 @@ export class Agent {
       view: () => this.#directory.view(),
       tasks: () => this.#network.tasks,
       log,
+    });
+    this.#ports = new PortsInUse({
+      view: () => this.#directory.view(),
+      tasks: () => this.#network.tasks,
+      proxied: () => this.#ipv6Clients.ports,
+      dataPathPort: settings.dataPathPort,
     });
     const { stateDir, containers } = settings;
     this.#disk = new DiskPressure(stateDir);
@@ -255,7 +257,7 @@ export class Agent {
     let ingress: PeerNetwork["ingress"];
     this.#transfers = new VolumeTransfers({
       ...{ nodeId, stateDir, runDir, volumes, log, identity: options.identity, isUnit: isUnitProcess() },
-      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#publishedPorts }),
+      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#ports.published }),
       tasks: () => this.#worker.tasks(),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
     });
@@ -420,12 +422,7 @@ export class Agent {
       calls: attachmentCalls(() => this.#managers.ofSession()),
       network: this.#network,
       tasks: () => this.#worker.tasks(),
-      takenPorts: () => {
-        const proxied = this.#ipv6Clients.ports;
-        const own = (protocol: "tcp" | "udp") =>
-          new Set([...hostListeningPorts(protocol)].filter((port) => !proxied[protocol].includes(port)));
-        return { published: this.#publishedPorts, listening: { tcp: own("tcp"), udp: own("udp") } };
-      },
+      takenPorts: () => this.#ports.taken,
       nodeAddress: underlay.address,
       clock: systemClock,
       random: Math.random,
@@ -433,44 +430,11 @@ export class Agent {
     });
   }
 
-  /** The ports of this node that tasks and services have published. */
-  get #publishedPorts(): readonly Pick<PublishedPort, "protocol" | "publishedPort">[] {
-    const services = [...this.#directory.view().services.values()].flatMap(({ ports }) => ports);
-    const mesh = services.map(({ protocol, publishedPort }) => ({
-      protocol: transportProtocol(protocol),
-      publishedPort,
-    }));
-    return [...mesh, ...this.#network.tasks.flatMap(({ hostPorts }) => hostPorts)];
-  }
-
-  /** The ports on which the host's own programs listen. The proxy for IPv6 clients is not one of them. */
-  get #hostListeners(): string {
-    const { tcp, udp } = hostServicePorts(this.#options.settings.dataPathPort);
-    const proxied = this.#ipv6Clients.ports;
-    return formatListeners({
-      tcp: tcp.filter((port) => !proxied.tcp.includes(port)),
-      udp: udp.filter((port) => !proxied.udp.includes(port)),
-    });
-  }
-
-  #takenPorts({ serviceId }: ObserveRequest): readonly string[] {
-    const listening = new Set(this.#hostListeners.split(","));
-    const rows = [...this.#directory.view().services.values()];
-    return rows
-      .filter((row) => serviceId === "" || row.serviceId === serviceId)
-      .flatMap(({ ports }) => ports)
-      .filter(({ protocol, publishedPort }) => listening.has(`${protocol.toLowerCase()}/${publishedPort}`))
-      .map(
-        ({ protocol, publishedPort }) =>
-          `:${publishedPort}/${protocol.toLowerCase()} → the host's own program at this port gets nothing`,
-      );
-  }
-
   #describe(facts: DataPlaneFacts): NodeDescription {
     const { settings, version, underlay, tlsInfo } = this.#options;
     return describeAgent({
       ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
-      ...{ executors: this.#executors, listeners: this.#hostListeners, diskPressure: this.#disk.check() },
+      ...{ executors: this.#executors, listeners: this.#ports.hostListeners, diskPressure: this.#disk.check() },
     });
   }
 

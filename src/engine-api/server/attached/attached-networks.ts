@@ -99,3 +99,9 @@ export class AttachedNetworks {
 export function versionOf({ url }: ServerCall): string {
   return /^\/v\d+\.\d+(?=\/)/.exec(url)?.[0] ?? "";
 }
+
+/** Returns whether two names stand for the same network of a container: its name or its id. */
+export function isNamed({ attached }: AttachedContainer, target: string, name: string): boolean {
+  const names = attached.map(({ network }) => [network?.id, network?.spec?.annotations?.name]);
+  return target === name || names.some((both) => both.includes(target) && both.includes(name));
+}

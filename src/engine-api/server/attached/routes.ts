@@ -2,13 +2,11 @@
  * Routes for containers that users start on networks of the cluster (`docker run --network shop`). The engine creates them without a network,
  * for tswarm's OCI runtime. The agent attaches them when they start, and these routes add the attachments to the engine's responses.
  */
-import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import { ApiError } from "../../route.js";
-import { type Backends, bodyOf, engineBody } from "../backends.js";
+import { type Backends, bodyOf } from "../backends.js";
 import type { EngineResponse } from "../engine-proxy.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";
-import { type AttachedNetworks, versionOf } from "./attached-networks.js";
-import { containerToJson, summaryToJson } from "./container-json.js";
+import { type AttachedNetworks, isNamed, versionOf } from "./attached-networks.js";
 import {
   createForRuntime,
   createWarnings,
@@ -17,8 +15,7 @@ import {
   readEndpoint,
   readRequestedNetworks,
 } from "./create-request.js";
-
-type Fields = Readonly<Record<string, unknown>>;
+import { viewRoutes } from "./view-routes.js";
 
 /** The timeout of a start is generous: a container may start slowly, and a requested address may be quarantined for a minute. */
 const START_TIMEOUT_MS = 600_000;
@@ -27,7 +24,8 @@ const UNKNOWN_RUNTIME = /unknown.*runtime.*tswarm/i;
 const REASON = /: tswarm: (.+?)(?:: unknown)?$/s;
 
 /** Returns the routes for a node with an engine. */
-export function attachedRoutes({ engine }: Backends, networks: AttachedNetworks): readonly ServerRoute[] {
+export function attachedRoutes(backends: Backends, networks: AttachedNetworks): readonly ServerRoute[] {
+  const { engine } = backends;
   /** Finds an attached container by its id, a prefix of the id, or its name. */
   const find = async (call: ServerCall, given: string) => {
     const known = await networks.containers();
@@ -76,32 +74,7 @@ export function attachedRoutes({ engine }: Backends, networks: AttachedNetworks)
     },
     start("start"),
     start("restart"),
-    {
-      method: "GET",
-      path: "/containers/{id}/json",
-      async handle(call) {
-        const known = await networks.containers();
-        if (known.length === 0) return TO_ENGINE;
-        const found = (await engineBody<Fields>(engine, call))!;
-        const container = known.find(({ containerId }) => containerId === found.Id);
-        // The engine's own text may have numbers that JavaScript would round.
-        return container ? { status: 200, body: containerToJson(found, container) } : TO_ENGINE;
-      },
-    },
-    {
-      method: "GET",
-      path: "/containers/json",
-      async handle(call) {
-        const known = new Map((await networks.containers()).map((one) => [one.containerId, one]));
-        if (known.size === 0) return TO_ENGINE;
-        const found = await listWith(call, [...known.values()]);
-        const shown = found.map((one) => {
-          const container = known.get(one.Id as string);
-          return container ? summaryToJson(one, container) : one;
-        });
-        return { status: 200, body: shown };
-      },
-    },
+    ...viewRoutes(backends, networks),
     {
       method: "POST",
       path: "/networks/{id}/connect",
@@ -151,39 +124,6 @@ export function attachedRoutes({ engine }: Backends, networks: AttachedNetworks)
       },
     },
   ];
-
-  /** Lists containers as the client asked for them. The engine cannot filter by networks that it does not know. */
-  async function listWith(call: ServerCall, known: readonly AttachedContainer[]): Promise<readonly Fields[]> {
-    const found = (await engineBody<readonly Fields[]>(engine, call)) ?? [];
-    const filters = parseFilters(call.query.get("filters"));
-    const wanted = filters.network ?? [];
-    const on = known.filter((one) =>
-      one.networks.some(({ target }) => wanted.some((name) => isNamed(one, target, name))),
-    );
-    if (on.length === 0) return found;
-    const { network: _, ...others } = filters;
-    const query = new URLSearchParams(call.query);
-    query.set("filters", JSON.stringify({ ...others, id: on.map(({ containerId }) => containerId) }));
-    const url = `${versionOf(call)}/containers/json?${query}`;
-    const more = (await engineBody<readonly Fields[]>(engine, { ...call, url })) ?? [];
-    return [...found, ...more].sort((a, b) => Number(b.Created) - Number(a.Created));
-  }
-}
-
-/** Returns whether two names stand for the same network of a container: its name or its id. */
-function isNamed({ attached }: AttachedContainer, target: string, name: string): boolean {
-  const names = attached.map(({ network }) => [network?.id, network?.spec?.annotations?.name]);
-  return target === name || names.some((both) => both.includes(target) && both.includes(name));
-}
-
-/**
- * Parses the parameter `filters`, which is an object of lists or, from old clients, of objects whose keys count. The engine has refused what is neither.
- */
-function parseFilters(text: string | null): Readonly<Record<string, readonly string[]>> {
-  const filters = JSON.parse(text || "{}") as Readonly<Record<string, readonly string[] | object>>;
-  return Object.fromEntries(
-    Object.entries(filters).map(([key, value]) => [key, Array.isArray(value) ? value : Object.keys(value)]),
-  );
 }
 
 function mixed(ofCluster: string, ofEngine: string): ApiError {
