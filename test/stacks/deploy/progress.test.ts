@@ -47,19 +47,39 @@ test("the depends_on conditions started, healthy and completed are evaluated", (
   t.deepEqual(reached(once, [done(1), done(2)]), ["started", "healthy", "completed"]);
 });
 
+const failure = (name: string, count: number) =>
+  Array.from({ length: count }, (_, at) =>
+    taskOf(plain, 1, TaskState.FAILED, { id: `${name}${at}`, status: { state: TaskState.FAILED, err: "exit 1" } }),
+  );
+
+const look = (service: Service, tasks: readonly Task[]) => {
+  const seen = view(service, tasks);
+  return { view: seen, progress: progressOf(seen) };
+};
+
 test("a crash loop counts as a failure once no other service is still starting", (t) => {
-  const failure = (name: string, count: number) =>
-    Array.from({ length: count }, (_, at) =>
-      taskOf(plain, 1, TaskState.FAILED, { id: `${name}${at}`, status: { state: TaskState.FAILED, err: "exit 1" } }),
-    );
-  const look = (service: Service, tasks: readonly Task[]) => {
-    const seen = view(service, tasks);
-    return { view: seen, progress: progressOf(seen) };
-  };
   const loops = new CrashLoops();
   const coming = look(processService("db"), []);
   t.is(loops.find([look(plain, failure("a", 5)), coming]), undefined, "it may need what comes");
   t.is(loops.find([look(plain, failure("a", 5))]), undefined, "failures of that time do not count");
   const after = look(plain, [...failure("a", 5), ...failure("b", 3)]);
   t.is(loops.find([after])?.reason, "task web.1 failed 3 times: exit 1");
+});
+
+test("a service that cannot start does not hide the crash loop of another, and is named with it", (t) => {
+  const db = processService("db", 2);
+  const inMode = (mode: NonNullable<Service["spec"]>["mode"]): Service => ({ ...db, spec: { ...db.spec!, mode } });
+  const job = inMode({ $case: "replicatedJob", value: { maxConcurrent: 2, totalCompletions: 2 } });
+  const pending = taskOf(db, 1, TaskState.PENDING, { err: "no suitable node" });
+  const beside = (service: Service, ...tasks: readonly Task[]) =>
+    new CrashLoops().find([look(plain, failure("a", 3)), look(service, tasks)])?.reason;
+  const both = "task web.1 failed 3 times: exit 1; service db does not start either: ";
+  t.is(beside(db, pending, taskOf(db, 2)), `${both}no suitable node`);
+  t.is(beside(job, pending, taskOf(db, 2, TaskState.COMPLETE)), `${both}no suitable node`);
+  t.is(beside(inMode({ $case: "global", value: {} })), `${both}it has no task on any node`);
+  t.is(beside(db, taskOf(db, 1, TaskState.PENDING)), undefined, "the scheduler has not seen it yet");
+  t.is(beside(db, pending, taskOf(db, 2, TaskState.PREPARING)), undefined, "another of its tasks is on its way");
+  t.is(beside(job, pending, taskOf(db, 2)), undefined, "the job's running task may make room");
+  const stopping = taskOf(db, 3, TaskState.RUNNING, { desiredState: TaskState.SHUTDOWN });
+  t.is(beside(db, pending, stopping), undefined, "a stopping task may make room");
 });
