@@ -47,6 +47,17 @@ export function stepsOf(spec: ServiceSpec | undefined): readonly PreStartStep[] 
   }
 }
 
+/** Returns why {@link stepsOf} skips what a service's label says; undefined when it does not. */
+export function whyStepsAreSkipped(spec: ServiceSpec | undefined): string | undefined {
+  try {
+    const hasSteps = readPreStart(preStartLabel(spec) ?? "").length > 0;
+    return hasSteps && isJob(spec) ? `the label ${PRE_START_LABEL} has no effect: a job has no steps` : undefined;
+  } catch (error) {
+    if (error instanceof PreStartError) return `the label ${PRE_START_LABEL} has no effect: ${error.message}`;
+    throw error;
+  }
+}
+
 /** Returns what the status of a service says about the step that its update waits for; undefined when it waits for none. */
 export function awaitedStep({ updateStatus }: Service): string | undefined {
   return updateStatus?.message.startsWith(PRE_START_MESSAGE) ? updateStatus.message : undefined;

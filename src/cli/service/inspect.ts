@@ -1,6 +1,7 @@
 import { EndpointSpec_ResolutionMode as Mode } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findService, listTasks, serviceName } from "../../client/objects.js";
+import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
 import { addPretty, inspectEach } from "../inspect.js";
@@ -54,6 +55,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Update ended", timestampText(service.updateStatus?.completedAt)],
     ["Run of the job", jobRunText(service)],
     ["Labels", labelLines(spec?.annotations?.labels)],
+    ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Ports", servicePorts(service).map((port) => `${formatPort(port)} ${publishModeName(port.publishMode)}`)],
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],

@@ -6,6 +6,7 @@ import {
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { byName, listNodes, listServices, serviceName } from "../../client/objects.js";
+import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
@@ -115,7 +116,9 @@ export async function printServices(
     }),
   });
   const remarks = services.flatMap((service) =>
-    portProblems(service).map((line) => `${serviceName(service)}: ${line}`),
+    [...portProblems(service), whyStepsAreSkipped(service.spec) ?? []]
+      .flat()
+      .map((line) => `${serviceName(service)}: ${line}`),
   );
   printRemarks(invocation, remarks, "tsctl service ls");
 }

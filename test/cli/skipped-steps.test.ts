@@ -1,0 +1,22 @@
+/** Tests that a pre-start label without effect is shown. */
+import { PRE_START_LABEL } from "../../src/model/pre-start.js";
+import { processService } from "./fixtures.js";
+import { tsctl } from "./run.js";
+import { output, test } from "./shop.js";
+
+test("service ls and inspect say why a stored pre-start label has no effect", async (t) => {
+  const labelled = (name: string, text: string, change: object = {}) => {
+    const { spec, ...service } = processService(name);
+    const annotations = { ...spec!.annotations!, labels: { [PRE_START_LABEL]: text } };
+    return { ...service, spec: { ...spec!, annotations, ...change } };
+  };
+  t.context.peer.services = [
+    labelled("bad", "[1"),
+    labelled("good", "migrate"),
+    labelled("job", "migrate", { mode: { $case: "globalJob", value: {} } }),
+  ];
+  const { status, stderr } = await tsctl(t.context.peer, "service", "ls");
+  t.is(status, 0);
+  t.regex(stderr, /^bad: the label tswarm.pre-start has no effect: it is not valid JSON.*\njob: .*no steps\n$/);
+  t.regex(await output(t, "service", "inspect", "bad"), /^Warning: +the label tswarm.pre-start has no effect/m);
+});
