@@ -1,11 +1,11 @@
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
+import { nodesToAsk } from "../ask-each-node.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printList, printRemarks } from "../render/list.js";
 import { visible } from "../render/table.js";
-import { nodesToAsk } from "../volume/find-volumes.js";
 import { askNodes } from "./ask-nodes.js";
 import { imageList } from "./image-rows.js";
 

@@ -1,8 +1,7 @@
 import { constants } from "node:os";
+import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { UsageError } from "../failure.js";
 
-/** The longest name of a service or network, which has to fit into a DNS label (RFC 1035). */
-const MAX_NAME_LENGTH = 63;
 /** The highest signal number on Linux, SIGRTMAX in signal(7). */
 const MAX_SIGNAL = 64;
 

@@ -1,13 +1,12 @@
 /** Finds volumes, which belong to nodes: selects the nodes to ask, and collects their answers. */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { type Connection, TimeoutError } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
-import { byName, findNode, listNodes, nodeName } from "../../client/objects.js";
+import type { Connection } from "../../client/connection.js";
+import { byName } from "../../client/objects.js";
 import { listPins, type Pins } from "../../client/volumes/pins.js";
 import { type KnownVolume, knownVolumes, type LocatedVolume } from "../../client/volumes/volume-states.js";
+import { askEachNode, nodesToAsk } from "../ask-each-node.js";
 import { CommandError } from "../failure.js";
 import { timestampText } from "../render/time-ago.js";
 
@@ -27,15 +26,8 @@ export interface VolumeListing {
   readonly silentNodeIds: ReadonlySet<string>;
 }
 
-/** The number of nodes that are called concurrently, which trades the listing's latency against load on the manager that relays the calls. */
-const NODES_AT_ONCE = 32;
 /** The limit on nodes or problems that an error lists, which keeps the message short. */
 const MAX_NAMED = 5;
-
-/** Returns the nodes to ask. @param argument names a node; without it all nodes are asked @throws CommandError */
-export async function nodesToAsk(connection: Connection, argument: string | undefined): Promise<readonly Node[]> {
-  return argument === undefined ? listNodes(connection) : [await findNode(connection, argument)];
-}
 
 /** Asks the nodes for their volumes. A node that does not answer does not affect the others. @param name the name of the volumes; empty for all */
 export async function findVolumes(
@@ -47,16 +39,15 @@ export async function findVolumes(
   const volumes: LocatedVolume[] = [];
   const problems: string[] = [];
   const silentNodeIds = new Set<string>();
-  const waiting = [...nodes];
-  const askNext = async () => {
-    for (let node = waiting.pop(); node; node = waiting.pop()) {
-      const found = await ask(connection, node, name, withUsage);
-      volumes.push(...found.volumes);
-      problems.push(...found.problems);
-      if (found.problems.length > 0) silentNodeIds.add(node.id);
-    }
-  };
-  await Promise.all(Array.from({ length: NODES_AT_ONCE }, askNext));
+  const list = ({ id }: Node) =>
+    connection.call(VolumeAccessService.list, { nodeId: id, name, withUsage: withUsage || undefined });
+  for (const reply of await askEachNode(nodes, list)) {
+    const { location } = reply;
+    if ("answer" in reply) volumes.push(...reply.answer.volumes.map((volume) => ({ ...volume, ...location })));
+    if ("answer" in reply && reply.answer.problem === "") continue;
+    problems.push("answer" in reply ? `node ${location.node}: ${reply.answer.problem}` : reply.problem);
+    silentNodeIds.add(location.nodeId);
+  }
   return {
     volumes: volumes.sort((a, b) => byName(a.name, b.name) || byName(a.node, b.node)),
     problems: problems.sort(byName),
@@ -88,29 +79,6 @@ export async function findKnownVolumes(
   const [listing, pins] = await Promise.all([findVolumes(connection, nodes, name, withUsage), listPins(connection)]);
   const known = knownVolumes({ ...listing, nodes, isWholeCluster: node === undefined }, pins);
   return { ...listing, volumes: known.filter((volume) => name === "" || volume.name === name), nodes, pins };
-}
-
-async function ask(
-  connection: Connection,
-  node: Node,
-  name: string,
-  withUsage: boolean,
-): Promise<Omit<VolumeListing, "silentNodeIds">> {
-  const about = { nodeId: node.id, node: nodeName(node) || node.id };
-  if (node.status?.state === NodeState.DOWN) return { volumes: [], problems: [`node ${about.node} is down`] };
-  try {
-    const request = { nodeId: node.id, name, withUsage: withUsage || undefined };
-    const { volumes, problem } = await connection.call(VolumeAccessService.list, request);
-    return {
-      volumes: volumes.map((volume) => ({ ...volume, ...about })),
-      problems: problem === "" ? [] : [`node ${about.node}: ${problem}`],
-    };
-  } catch (error) {
-    if (error instanceof TimeoutError)
-      return { volumes: [], problems: [`node ${about.node} has not answered in time`] };
-    if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
-    return { volumes: [], problems: [error.message] };
-  }
 }
 
 /** Reports that all nodes were asked and none has the volume. */

@@ -4,6 +4,7 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
+import { nodesToAsk } from "../ask-each-node.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -11,7 +12,7 @@ import { forEachArgument } from "../inspect.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
-import { findVolume, type LocatedVolume, NoSuchVolumeError, nodesToAsk } from "./find-volumes.js";
+import { findVolume, type LocatedVolume, NoSuchVolumeError } from "./find-volumes.js";
 
 /** Implements `tsctl volume rm VOLUME…`. */
 const removeVolumes: Action = async (invocation) => {

@@ -67,7 +67,8 @@ function compareSpecs(a: TaskSpec | undefined, b: TaskSpec): Difference {
   return isDeepStrictEqual(a.placement, b.placement) ? "pull" : "placement and pull";
 }
 
-function withoutPull(spec: TaskSpec): TaskSpec {
+/** Returns a specification without its registry credentials. */
+export function withoutPull(spec: TaskSpec): TaskSpec {
   const { runtime } = spec;
   if (runtime?.$case !== "container") return spec;
   return { ...spec, runtime: { $case: "container", value: { ...runtime.value, pullOptions: undefined } } };

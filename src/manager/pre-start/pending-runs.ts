@@ -8,8 +8,8 @@ import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
 import { PRE_START_MESSAGE, type PreStartStep, stepsOf } from "../../model/pre-start.js";
-import { containerOf } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
+import { withoutPull } from "../orchestrator/dirty.js";
 import { specOf } from "../orchestrator/new-task.js";
 import { addExtension, type Codec, Records, type RecordWriter } from "../resource-records.js";
 
@@ -81,12 +81,7 @@ function previousOf(service: Service): readonly Service[] {
 
 /** Returns what the steps run once for: themselves, and the tasks wherever they are placed and however their image is pulled. */
 function subjectOf(service: Service): readonly [readonly PreStartStep[], TaskSpec] {
-  const task = { ...specOf(service), placement: undefined };
-  const container = containerOf(task);
-  const runtime: TaskSpec["runtime"] = container
-    ? { $case: "container", value: { ...container, pullOptions: undefined } }
-    : task.runtime;
-  return [stepsOf(service.spec), { ...task, runtime }];
+  return [stepsOf(service.spec), withoutPull({ ...specOf(service), placement: undefined })];
 }
 
 /** Stores the runs of the present and the previous specification; the service cannot return to any other. */

@@ -18,6 +18,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
 import { parseImage } from "../../model/image-reference.js";
+import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
 import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
 import { PER_NODE, slotUser, VOLUME_SCOPE_LABEL, volumeBinding, volumeUses } from "../../model/volume-use.js";
@@ -28,8 +29,6 @@ import { PINS } from "../volumes/records.js";
 import { roleOf, serviceName } from "../volumes/task-demand.js";
 
 const SUFFIX = "-pre-start";
-/** The names of services are DNS labels. */
-const MAX_NAME_LENGTH = 63;
 /** A step that has begun is never restarted. One that its node rejects, as when a pull fails, is tried three times. */
 const RESTART = {
   condition: RestartCondition.NONE,

@@ -1,9 +1,9 @@
 /** Names the objects that a stack owns or refers to in the cluster, and orders names as Docker does. */
+
+import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { STACK_LABEL } from "../stack.js";
 import type { Field } from "./field.js";
 
-/** The longest name of a service, which must fit into a DNS label (RFC 1035). */
-const MAX_LENGTH = 63;
 /** SwarmKit's own rule for the names of services and networks. */
 const NAME = /^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9]+)*$/;
 
@@ -28,9 +28,9 @@ export class StackNames {
   /** Returns the name of a service. @throws StackFileError when no service can have it */
   ofService(name: string, field: Field): string {
     const whole = this.of(name);
-    if (whole.length <= MAX_LENGTH && NAME.test(whole)) return whole;
+    if (whole.length <= MAX_NAME_LENGTH && NAME.test(whole)) return whole;
     throw field.error(
-      `the service cannot be called ${whole}: use up to ${MAX_LENGTH} letters, digits, - and _, with a letter or digit at the end`,
+      `the service cannot be called ${whole}: use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at the end`,
     );
   }
 }

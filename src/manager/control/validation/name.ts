@@ -1,8 +1,6 @@
 import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { invalidArgument } from "../../../api/status-error.js";
-
-/** Names are used as DNS labels, which have at most 63 bytes (RFC 1035). */
-const MAX_LENGTH = 63;
+import { MAX_NAME_LENGTH } from "../../../model/object-name.js";
 
 /** Accepts letters and digits, joined by hyphens and underscores. The expressions are simple, so that no input makes the check slow. */
 function isName(name: string): boolean {
@@ -17,7 +15,7 @@ function isName(name: string): boolean {
 export function checkName(annotations: Annotations | undefined): string {
   const name = annotations?.name ?? "";
   if (name === "") throw invalidArgument("meta: name must be provided");
-  if (name.length > MAX_LENGTH) throw invalidArgument(`name must be ${MAX_LENGTH} characters or fewer`);
+  if (name.length > MAX_NAME_LENGTH) throw invalidArgument(`name must be ${MAX_NAME_LENGTH} characters or fewer`);
   if (!isName(name)) {
     throw invalidArgument(`name must be valid as a DNS name component: "${name}" is not`);
   }
