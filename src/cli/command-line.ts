@@ -93,6 +93,7 @@ function configure(command: Command, terminal: Terminal, onUsageError: (text: st
       const line = text
         .trim()
         .replace(/^error: /, "")
+        .replace(/\.$/, "")
         .replace(/\s*\n\s*/g, " ");
       onUsageError(`tsctl: ${line}; see ${commandPath(command)} --help\n`);
     },

@@ -159,6 +159,13 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     /^--placement-strategy: "random" is not one of/,
   ],
   ["bad deadline", { name: "web", updateProgressDeadline: "soon" }, ["x"], /^--update-progress-deadline: "soon"/],
+  [
+    "steps joined as in a shell",
+    { name: "web", preStart: ["sh -c 'a | b' \\; && c"] },
+    ["x"],
+    /so && would be an argument/,
+  ],
+  ["a step as JSON", { name: "web", preStart: ['["a", "b"]'] }, ["x"], /^--pre-start: write a command line, not JSON/],
   ["bad drain timeout", { name: "web", drainTimeout: "2h" }, ["x"], /^--drain-timeout: "2h" is not a duration from 0/],
   ["bad replicas", { name: "web", replicas: "-1" }, ["x"], /^--replicas/],
   ["port twice", { name: "web", publish: ["80:80", "80:81"] }, ["x"], /^--publish: port 80\/tcp is published twice/],

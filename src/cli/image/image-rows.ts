@@ -2,8 +2,9 @@
 import { NodeImage_State as State } from "../../api/generated/tswarm/v1/images.js";
 import { familiarName, parseImage, shortReference } from "../../model/image-reference.js";
 import type { Invocation } from "../invocation.js";
+import { imageCell } from "../render/image-cell.js";
 import { type List, shortId } from "../render/list.js";
-import { cutMiddle, cutTo } from "../render/table.js";
+import { cutTo } from "../render/table.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { formatRoughSize } from "../values/amount.js";
 import type { LocatedImage } from "./ask-nodes.js";
@@ -36,7 +37,7 @@ export function imageList(
     rows,
     id: ({ id }) => id,
     columns: [
-      { title: "IMAGE", value: name, narrow: (image, cells) => cutMiddle(name(image), cells) },
+      { title: "IMAGE", value: name, narrow: (image, cells) => imageCell(name(image), cells) },
       { title: "NODE", value: ({ node }) => node },
       { title: "SIZE", value: ({ sizeBytes }) => formatRoughSize(sizeBytes), align: "right" },
       { title: "LAST USED", value: ({ lastUsedAt }) => (lastUsedAt ? timeAgo(lastUsedAt, nowMs) : "") },

@@ -1,6 +1,6 @@
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { shortReference } from "../../model/image-reference.js";
 import { readWorkload } from "../../model/workload.js";
+import { imageCell } from "../render/image-cell.js";
 import { cutTo, visible } from "../render/table.js";
 import { quote } from "../values/shell-words.js";
 
@@ -14,7 +14,5 @@ export function runtimeText(task: TaskSpec | undefined): string {
 /** Describes what a task runs for a table cell, with a digest as short as an id, or none when it does not fit. */
 export function runtimeCell(task: TaskSpec | undefined, cells: number): string {
   const text = visible(runtimeText(task));
-  if (readWorkload(task).kind !== "container") return cutTo(text, cells);
-  const short = shortReference(text);
-  return cutTo(short.length > cells ? short.replace(/@.*$/, "") : short, cells);
+  return readWorkload(task).kind === "container" ? imageCell(text, cells) : cutTo(text, cells);
 }

@@ -5,7 +5,7 @@ import { isJob } from "../../model/service-spec.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { assessJob } from "./assess-job.js";
-import { permanentFailure } from "./permanent-failure.js";
+import { missingPrivilege, permanentFailure } from "./permanent-failure.js";
 import {
   PREVIOUS_ATTEMPT_PREFIX,
   type Progress,
@@ -36,7 +36,7 @@ export function assess(view: ServiceView): Progress {
     stopping,
     ...(awaitedStep(service) ? { step: awaitedStep(service) } : {}),
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
-    failure: failureOf(service, rollbackWanted) ?? (busy ? undefined : convergenceFailure(view)),
+    failure: failureOf(service, rollbackWanted) ?? (busy ? updateFailure(view) : convergenceFailure(view)),
   };
 }
 
@@ -65,9 +65,13 @@ function failureOf(service: Service, rollbackWanted: boolean): string | undefine
   }
 }
 
-/**
- * Returns the reason why the service will not converge. It is undefined while an update is in progress, because the cluster decides how that ends.
- */
+/** Returns why an update in progress cannot go on. Failing tasks are no reason, because the cluster decides how that ends. */
+function updateFailure(view: ServiceView): string | undefined {
+  const reason = view.service.updateStatus?.state === UpdateState.UPDATING ? missingPrivilege(view) : undefined;
+  return reason && `the update of service ${serviceName(view.service)} cannot go on: ${reason}`;
+}
+
+/** Returns the reason why a service that is not being updated will not converge. */
 function convergenceFailure(view: ServiceView): string | undefined {
   const reason = permanentFailure(view);
   return reason && `service ${serviceName(view.service)} does not come to run: ${reason}`;

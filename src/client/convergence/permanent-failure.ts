@@ -13,6 +13,18 @@ const NOT_RESTARTED_PREFIX = "not restarted: ";
 const MAX_REJECTIONS = 3;
 /** Matches the scheduler's message for a task that no node of the cluster, busy or not, could ever run. */
 const UNSCHEDULABLE = /no node (?:runs|allows) /;
+/** Matches the part of these messages that only an operator can change, whereas an engine may come back. */
+const NOT_ALLOWED = /no node allows .*/;
+
+/** Looks for a task that asks for a privilege which no node allows. @returns the scheduler's advice */
+export function missingPrivilege({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): string | undefined {
+  return tasks
+    .filter(
+      ({ id, status, desiredState }) =>
+        upToDate.has(id) && status?.state === TaskState.PENDING && desiredState <= TaskState.RUNNING,
+    )
+    .flatMap(({ status }) => NOT_ALLOWED.exec(status!.err) ?? [])[0];
+}
 
 /** Looks for a slot that cannot run. @returns why a slot will not run, or not complete; undefined while it may */
 export function permanentFailure({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): string | undefined {

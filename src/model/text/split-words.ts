@@ -27,3 +27,9 @@ export function splitWords(text: string): string[] | undefined {
   }
   return word === undefined ? words : [...words, word];
 }
+
+/** Returns the first operator of a shell, such as `&&` or `>`, that a command line has outside quotations. */
+export function shellOperator(text: string): string | undefined {
+  const plain = [...text.matchAll(new RegExp(PIECE, "g"))].map((piece) => piece[4] ?? "");
+  return /[&|;<>]+/.exec(plain.join(" "))?.[0];
+}

@@ -4,6 +4,8 @@ import { Service, type Task } from "../../../src/api/generated/docker/swarmkit/v
 import {
   RestartPolicy_RestartCondition as Restart,
   TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+  UpdateStatus,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceView } from "../../../src/client/convergence/view.js";
 import { CrashLoops } from "../../../src/stacks/deploy/crash-loops.js";
@@ -82,4 +84,18 @@ test("a service that cannot start does not hide the crash loop of another, and i
   t.is(beside(job, pending, taskOf(db, 2)), undefined, "the job's running task may make room");
   const stopping = taskOf(db, 3, TaskState.RUNNING, { desiredState: TaskState.SHUTDOWN });
   t.is(beside(db, pending, stopping), undefined, "a stopping task may make room");
+});
+
+test("an update fails at once for a privilege that no node allows, and waits for an engine", (t) => {
+  const updating = { ...plain, updateStatus: UpdateStatus.fromPartial({ state: UpdateState.UPDATING }) };
+  const failureWith = (advice: string) => {
+    const err = `no suitable node (missing plugin on 1 node): ${advice}`;
+    return progressOf(view(updating, [taskOf(plain, 1, TaskState.PENDING, { err, desiredState: TaskState.READY })]))
+      .failure;
+  };
+  t.is(
+    failureWith("no node allows privileged containers"),
+    "the update of service web cannot go on: no node allows privileged containers",
+  );
+  t.is(failureWith("no node runs containers: the engine does not answer"), undefined);
 });

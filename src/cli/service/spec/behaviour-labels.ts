@@ -9,6 +9,7 @@ import {
   DRAIN_TIMEOUT_LABEL,
   parseDrainTimeout,
 } from "../../../model/service-traffic.js";
+import { shellOperator } from "../../../model/text/split-words.js";
 import { AT_MOST_ONE_LABEL, PER_NODE, PINNED, VOLUME_SCOPE_LABEL } from "../../../model/volume-use.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
@@ -96,8 +97,21 @@ function parseDeadline(text: string, flag: string): string {
 
 /** Returns the label for --pre-start: undefined without the flag, and empty to remove the steps. */
 function readSteps(flags: FlagReader): string | undefined {
-  const commands = flags.valuesIfGiven("--pre-start", parseWords)?.filter((words) => words.length > 0);
+  const commands = flags.valuesIfGiven("--pre-start", parseStep)?.filter((words) => words.length > 0);
   return commands && (commands.length > 0 ? writePreStart(commands.map((command) => ({ command }))) : "");
+}
+
+/** Splits a step's command. What only a shell understands is refused: `a && b` would pass without running b. @throws UsageError */
+function parseStep(text: string, flag: string): readonly string[] {
+  const words = parseWords(text, flag);
+  if (/^\s*\[\s*["{]/.test(text)) {
+    throw new UsageError(`${flag}: write a command line, not JSON; the label ${PRE_START_LABEL} takes a list of steps`);
+  }
+  const operator = shellOperator(text);
+  if (operator === undefined) return words;
+  throw new UsageError(
+    `${flag}: no shell runs the command, so ${operator} would be an argument: write "sh -c '…'", or repeat the flag for each command`,
+  );
 }
 
 function checkedDrainTimeout(text: string, flag: string): string {

@@ -16,7 +16,10 @@ export type ExtraRightsEdit = (labels: NamedValues) => NamedValues;
 
 /** Adds the flag for the image pull policy. */
 export function addPullFlag(command: Command): void {
-  command.option("--pull <when>", "when nodes pull the image: always, missing or never");
+  command.option(
+    "--pull <when>",
+    "when nodes pull the image: always, missing or never (default: all run the digest that the tag has now)",
+  );
 }
 
 /** Adds the flags for devices, GPUs and privileged containers to `create` or `update`. */
