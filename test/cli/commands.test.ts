@@ -448,3 +448,11 @@ test("version tells both sides", async (t) => {
   t.regex(client.version, /^\d+\.\d+\.\d+$/);
   t.deepEqual(server, { socket: t.context.peer.socket, version: "0.1.0", manager: "host1" });
 });
+
+test("service ps says that a slot's restart attempts are used up", async (t) => {
+  const annotations = { labels: { "tswarm.not-restarted": "its 2 restart attempts are used up" } };
+  const ended = { desiredState: TaskState.SHUTDOWN, err: "exit status 1", annotations };
+  t.context.peer.tasks = () => [taskOf(processService("web"), 1, TaskState.FAILED, ended)];
+  const shown = await output(t, "service", "ps", "--no-trunc", "web");
+  t.regex(shown, /not restarted: its 2 restart attempts are used up \(exit status 1\)/);
+});

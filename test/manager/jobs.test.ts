@@ -1,6 +1,7 @@
 /** Jobs through a whole manager, with agents that speak the real protocol. */
 import test from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { errorOf } from "../../src/api/task-label.js";
 import type { FakeAgent } from "./fake-agent.js";
 import { processService, TestCluster } from "./test-cluster.js";
 
@@ -62,4 +63,5 @@ test("a job's task that fails is tried again in its slot, after its delay, and s
     .tasks(job.id)
     .find(({ desiredState, status }) => desiredState && /not restarted/.test(status!.message));
   t.regex(newest?.status?.message ?? "", /its restart attempt is used up/);
+  t.regex(errorOf(newest!), /^not restarted: its restart attempt is used up/);
 });

@@ -12,6 +12,8 @@ import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import { localSockets } from "../../../src/api/local-sockets.js";
+import { RegistryBed } from "../../client/image/registry-bed.js";
+import { running, tasks } from "../../cluster/with-cluster.js";
 
 const PORT = 2376;
 const IMAGE = "api:1";
@@ -19,18 +21,27 @@ const IMAGE = "api:1";
 let cluster: Cluster;
 let folder: string;
 let socket: string;
+let registry: RegistryBed;
+/** The registry's address on the node. */
+let registryAddress: string;
 
 test.before(async (t) => {
   t.timeout(120_000);
   folder = mkdtempSync(join(tmpdir(), "tswarm-docker-"));
   const daemonArguments = ["--docker-api-addr", `0.0.0.0:${PORT}`];
-  cluster = await Cluster.start({ tag: `ea${process.pid % 10000}`, hosts: ["host1"], engines: {}, daemonArguments });
+  // The machine's disk may be full enough for the node to remove images by itself.
+  daemonArguments.push("--image-gc-high-threshold", "100");
+  const engines = { "node-generic-resources": ["gpu=first"] };
+  cluster = await Cluster.start({ tag: `ea${process.pid % 10000}`, hosts: ["host1"], engines, daemonArguments });
   socket = localSockets(cluster.socket).docker;
   const archive = makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } });
   await cluster.engines.of("host1").load(archive);
+  registry = await RegistryBed.start();
+  registryAddress = await registry.serveIn(cluster.hosts[0]!.namespace);
 });
 
 test.after.always(async () => {
+  registry?.stop();
   await cluster?.remove();
   rmSync(folder, { recursive: true, force: true });
 });
@@ -48,7 +59,7 @@ function dockerWith({ input = "" }: { readonly input?: string }, ...args: readon
 
 function check(title: string, body: (t: ExecutionContext) => Promise<void> | void): void {
   test.serial(title, async (t) => {
-    t.timeout(60_000);
+    t.timeout(180_000);
     await body(t);
   });
 }
@@ -122,6 +133,138 @@ check("containers and processes resolve their own hostname and their peers', fro
   cluster.control(["service", "rm", ...Object.keys(services)]);
   await until("the containers are gone", () => docker("ps", "--all", "--quiet", "--filter", "name=box") === "");
   await until("the network is removed", () => cluster.outcome(["network", "rm", "names"]).status === 0);
+});
+
+/** Gives a tag to an image whose containers print a version. */
+function build(tag: string, version: string): Promise<void> {
+  const config = { Cmd: ["sh", "-c", `echo ${version}; exec sleep 1000000`], StopSignal: "SIGKILL" };
+  return cluster.engines.of("host1").load(makeImage({ tags: [tag], config }));
+}
+
+/** Pushes a new image, and removes it from the node. @returns its digest */
+async function push(tag: string, version: string): Promise<string> {
+  await build(tag, version);
+  const digest = /digest: (\S+)/.exec(docker("push", tag))![1]!;
+  docker("rmi", tag);
+  return digest;
+}
+
+/** Returns a function that waits for the next task of a service to run and print something, and returns that. */
+function outputsOf(service: string): () => Promise<string> {
+  const seen = new Set<string>();
+  return async () => {
+    let output = "";
+    await until(`a new task of ${service} prints`, () => {
+      const task = running(cluster, service).find(({ id }) => !seen.has(id));
+      if (task) output = cluster.control(["service", "logs", "--raw", task.id]).trim();
+      if (task && output !== "") seen.add(task.id);
+      return output !== "";
+    });
+    return output;
+  };
+}
+
+async function removeService(service: string): Promise<void> {
+  cluster.control(["service", "rm", service]);
+  await until("its containers are gone", () => docker("ps", "--all", "--quiet", "--filter", `name=${service}`) === "");
+}
+
+check("a bare tag is resolved for a revision, and its images can be pruned once nothing names them", async (t) => {
+  const tag = `${registryAddress}/app:latest`;
+  const output = outputsOf("tagged");
+  const first = await push(tag, "v1");
+  const second = await push(`${registryAddress}/app:next`, "v2");
+  docker("service", "create", "--detach", "--no-resolve-image", "--name", "tagged", tag);
+  t.is(await output(), "v1");
+  t.true(cluster.control(["service", "ps", "tagged"]).includes(first.slice(0, 19)));
+  const typo = docker("service", "update", "--detach", "--image", `${tag}s`, "tagged");
+  t.regex(typo, /image \S+ is not in its registry, and no node has it/);
+
+  await push(tag, "v2");
+  docker("service", "update", "--detach", "--force", "tagged");
+  t.is(await output(), "v2");
+
+  const images = (...words: readonly string[]) => {
+    const rows: { names: string[] }[] = JSON.parse(cluster.control(["image", ...words, "--format", "json"]));
+    return [first, second].filter((digest) => rows.some(({ names }) => names.join().includes(digest)));
+  };
+  t.deepEqual(images("prune"), []);
+  await removeService("tagged");
+  await until("both images are unused", () => images("prune", "--dry-run").length === 2);
+  t.deepEqual(images("ls"), [first, second]);
+  t.deepEqual(images("prune"), [first, second]);
+  t.deepEqual(images("ls"), []);
+});
+
+check("a rebuilt image is deployed by tsctl and by docker, and not by a restart", async (t) => {
+  const image = `${registryAddress}/built:1`;
+  const file = join(folder, "compose.yaml");
+  const deploy = { update_config: { monitor: "1ms" }, restart_policy: { delay: "1ms" } };
+  writeFileSync(file, JSON.stringify({ version: "3.8", services: { web: { image, deploy } } }));
+  const output = outputsOf("built_web");
+  const byTsctl = () => cluster.outcome(["stack", "deploy", "--detach", "-c", file, "built"]).stderr;
+  await build(image, "v1");
+  byTsctl();
+  t.is(await output(), "v1");
+
+  await build(image, "v2");
+  const said = byTsctl();
+  t.regex(said, /so the local image is used/);
+  t.notRegex(said, /digest|nothing to change/);
+  t.is(await output(), "v2");
+
+  // docker does not try again when the manager changes the service meanwhile.
+  const state = () => docker("service", "inspect", "--format", "{{.UpdateStatus.State}}", "built_web");
+  await until("the update has completed", () => state() === "completed");
+  await build(image, "v3");
+  docker("kill", docker("ps", "--quiet", "--filter", "name=built_web"));
+  t.is(await output(), "v2");
+  docker("stack", "deploy", "-c", file, "built");
+  t.is(await output(), "v3");
+  await removeService("built_web");
+  cluster.control(["stack", "rm", "built"]);
+});
+
+check("a container gets the engine's generic resources, host-gateway, and log options without a driver", async (t) => {
+  const settings = ["--generic-resource", "gpu=1", "--host", "node:host-gateway", "--log-opt", "max-size=1m"];
+  const script = "echo $DOCKER_RESOURCE_GPU $(grep -w node /etc/hosts); exec sleep 1000000";
+  const create = ["service", "create", "-d", "--name", "settings", "--no-resolve-image", "--image", IMAGE];
+  cluster.control([...create, ...settings, "--", "sh", "-c", script]);
+  t.is(await outputsOf("settings")(), `first ${cluster.hosts[0]!.address} node`);
+  const id = docker("ps", "--quiet", "--filter", "name=settings");
+  t.is(docker("inspect", "--format", "{{json .HostConfig.LogConfig.Config}}", id), '{"max-size":"1m"}');
+  await removeService("settings");
+});
+
+check("behind a virtual IP, a new task runs once it listens, and the old one's connection may finish", async (t) => {
+  cluster.control(["network", "create", "echoes"]);
+  const create = (name: string, script: string, ...flags: readonly string[]) => {
+    const common = ["--name", name, "--network", "echoes", "--no-resolve-image", "--image", IMAGE];
+    cluster.control(["service", "create", "-d", ...common, ...flags, "--", "sh", "-c", script]);
+  };
+  const patient = ["--update-order", "start-first", "--drain-timeout", "1h", "--env", "DELAY=0"];
+  create("echo", "sleep $DELAY; exec nc -ll -p 80 -e cat", ...patient);
+  const connect = "until echo | nc echo 80; do usleep 100000; done >/dev/null 2>&1";
+  create("caller", `${connect}; while echo .; do usleep 100000; done | nc echo 80; echo closed; exec sleep 1000000`);
+  const heard = () => cluster.control(["service", "logs", "--raw", "caller"]);
+  await until("the caller is connected", () => heard() !== "" && running(cluster, "echo").length === 1);
+
+  const old = running(cluster, "echo")[0]!.id;
+  cluster.control(["service", "update", "-d", "--env-add", "DELAY=1.5", "echo"]);
+  const next = () => running(cluster, "echo").find(({ id }) => id !== old)?.id;
+  await until("the new task runs", () => next() !== undefined);
+  t.regex(cluster.control(["exec", next()!, "--", "netstat", "-ltn"]), /:80 /);
+  const enough = heard().length + ".\n".length * 15;
+  await until("the connection goes on for a while", () => heard().length >= enough || heard().includes("closed"));
+  t.notRegex(heard(), /closed/);
+
+  await removeService("caller");
+  await until(
+    "the old task stops",
+    () => tasks(cluster, "echo").find(({ id }) => id === old)?.currentState === "shutdown",
+  );
+  await removeService("echo");
+  await until("the network is removed", () => cluster.outcome(["network", "rm", "echoes"]).status === 0);
 });
 
 check("/info and /version have both halves, and events of both come in one stream", async (t) => {

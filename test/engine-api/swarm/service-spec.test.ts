@@ -118,6 +118,12 @@ const REFUSED: readonly (readonly [string, unknown, number, string])[] = [
     400,
     "invalid JSON: Mode.Replicated.Replicas is not a whole number from 0 to 9007199254740991",
   ],
+  [
+    "a port on one address",
+    { ...task(), EndpointSpec: { Ports: [{ TargetPort: 80, HostIp: "127.0.0.1" }] } },
+    400,
+    'EndpointSpec.Ports.0.HostIp: a port cannot be published on "127.0.0.1" alone (host_ip): without the address it is open on every address; services reach each other without publishing',
+  ],
   ["a list", [], 400, "invalid JSON: the body is not an object"],
 ];
 

@@ -13,7 +13,7 @@ import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
 import { PINNED_IMAGES, PinnedImages } from "./pinned-images.js";
 import { pullFailure } from "./pull-failure.js";
 import { PullProgress } from "./pull-progress.js";
-import { PullWatch } from "./pull-watch.js";
+import { type After, PullWatch } from "./pull-watch.js";
 
 export interface ImageRequest {
   /** The image as the specification names it, such as "nginx:1.27@sha256:…". */
@@ -54,12 +54,13 @@ export class ImageStore {
    * Creates the store. The default stall timeout of a minute tolerates a slow registry, but frees the slot of a dead pull.
    * @param stalledMs after so long without data from the registry, a pull is aborted
    * @param stateDir the folder in which it remembers the digests of tags
+   * @param after the timer of the time limits
    */
-  constructor(client: EngineClient, log: Log, stalledMs = 60_000, stateDir?: string) {
+  constructor(client: EngineClient, log: Log, stalledMs = 60_000, stateDir?: string, after?: After) {
     this.#client = client;
     this.#log = log;
     this.#stalledMs = stalledMs;
-    this.#watch = new PullWatch(stalledMs);
+    this.#watch = new PullWatch(stalledMs, after);
     this.#pinned = new PinnedImages(stateDir && join(stateDir, PINNED_IMAGES), log);
   }
 

@@ -14,7 +14,7 @@ export interface WatchedPull {
 }
 
 /** Calls a function after a time. @returns a function that cancels the call */
-type After = (delayMs: number, call: () => void) => () => void;
+export type After = (delayMs: number, call: () => void) => () => void;
 
 const afterRealTime: After = (delayMs, call) => {
   const timer = setTimeout(call, delayMs);

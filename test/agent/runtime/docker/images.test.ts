@@ -1,6 +1,7 @@
 /** Tests pulling images from a registry, also when that fails. */
 import { execFile, execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { EventEmitter, once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -8,11 +9,18 @@ import test, { type ExecutionContext } from "ava";
 import { chosenEngine } from "../../../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
+import { type EngineImage, EngineImages } from "../../../../src/agent/images/engine-images.js";
+import { NodeImages } from "../../../../src/agent/images/node-images.js";
+import { DEFAULT_IMAGE_THRESHOLDS } from "../../../../src/agent/images/thresholds.js";
 import { TaskError } from "../../../../src/agent/runtime/contract.js";
 import { EngineClient } from "../../../../src/agent/runtime/docker/engine-client.js";
 import { ImageStore } from "../../../../src/agent/runtime/docker/image-store.js";
+import { systemClock } from "../../../../src/agent/worker/clock.js";
 import { registryAuth } from "../../../../src/client/image/credentials.js";
+import { swarmRoutes } from "../../../../src/engine-api/swarm/routes.js";
 import { PASSWORD, RegistryBed, USER } from "../../../client/image/registry-bed.js";
+import { ApiUser } from "../../../engine-api/swarm/api-user.js";
+import { ManualClock } from "../../../manager/manual-clock.js";
 import { EngineBed } from "../engine-bed.js";
 import { EngineProxy } from "./engine-proxy.js";
 import { RegistryProxy } from "./registry-proxy.js";
@@ -190,7 +198,8 @@ check("a pull that stalls half-way fails after a while, though the engine may re
 });
 
 check("a pull may wait behind the layers of another image for longer than a download may stall", async (t) => {
-  const limitMs = 4000;
+  const clock = new ManualClock();
+  const store = new ImageStore(new EngineClient(bed.engine.socket), t.log, 60_000, undefined, clock.after.bind(clock));
   const other = await RegistryProxy.open(bed.namespace, registry.address);
   t.teardown(() => other.close());
   const [first, image] = [await published(other), await published()];
@@ -200,9 +209,11 @@ check("a pull may wait behind the layers of another image for longer than a down
   await stalled;
   const leave = () => over.abort(new Error("not wanted any more"));
   const told: string[] = [];
-  const behind = storeWith(t, limitMs).ensure({ image, auth: "", policy: "missing" }, never, (text) => {
+  const behind = store.ensure({ image, auth: "", policy: "missing" }, never, (text) => {
     told.push(text);
-    if (text.endsWith("waits behind the layers of other images")) setTimeout(leave, limitMs + 500);
+    if (!text.endsWith("waits behind the layers of other images")) return;
+    clock.advance(61_000);
+    leave();
   });
   await Promise.all([t.throwsAsync(ahead), behind.finally(leave)]);
   // The containerd image store has no queue.
@@ -246,6 +257,68 @@ check("an image that was pulled by its tag is found by its digest after the tag 
   await docker("pull", next);
   bed.docker("tag", next, tag);
   t.is(await versionRun(old, "never"), "v1");
+});
+
+check("tswarm's Docker socket resolves a tag at a registry that only its engine reaches", async (t) => {
+  const digest = await registry.push("company", "1", [{ os: "linux", architecture: "amd64" }]);
+  const nobody = () => {
+    throw new Error("images are no matter of the cluster");
+  };
+  const user = new ApiUser(swarmRoutes({ manager: nobody, node: nobody, engineSocket: bed.engine.socket }));
+  const answer = await user.ask(`GET /distribution/${way.address}/company:1/json`);
+  t.like(answer, { status: 200, body: { Descriptor: { digest } } });
+});
+
+check("pulled images are removed from the high threshold on, and down to the low one", async (t) => {
+  const disk = join(bed.folder, "disk");
+  mkdirSync(disk);
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${100 * 65_536}`, "tswarm", disk]);
+  t.teardown(() => void execFileSync("umount", [disk]));
+  let percent = 0;
+  const fill = (more: number) => {
+    percent += more;
+    writeFileSync(join(disk, "images"), Buffer.alloc(percent * 65_536));
+  };
+  /** The engine's own disk is the machine's, so a file on the small one stands for its images. */
+  const engine = new (class extends EngineImages {
+    override remove(image: EngineImage): Promise<boolean> {
+      return super.remove(image).finally(() => fill(-6));
+    }
+  })(new EngineClient(bed.engine.socket));
+  const pauses = new EventEmitter();
+  const pause = async () => {
+    pauses.emit("begun");
+    await once(pauses, "over");
+  };
+  const images = new NodeImages({
+    ...{ stateDir: bed.folder, store: storeWith(t), engine, clock: { ...systemClock, pause }, log: t.log },
+    thresholds: DEFAULT_IMAGE_THRESHOLDS,
+    info: () => ({ ServerVersion: "", DockerRootDir: disk }),
+    tasks: () => [],
+    listNamed: async () => [],
+  });
+  images.start();
+  t.teardown(() => images.stop());
+  const pulled = [await published(), await published(), await published()];
+  for (const image of pulled) await images.ensure({ image, auth: "", policy: "missing" }, never, () => {});
+  const keptAfter = async (morePercent: number) => {
+    fill(morePercent);
+    pauses.emit("over");
+    await once(pauses, "begun");
+    const names = (await engine.list()).flatMap((image) => image.names);
+    return pulled.filter((image) => names.includes(image));
+  };
+  t.deepEqual(await keptAfter(84), pulled);
+  t.deepEqual(await keptAfter(6), pulled.slice(2));
+});
+
+check("an image is never removed by force, so a container that was created meanwhile keeps it", async (t) => {
+  await bed.engine.load(makeImage({ tags: ["held:1"], config: { Cmd: ["held"] } }));
+  const engine = new EngineImages(new EngineClient(bed.engine.socket));
+  const image = await engine.find("held:1");
+  bed.docker("create", "held:1");
+  await t.throwsAsync(engine.remove(image!), { message: /conflict/ });
+  t.deepEqual(await engine.find("held:1"), image);
 });
 
 check("a full disk is reported as such", async (t) => {
