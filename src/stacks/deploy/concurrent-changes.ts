@@ -2,6 +2,7 @@
  * Detects that another client changes the services of a stack during a deployment, as a second deployment of the same stack does. The result would be
  * a mixture of both, so the deployment that notices it stops and says so.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceView } from "../../client/convergence/view.js";
@@ -31,6 +32,8 @@ export function checkService(name: string, left: ServiceSpec, { service }: Servi
  * @throws ConcurrentChangeError
  */
 export function checkSpec(name: string, expected: ServiceSpec, present: ServiceSpec, naming: Naming): void {
+  // Describing all fields is slow, and a stack may have a thousand services.
+  if (isDeepStrictEqual(expected, present)) return;
   const changes = changesBetween(expected, present, naming);
   if (!replacesTasks(changes)) return;
   const fields = changes.map(({ field }) => field).join(", ");
