@@ -1,6 +1,6 @@
 /**
  * Measures how long `tsctl stack deploy` goes on after the last task runs and the time of --verify has passed.
- * STACK_SIZES=10,100 chooses the numbers of services.
+ * STACK_SIZES=10,100 chooses the numbers of services. The last STACK_TASKS of them have one task each, and the others none.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,9 @@ import { openConnection } from "../src/client/connection.js";
 import { listTasks } from "../src/client/objects.js";
 import { type Figure, printFigures, spread } from "./table.js";
 
-const SIZES = (process.env.STACK_SIZES ?? "3,100").split(",").map(Number);
+const SIZES = (process.env.STACK_SIZES ?? "3,100,1000").split(",").map(Number);
+/** A thousand tasks on one host would take minutes, and measure the host. */
+const MAX_TASKS = Number(process.env.STACK_TASKS ?? 100);
 const RUNS = 3;
 /** The default of --verify. */
 const VERIFY_MS = 1000;
@@ -33,9 +35,10 @@ try {
         runs.map((run) => run[key]),
         0,
       );
+    const stack = `${size} services, ${Math.min(size, MAX_TASKS)} tasks`;
     figures.push(
-      { what: `${size} services: start of stack deploy → the last task runs, ms`, value: of("runningMs") },
-      { what: `${size} services: verified → stack deploy has returned, ms`, value: of("lateMs"), beside: "bar ≤ 1000" },
+      { what: `${stack}: start of stack deploy → the last task runs, ms`, value: of("runningMs") },
+      { what: `${stack}: verified → stack deploy has returned, ms`, value: of("lateMs"), beside: "bar ≤ 1000" },
     );
   }
   printFigures(figures);
@@ -54,7 +57,12 @@ async function deploy(size: number): Promise<Run> {
   const networks = Array.from({ length: Math.ceil(size / 100) }, (_, at) => [`net${at}`, {}] as const);
   const services = Array.from({ length: size }, (_, at) => [
     `web${at}`,
-    { "x-tswarm-process": true, command: ["sleep", "infinity"], networks: [`net${Math.floor(at / 100)}`] },
+    {
+      "x-tswarm-process": true,
+      command: ["sleep", "infinity"],
+      networks: [`net${Math.floor(at / 100)}`],
+      deploy: { replicas: at < size - MAX_TASKS ? 0 : 1 },
+    },
   ]);
   writeFileSync(
     file,
