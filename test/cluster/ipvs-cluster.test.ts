@@ -1,14 +1,18 @@
 /** A cluster of three hosts on a kernel with IPVS: its sandboxes look as Docker Swarm's do to ipvsadm and iptables. */
 import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { readAnswers } from "../../scripts/demo/answers.js";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
+import { carelessServer, inTaskOf, RequestLoad, site, virtualIp } from "../deployments/request-load.js";
 import { kernelTest } from "../kernel/kernel-test.js";
+import { running, tasks, withCluster } from "./with-cluster.js";
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
+const BUSYBOX = resolve(import.meta.dirname, "../../busybox/bin/busybox");
 
-kernelTest(
+kernelTest.serial(
   "with IPVS a published port answers on every node, by fwmark services with masquerading",
   { needs: ["ipvs", "vxlan"], long: true },
   async (t) => {
@@ -75,6 +79,38 @@ kernelTest(
     } finally {
       await cluster.remove();
     }
+  },
+);
+
+kernelTest.serial(
+  "with IPVS an update breaks no request of five seconds, by published port or by virtual IP",
+  { needs: ["ipvs", "vxlan"], long: true },
+  async (t) => {
+    const setting = { hosts: ["host1", "host2"], clients: ["client"], daemonArguments: ["--load-balancer", "ipvs"] };
+    await withCluster(t, "iu", { ...setting, timeoutMs: 240_000 }, async (cluster) => {
+      const folder = join(cluster.directory, "www");
+      mkdirSync(join(folder, "cgi-bin"), { recursive: true });
+      for (const [path, text] of Object.entries(site("v1"))) writeFileSync(join(folder, path), text, { mode: 0o755 });
+      cluster.control(["network", "create", "shop"]);
+      const create = ["service", "create", "--quiet", "--network", "shop", "--name"];
+      const server = ["sh", "-c", carelessServer(folder, 1, `${BUSYBOX} httpd`)];
+      cluster.control([...create, "web", "--replicas", "2", "--publish", "8080:80", "--", ...server]);
+      cluster.control([...create, "probe", "--", "sleep", "infinity"]);
+      const loads = [
+        new RequestLoad(cluster, { host: "client", within: [] }, 2, [`http://${cluster.host("host1").address}:8080/`]),
+        new RequestLoad(cluster, inTaskOf(cluster, "probe"), 2, [`http://${virtualIp(cluster, "web")}/`]),
+      ];
+      await cluster.until("slow requests are answered", () => loads.every(({ counts }) => counts.slow > 0));
+      const old = running(cluster, "web").map(({ id }) => id);
+      await cluster.controlMeanwhile(["service", "update", "--quiet", "--force", "web"]);
+      await Promise.all(loads.map((load) => load.stop()));
+      const states = tasks(cluster, "web").flatMap(({ id, currentState }) => (old.includes(id) ? [currentState] : []));
+      t.deepEqual(states, ["shutdown", "shutdown"]);
+      t.deepEqual(
+        loads.flatMap(({ failures }) => failures),
+        [],
+      );
+    });
   },
 );
 
