@@ -90,6 +90,8 @@ async function onDebian(run: CombinationRun): Promise<Ending> {
     `${command(run, "--concurrency=1").map(quote).join(" ")} >>/run/share/tap 2>&1`,
   ];
   const options = { command: script.join("\n"), share: folder, project, memoryMb: MEMORY_MB, signal };
-  const { status, console: output } = await runDebianKernel({ ...options, withSystemd: true }, "real time", [disk]);
+  // By the host's clock an emulated machine is too slow for the time limits of the engine.
+  const clock = "instructions and idle time";
+  const { status, console: output } = await runDebianKernel({ ...options, withSystemd: true }, clock, [disk]);
   return { status, output };
 }
