@@ -279,7 +279,7 @@ export class ContainerController implements TaskController {
     this.#hasExited = true;
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
     const cause = by === "somebody" && isHostShuttingDown() ? "host" : by;
-    const exit = containerExit(found.State, this.#task.memoryLimitBytes, cause);
+    const exit = containerExit(found.State, this.#task.memoryLimitBytes, cause, this.#isStopping);
     return exit.code === 0 || this.#platformNote === undefined ? exit : { message: this.#platformNote, ...exit };
   }
 

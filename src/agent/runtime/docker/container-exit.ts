@@ -15,7 +15,12 @@ const FROM_OUTSIDE: Readonly<Record<Exclude<TerminationCause, "itself">, string>
 };
 
 /** Describes how a container ended. @param memoryLimitBytes 0 when there is no limit */
-export function containerExit(state: ContainerState, memoryLimitBytes: number, by: TerminationCause): TaskExit {
+export function containerExit(
+  state: ContainerState,
+  memoryLimitBytes: number,
+  by: TerminationCause,
+  isStoppedByAgent = false,
+): TaskExit {
   const code = state.ExitCode;
   if (by !== "itself") {
     // A program that exits with 0 because it was told to stop has not finished its work. If somebody tried to start the container again,
@@ -28,6 +33,10 @@ export function containerExit(state: ContainerState, memoryLimitBytes: number, b
   if (state.OOMKilled && code !== 0) {
     const limit = memoryLimitBytes > 0 ? ` at ${formatBytes(memoryLimitBytes)}` : "";
     return { ...exit, message: `out of memory: killed${limit}` };
+  }
+  // With the systemd cgroup driver, the cgroup may be gone before containerd has read that the OOM killer ran.
+  if (signal === "SIGKILL" && memoryLimitBytes > 0 && state.Error === "" && !isStoppedByAgent) {
+    return { ...exit, message: `killed, probably out of memory at ${formatBytes(memoryLimitBytes)}` };
   }
   return state.Error === "" ? exit : { ...exit, message: state.Error };
 }
