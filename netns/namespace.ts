@@ -1,5 +1,5 @@
 /** Manages named network namespaces. They are bind mounts in /run/netns, so that ip(8) sees them and they outlive the process. */
-import { closeSync, openSync, readdirSync, rmSync, statfsSync } from "node:fs";
+import { closeSync, openSync, readdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { MNT_DETACH, MS_BIND, mount, UMOUNT_NOFOLLOW, umount2 } from "../native-bindings/libc.js";
 import { RouteSocket } from "../native-bindings/route/index.js";
 import { setLink } from "../native-bindings/route/link-operations.js";
@@ -80,6 +80,26 @@ export function createNamespace(name: string): Namespace {
       throw error;
     }
   });
+}
+
+/**
+ * Gives a name to a namespace that another program has mounted at `source`, as `ip netns attach` does.
+ * @throws NamespaceError ENOENT when no namespace is mounted there, EEXIST when the name is in use
+ */
+export function nameNamespace(name: string, source: string): void {
+  const path = namespacePath(name);
+  attempt("name", name, () => {
+    shareNamespaceFolder(NAMESPACE_FOLDER);
+    if (isMounted(path)) throw new SystemCallError("mount", path, EEXIST);
+    if (!isMounted(source)) throw new SystemCallError("mount", source, ENOENT);
+    closeSync(openSync(path, "a", 0o444));
+    mount(source, path, null, MS_BIND);
+  });
+}
+
+/** Returns the inode number that identifies the namespace mounted at a path; undefined when none is mounted there. */
+export function namespaceInode(path: string): number | undefined {
+  return isMounted(path) ? statSync(path, { throwIfNoEntry: false })?.ino : undefined;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Applies the steps of a plan to the kernel. It is synchronous, so it belongs in the data-plane Worker. */
+
 import { writeFileSync } from "node:fs";
 import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import { addLink, type RouteOperation, setLink } from "../native-bindings/route/index.js";
@@ -9,7 +10,7 @@ import { dropReceived } from "./cleartext-drop.js";
 import { isIpv6 } from "./ipv6.js";
 import { HOST, type NamespaceKey } from "./kernel-objects.js";
 import { ETHERNET_MTU } from "./mtu.js";
-import { VXLAN, VXLAN_SENDER } from "./names.js";
+import { isSharedNamespace, OWN_LINK_GROUP, VXLAN, VXLAN_SENDER } from "./names.js";
 import { NamespaceHandles } from "./namespace-handles.js";
 import { operationsOf, type SocketStep } from "./operations.js";
 import type { Step } from "./steps.js";
@@ -156,7 +157,11 @@ class StepExecutor {
       case "create-veth": {
         const { link, mtu, peer } = step;
         const namespaceFd = this.#handles.get(peer.place).fd;
-        const end = { name: peer.link, mtu, namespaceFd, ...(peer.mac === undefined ? {} : { mac: peer.mac }) };
+        const end = {
+          ...{ name: peer.link, mtu, namespaceFd },
+          ...(peer.mac !== undefined && { mac: peer.mac }),
+          ...(isSharedNamespace(peer.place) && { group: OWN_LINK_GROUP }),
+        };
         this.#handles.get(step.place).socket.execute(addLink({ kind: "veth", name: link, mtu, peer: end }));
         return;
       }

@@ -15,7 +15,7 @@ import { parsePrefix } from "./ipv4.js";
 import { IPV6_OFF_FOR_NEW_LINKS, ipv6SettingsOf } from "./ipv6-settings.js";
 import { type AddressObject, HOST, type RouteObject, type SysctlObject } from "./kernel-objects.js";
 import { macFromAddress } from "./mac-address.js";
-import { gatewayPortName, networkNamespace, portName, sandboxNamespace } from "./names.js";
+import { gatewayPortName, isSharedSandbox, networkNamespace, portName, sandboxNamespace } from "./names.js";
 import type { NodeWanted, Sandbox } from "./wanted.js";
 
 /**
@@ -78,9 +78,10 @@ export function expectedSandbox(sandbox: Sandbox, wanted: NodeWanted, nodeId: st
   };
 }
 
-function settingsOfSandbox({ sysctls }: Sandbox, linksOfIpv6: readonly string[]): readonly SysctlObject[] {
+function settingsOfSandbox({ id, sysctls }: Sandbox, linksOfIpv6: readonly string[]): readonly SysctlObject[] {
   if (linksOfIpv6.length === 0) return Object.entries(sysctls).map(([path, value]) => exact(path, value));
-  const settings = new Map(Object.entries({ ...IPV6_OFF_FOR_NEW_LINKS, ...sysctls }));
+  // The defaults of a shared sandbox apply to the links of its owner too.
+  const settings = new Map(Object.entries({ ...(isSharedSandbox(id) ? {} : IPV6_OFF_FOR_NEW_LINKS), ...sysctls }));
   for (const link of linksOfIpv6) for (const [path, value] of ipv6SettingsOf(link)) settings.set(path, value);
   return [...settings].map(([path, value]) => exact(path, value));
 }

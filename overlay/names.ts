@@ -17,6 +17,10 @@ export const VXLAN = "vxlan0";
 /** Name of the VXLAN device that sends, where {@link VXLAN} only receives. */
 export const VXLAN_SENDER = "vxlan1";
 
+/** The group of our links in a shared sandbox: "tsw" in ASCII. */
+export const OWN_LINK_GROUP = 0x747377;
+
+const SHARED_PREFIX = "shared.";
 const NETWORK_KIND = "net";
 const SANDBOX_KIND = "sbx";
 /** The longest id that becomes a part of a namespace's name without being hashed. The cluster's ids and Docker's container ids (64 characters) fit. */
@@ -46,6 +50,24 @@ export function roleOfNamespace(nodeId: string, name: string): "network" | "sand
   const kind = name.startsWith(namespacePrefix(nodeId)) ? parseNamespaceName(name)?.kind : undefined;
   if (kind === NETWORK_KIND) return "network";
   return kind === SANDBOX_KIND ? "sandbox" : undefined;
+}
+
+/**
+ * The id of a sandbox whose namespace belongs to another program, which may have links of its own in it. Only links of the group
+ * {@link OWN_LINK_GROUP} are observed and changed there, with their addresses and routes.
+ */
+export function sharedSandboxId(id: string): string {
+  return SHARED_PREFIX + id;
+}
+
+export function isSharedSandbox(sandboxId: string): boolean {
+  return sandboxId.startsWith(SHARED_PREFIX);
+}
+
+/** Whether a namespace is that of a shared sandbox. */
+export function isSharedNamespace(name: string): boolean {
+  const parts = parseNamespaceName(name);
+  return parts?.kind === SANDBOX_KIND && isSharedSandbox(parts.id);
 }
 
 /** Ids of the cluster consist of letters and digits and stay readable; any other id is hashed. */

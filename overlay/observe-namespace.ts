@@ -28,7 +28,7 @@ import {
   type RuleObject,
   type SysctlObject,
 } from "./kernel-objects.js";
-import { isGatewayPort, VXLAN_SENDER } from "./names.js";
+import { isGatewayPort, isSharedNamespace, LOOPBACK, OWN_LINK_GROUP, VXLAN_SENDER } from "./names.js";
 import type { ObservationTarget } from "./scope.js";
 
 /** What a namespace is searched for, beyond the coverage. */
@@ -52,7 +52,10 @@ export interface NamespaceView {
  */
 export function observeNamespace(socket: RouteSocket, target: ObservationTarget, view: NamespaceView): ActualNamespace {
   const { place, role, coverage } = target;
-  const raw = findLinks(socket, target, view);
+  const isShared = isSharedNamespace(place);
+  const raw = findLinks(socket, target, view).filter(
+    ({ name, group }) => !isShared || name === LOOPBACK || group === OWN_LINK_GROUP,
+  );
   const nameOf = new Map(raw.map(({ index, name }) => [index, name]));
   const hasTunnel = raw.some(({ kind, linkNamespaceId }) => kind === "vxlan" && linkNamespaceId !== undefined);
   const underlaysById = new Map<number, NamespaceKey>();
@@ -72,13 +75,16 @@ export function observeNamespace(socket: RouteSocket, target: ObservationTarget,
   const devices = raw.filter(({ kind, name }) => kind === "vxlan" && covers(coverage.entries, name));
   const families = view.ipv6 ? BOTH_FAMILIES : IPV4_ALONE;
   const routed = place === HOST ? raw.filter(({ name }) => name === view.gatewayBridge) : raw;
+  const routes = coverage.routing
+    ? families.flatMap((family) => findRoutes(socket, routed, place === HOST, family))
+    : [];
   return {
     place,
     role,
     coverage,
     links,
     addresses: coverage.routing ? families.flatMap((family) => findAddresses(socket, routed, family)) : [],
-    routes: coverage.routing ? families.flatMap((family) => findRoutes(socket, routed, place === HOST, family)) : [],
+    routes: isShared ? routes.filter(({ link }) => link !== LOOPBACK && links.has(link)) : routes,
     rules: coverage.routing && place !== HOST ? findRules(socket) : [],
     fdb: role === "network" ? findFdb(socket, raw, target) : [],
     neighbours: role === "network" ? devices.flatMap((device) => findNeighbours(socket, device, families)) : [],

@@ -35,6 +35,8 @@ export interface Link {
    */
   readonly linkNamespaceId?: number;
   readonly transmitQueueLength?: number;
+  /** The link's group; absent for the default group, 0. */
+  readonly group?: number;
   /** Operational state (RFC 2863): 0 unknown, 2 down, 3 lower layer down, 6 up … */
   readonly operationalState?: number;
   readonly bridge?: BridgeOptions;
@@ -57,6 +59,8 @@ export interface LinkAttributes {
   /** Index of the bridge to join; 0 removes the link from its bridge. */
   readonly master?: number;
   readonly transmitQueueLength?: number;
+  /** A number that the kernel keeps with the link, by which programs select links. */
+  readonly group?: number;
   readonly up?: boolean;
   /** Descriptor of the network namespace that the link is created in or moved to. */
   readonly namespaceFd?: number;
@@ -100,6 +104,7 @@ const ATTRIBUTE_FIELDS: FieldTable<Omit<LinkAttributes, "up">> = {
   mac: [rt.IFLA_ADDRESS, mac],
   master: [rt.IFLA_MASTER, u32],
   transmitQueueLength: [rt.IFLA_TXQLEN, u32],
+  group: [rt.IFLA_GROUP, u32],
   namespaceFd: [rt.IFLA_NET_NS_FD, u32],
   linkNamespaceId: [rt.IFLA_LINK_NETNSID, i32],
 };
@@ -194,6 +199,7 @@ export function parseLink(payload: Buffer, withIpv6 = false): Link {
     master,
     linkNamespaceId,
     transmitQueueLength,
+    group,
   } = readFields(attributes, ATTRIBUTE_FIELDS);
   const { peerIndex, operationalState } = readFields(attributes, REPORTED_FIELDS);
   const info = parseLinkInfo(attributes);
@@ -209,6 +215,7 @@ export function parseLink(payload: Buffer, withIpv6 = false): Link {
     peerIndex: peerIndex ?? 0,
     ...(linkNamespaceId === undefined ? {} : { linkNamespaceId }),
     ...(transmitQueueLength === undefined ? {} : { transmitQueueLength }),
+    ...(group ? { group } : {}),
     ...(operationalState === undefined ? {} : { operationalState }),
     ...info,
     ...(ipv6 && { ipv6 }),

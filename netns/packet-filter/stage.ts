@@ -45,7 +45,8 @@ export const HOOK_STAGES: readonly HookStage[] = [
   hookStage("filter", "prerouting", MANGLE + 1, "filter", "mangle"),
   hookStage("filter", "postrouting", MANGLE + 1, "filter", "mangle"),
   hookStage("nat", "prerouting", -100, "nat", "nat"),
-  hookStage("nat", "output", -100, "nat", "nat"),
+  // The first translation counts, and in a container's namespace its engine translates DNS queries too, at -100.
+  hookStage("nat", "output", -101, "nat", "nat"),
   hookStage("nat", "postrouting", 100, "nat", "nat"),
   hookStage("filter", "input", 0, "filter", "filter"),
   hookStage("filter", "forward", 0, "filter", "filter"),
