@@ -42,12 +42,12 @@ const unavailable = existsSync(new URL("../shared/released", import.meta.url))
   : ["build/test/daemon/released-state.test.js"];
 const chosen = process.env.TEST_SERIES;
 
-/** One test builds a release from the repository's history, which a shallow clone lacks. */
+/** Two tests build a release from the repository's history, which a shallow clone lacks. */
 function soakWithoutHistory() {
   const git = spawnSync("git", ["cat-file", "-e", "b1ce8b26^{commit}"], { cwd: new URL(".", import.meta.url) });
   if (git.status === 0) return [];
-  console.log("  - the upgrade of a cluster with volumes is not tested: this clone lacks the commit b1ce8b26");
-  return ["!build/test/cluster/volume-upgrade.test.js"];
+  console.log("  - upgrades are not tested: this clone lacks the commit b1ce8b26");
+  return ["!build/test/**/{volume,standalone}-upgrade.test.js"];
 }
 
 function filesOf(series) {

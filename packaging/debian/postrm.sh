@@ -19,10 +19,17 @@ rm -rf /run/tswarm
 # Volumes are people's data: they stay.
 state=/var/lib/swarmd
 if [ -d $state ]; then
-  find $state -mindepth 1 -maxdepth 1 ! -name volumes -exec rm -rf {} +
+  find $state -mindepth 1 -maxdepth 1 ! -name volumes ! -name runtime -exec rm -rf {} +
+  # The OCI runtime stays while containers need it.
+  if grep -qs '"Runtime":"tswarm"' $state/runtime/containers/*/hostconfig.json; then
+    rm -rf $state/runtime/attached
+    echo "tswarm: $state/runtime stays, because containers use it" >&2
+  else
+    rm -rf $state/runtime
+  fi
   rm -f $state/volumes/.engine
   rmdir $state/volumes 2>/dev/null || :
-  rmdir $state 2>/dev/null || echo "tswarm: the data of volumes stays in $state/volumes" >&2
+  rmdir $state 2>/dev/null || [ ! -d $state/volumes ] || echo "tswarm: the data of volumes stays in $state/volumes" >&2
 fi
 # Of ip(8) as well: only when nothing is in it.
 if [ -d /run/netns ] && [ -z "$(ls -A /run/netns)" ]; then

@@ -13,6 +13,7 @@ import { taskAccess } from "../agent/access/task-access.js";
 import { attachmentCalls } from "../agent/attachments/attachment-calls.js";
 import { ContainerAttachments } from "../agent/attachments/container-attachments.js";
 import { ContainerRecords } from "../agent/attachments/container-records.js";
+import { withoutAttachments } from "../agent/attachments/without-attachments.js";
 import { isUnitProcess } from "../agent/daemon-unit.js";
 import { NameServer } from "../agent/dns/name-server.js";
 import { imageAccess, namedImagesCall } from "../agent/images/image-calls.js";
@@ -195,12 +196,7 @@ export class Agent {
       isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
       silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
       servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
-      expand: (task) => {
-        // In this order, because the settings of a container of `docker run` are not templates.
-        const expanded = expandTask(task, templateNode);
-        return this.attachments?.described(expanded) ?? expanded;
-      },
-      containerPorts: (task) => this.attachments?.portsOf(task),
+      expand: (task) => expandTask(task, templateNode),
       now: Date.now,
       log,
     });
@@ -238,7 +234,7 @@ export class Agent {
       stateDir: settings.stateDir,
       executors: [...this.#executors, ...(this.attachments ? [this.attachments.executor] : [])],
       node: templateNode,
-      network: this.#network,
+      network: withoutAttachments(this.#network),
       report: (taskId, status) => {
         this.#session.report(taskId, status);
         this.#logs.tasksChanged();
@@ -402,7 +398,8 @@ export class Agent {
     this.#containers?.start();
     await this.#outputs.start();
     await this.#worker.start();
-    await this.#network.keepOnly(new Set(this.#worker.tasks().map((task) => task.id)));
+    const taskIds = this.#worker.tasks().map((task) => task.id);
+    await this.#network.keepOnly(new Set([...taskIds, ...(this.attachments?.sandboxIds ?? [])]));
     this.#session.start();
     this.#ipv6Clients.start();
     this.attachments?.start();
@@ -423,6 +420,7 @@ export class Agent {
       network: this.#network,
       tasks: () => this.#worker.tasks(),
       takenPorts: () => this.#ports.taken,
+      closePorts: () => this.#ipv6Clients.update(),
       nodeAddress: underlay.address,
       clock: systemClock,
       random: Math.random,

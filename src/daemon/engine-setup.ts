@@ -5,7 +5,12 @@
 import { existsSync, lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { OCI_RUNTIME } from "../agent/runtime/docker/container-config.js";
-import { installRuntime, removeRuntime, runtimePath } from "../agent/runtime/docker/oci-runtime.js";
+import {
+  containersOfRuntime,
+  installRuntime,
+  removeRuntime,
+  runtimePath,
+} from "../agent/runtime/docker/oci-runtime.js";
 import { replaceFileSync } from "../security/at-rest/replace-file.js";
 
 export const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";
@@ -24,6 +29,13 @@ export interface EngineSetup {
  * @throws Error with a message of one line
  */
 export async function setUpEngine(stateDir: string, { configFile, pidFile, isRemoval }: EngineSetup): Promise<string> {
+  const [user, ...more] = isRemoval ? containersOfRuntime(stateDir) : [];
+  if (user !== undefined) {
+    const which = `container ${user.slice(0, 12)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
+    throw new Error(
+      `the runtime ${OCI_RUNTIME} is kept for ${which}: remove them, or create them again through the engine's own socket`,
+    );
+  }
   if (isRemoval) removeRuntime(stateDir);
   else installRuntime(stateDir);
   const before = existsSync(configFile) ? readFileSync(configFile, "utf8") : "";

@@ -1,8 +1,11 @@
 /** Serves the containers that users start with `docker run` on networks of the cluster, on the daemon's own socket. */
+
 import { isIpv6 } from "../../overlay/ipv6.js";
 import { macFromAddress } from "../../overlay/mac-address.js";
 import { AttachmentRequestError } from "../agent/attachments/attached-container.js";
+import { AttachmentError } from "../agent/attachments/attachment-calls.js";
 import type { ContainerAttachments, ListedContainer } from "../agent/attachments/container-attachments.js";
+import { TaskError } from "../agent/runtime/contract.js";
 import { EngineError } from "../agent/runtime/docker/engine-error.js";
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkAttachmentConfig } from "../api/generated/docker/swarmkit/v1/types.js";
@@ -25,24 +28,29 @@ import type { LocalService } from "./local-server.js";
  */
 export function localContainersService(attachments: () => ContainerAttachments | undefined, log: Log): LocalService {
   const handlers = {
-    setNetworks: unary(async ({ containerId, networkMode: mode, networks }: SetNetworksRequest) => {
-      const here = attachments();
-      if (!here) throw failedPrecondition("this node attaches no containers to networks");
-      try {
-        await here.setNetworks(containerId, { mode, networks });
-      } catch (error) {
-        if (error instanceof AttachmentRequestError) throw invalidArgument(error.message);
-        throw error instanceof EngineError ? unavailable(error.message) : error;
-      }
-      return {};
-    }, log),
+    setNetworks: unary(
+      async ({ containerId, networkMode: mode, networks: configs, known, engineConnects }: SetNetworksRequest) => {
+        const here = attachments();
+        if (!here) throw failedPrecondition("this node attaches no containers to networks");
+        const networks = configs.map(({ target, aliases, addresses }) => ({ target, aliases, addresses }));
+        try {
+          await here.setNetworks(containerId, { mode, networks, known, isEngineConnecting: engineConnects === true });
+        } catch (error) {
+          const isRefusal = [AttachmentRequestError, AttachmentError, TaskError].some((kind) => error instanceof kind);
+          if (isRefusal) throw invalidArgument((error as Error).message);
+          throw error instanceof EngineError ? unavailable(error.message) : error;
+        }
+        return {};
+      },
+      log,
+    ),
     list: unary(async () => ({ containers: (attachments()?.list() ?? []).map(toMessage) }), log),
   };
   return { definition: LocalContainersService, implementation: partialService(LocalContainersService, handlers, log) };
 }
 
-function toMessage({ container, task }: ListedContainer): AttachedContainer {
-  const { id: containerId, name, mode: networkMode, networks, ports } = container;
+function toMessage({ container, attachments }: ListedContainer): AttachedContainer {
+  const { id: containerId, name, mode: networkMode, networks, ports, known = [] } = container;
   return AttachedContainer.fromPartial({
     containerId,
     name,
@@ -50,7 +58,8 @@ function toMessage({ container, task }: ListedContainer): AttachedContainer {
     networks: networks.map(({ target, aliases, addresses }) =>
       NetworkAttachmentConfig.fromPartial({ target, aliases: [...aliases], addresses: [...addresses] }),
     ),
-    attached: task ? attachedNetworks(task) : [],
+    attached: attachments.flatMap(attachedNetworks),
+    known: [...known],
     ports: [...ports],
   });
 }

@@ -166,11 +166,114 @@ check("a container that does not run is connected to further networks, and disco
       .then((text) => /1 packets received/.test(text)),
     true,
   );
-  await one.fails("network disconnect stock both", /a running container keeps its networks/);
   await one.docker("stop both");
   await one.docker("network disconnect shop both");
   await one.docker("start both");
   t.truthy(await addressOf(one, "both", "stock"));
+});
+
+/** Fetches the host name of a server from inside a container. */
+const fetchIn = (person: DockerCliUser, container: string, name: string) =>
+  person.docker(`exec ${container} wget -qO- http://${name}/name`);
+const fetchPort = (host: string, port: number) =>
+  cluster.run("host1", ["curl", "-s", "-m", "10", `http://${cluster.host(host).address}:${port}/name`]).trim();
+const TASK = /^\w{12}$/;
+
+check(
+  "a container is on a network of its engine and one of the cluster from its first instruction",
+  async (t, one, two) => {
+    await two.docker("network create app");
+    await two.docker(`run -d --name db --hostname db --network app ${IMAGE}`, { rest: SERVER });
+    const first = "ip -o -4 address >/first; wget -qO- http://web/name http://db/name >>/first";
+    await two.docker(`create --name mixed --hostname mixed --network app -p 8083:80 ${IMAGE}`, {
+      rest: ["sh", "-c", `${first}; ${SERVER[2]}`],
+    });
+    await two.docker("network connect --alias front shop mixed");
+    await two.docker("start mixed");
+    await one.until(`run --rm --network shop ${IMAGE} wget -qO- http://front/name`, /^mixed$/m);
+    t.regex(await two.docker("exec mixed cat /first"), /ov0 +inet 10\..*\n\w{12}\ndb$/s);
+    t.is(fetchPort("host2", 8083), "mixed");
+    const joined = `run --rm --network container:mixed ${IMAGE} wget -qO- http://web/name http://db/name`;
+    t.regex(await two.docker(joined), /^\w{12}\ndb$/);
+  },
+);
+
+check(
+  "a running container is disconnected from networks of either kind, and keeps the others",
+  async (t, _one, two) => {
+    await two.docker("network disconnect app mixed");
+    t.is(fetchPort("host2", 8083), "mixed");
+    t.regex(await fetchIn(two, "mixed", "web"), TASK);
+    await two.docker("network connect app mixed");
+    t.is(fetchPort("host2", 8083), "mixed");
+    await two.docker("network disconnect shop mixed");
+    t.is(await fetchIn(two, "mixed", "db"), "db");
+    t.notRegex(await two.docker("exec mixed ip -o link"), /ov/);
+    await two.fails("network disconnect shop mixed", /is not connected to network shop/);
+  },
+);
+
+check("a running container of the cluster's networks is connected to networks of either kind", async (t, _one, two) => {
+  await two.docker(`run -d --name alone --hostname alone --network shop -p 8084:80 ${IMAGE}`, { rest: SERVER });
+  t.regex(await two.docker(`run --rm --network container:alone ${IMAGE} wget -qO- http://web/name`), TASK);
+  const address = await addressOf(two, "alone");
+  await two.docker("network connect stock alone");
+  await two.docker("network connect app alone");
+  t.regex(await two.docker("exec alone ping -c 1 -q shelf"), /1 packets received/);
+  t.is(await fetchIn(two, "alone", "db"), "db");
+  t.regex(await fetchIn(two, "alone", "web"), TASK);
+  t.is(await fetchIn(two, "db", "alone"), "alone");
+  t.is(fetchPort("host2", 8084), "alone");
+  t.is(await addressOf(two, "alone"), address);
+  await two.fails("network connect nowhere alone", /network nowhere not found/);
+  await two.fails("network connect shop alone", /already exists in network shop/);
+});
+
+check("a container that was created without tswarm is connected, also after its restart", async (t, one) => {
+  const direct = new DockerCliUser(t, {
+    PATH: process.env.PATH,
+    DOCKER_HOST: `unix://${cluster.engines.of("host1").socket}`,
+  });
+  await direct.docker(`run -d --name plain ${IMAGE}`);
+  const resolvConf = await direct.docker("exec plain cat /etc/resolv.conf");
+  await one.docker("network connect shop plain");
+  t.regex(await fetchIn(one, "plain", "web"), TASK);
+  await one.docker("restart plain");
+  t.regex(await fetchIn(one, "plain", "web"), TASK);
+  await direct.docker("restart plain");
+  await one.until("exec plain wget -qO- http://web/name", /^\w{12}$/m);
+  await one.docker("network disconnect shop plain");
+  t.is(await direct.docker("exec plain cat /etc/resolv.conf"), resolvConf);
+  await one.docker("rm -f plain");
+});
+
+check("a container that shares the network of a task resolves the task's names", async (t, one) => {
+  const [task] = (await one.docker("ps -q --filter name=web.")).split("\n");
+  t.regex(await one.docker(`run --rm --network container:${task} ${IMAGE} wget -qO- http://web/name`), TASK);
+  await one.fails(`network connect stock ${task}`, /belongs to a service/);
+});
+
+check("the successor of a container gets its port at once, as when Compose recreates it", async (t, one) => {
+  const settings = `--network shop -p 8085:80 ${IMAGE}`;
+  await one.docker(`run -d --name site --hostname old ${settings}`, { rest: SERVER });
+  await one.docker(`create --name next_site --hostname new ${settings}`, { rest: SERVER });
+  for (const command of ["stop site", "rm site", "rename next_site site", "start site"]) await one.docker(command);
+  await one.until("exec site wget -qO- http://site/name", /^new$/m);
+  t.is(fetchPort("host1", 8085), "new");
+});
+
+check("a container that does not run is disconnected by the id of its network, on every host", async (t, one, two) => {
+  const { Id: id } = await one.inspect<InspectedNetwork>("network", "stock");
+  for (const [person, name] of [
+    [one, "both"],
+    [two, "alone"],
+  ] as const) {
+    await person.docker(`stop ${name}`);
+    await person.docker(`network disconnect ${id} ${name}`);
+    t.false("stock" in (await person.inspect<Inspected>("container", name)).NetworkSettings.Networks);
+  }
+  await one.docker("rm both");
+  await two.docker("rm -f alone mixed db");
 });
 
 check("nothing is left of containers that were removed", async (t, one, two) => {

@@ -3,9 +3,10 @@
  * starts such a container again by itself, also before it answers any request, so nothing here is asked of the engine when that happens.
  * This module is pure.
  */
+import { dirname } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { PublishedPort } from "../network/local-task.js";
+import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
 import type { ContainerDetails } from "../runtime/docker/engine-types.js";
 
 export interface RequestedNetwork {
@@ -16,13 +17,22 @@ export interface RequestedNetwork {
   readonly addresses: readonly string[];
 }
 
+/** The id and name of a requested network, as the node has last learned them. */
+export interface KnownNetwork {
+  readonly target: string;
+  readonly id: string;
+  readonly name: string;
+}
+
 export interface AttachedContainer {
   readonly id: string;
   readonly name: string;
   readonly hostname: string;
-  /** The network mode that the container was created with; the engine itself knows it as one without a network. */
+  /** The network mode that the container was created with, which the engine does not know if it is a network of the cluster. */
   readonly mode: string;
   readonly networks: readonly RequestedNetwork[];
+  readonly known?: readonly KnownNetwork[];
+  /** The ports that the agent publishes while the container is on no network of the engine that leads outside. */
   readonly ports: readonly PublishedPort[];
   /** Lines for its hosts file, such as "192.0.2.7 db". */
   readonly hosts: readonly string[];
@@ -33,8 +43,15 @@ export interface AttachedContainer {
 
 type Bindings = Readonly<Record<string, readonly { readonly HostIp?: string; readonly HostPort?: string }[] | null>>;
 
-/** The engine's inspect response for a newly created container. */
+/** The engine's inspect response for a standalone container. */
 export interface CreatedDetails extends ContainerDetails {
+  readonly HostnamePath?: string;
+  readonly HostsPath?: string;
+  readonly ResolvConfPath?: string;
+  readonly NetworkSettings?: ContainerDetails["NetworkSettings"] & {
+    readonly SandboxKey?: string;
+    readonly Networks?: Readonly<Record<string, unknown>> | null;
+  };
   readonly Config: ContainerDetails["Config"] & {
     readonly Hostname?: string;
   };
@@ -51,6 +68,9 @@ export interface CreatedDetails extends ContainerDetails {
 export interface RequestedNetworks {
   readonly mode: string;
   readonly networks: readonly RequestedNetwork[];
+  readonly known?: readonly KnownNetwork[];
+  /** Whether the engine is about to connect the container to one of its own networks. */
+  readonly isEngineConnecting?: boolean;
 }
 
 /** The word by which `--add-host` names the node itself, as in Docker. */
@@ -70,18 +90,19 @@ export class AttachmentRequestError extends Error {
  * @throws AttachmentRequestError for a port that cannot be published in this way
  */
 export function attachedContainer(
-  { Id: id, Name: name, Config: config, HostConfig: host }: CreatedDetails,
+  { Id: id, Name: name, Config: config, HostConfig: host, NetworkSettings: settings }: CreatedDetails,
   requested: RequestedNetworks,
   nodeAddress: string,
   freePort: (protocol: PublishedPort["protocol"], first: number, last: number) => number,
 ): AttachedContainer {
+  const isOnEngineNetwork = Object.keys(settings?.Networks ?? {}).some((network) => network !== "none");
   return {
     id,
     name: name.replace(/^\//, ""),
     hostname: config.Hostname || id.slice(0, 12),
     mode: requested.mode,
     networks: requested.networks,
-    ports: publishedPorts(bindingsOf(config, host), freePort),
+    ports: publishedPorts(bindingsOf(config, host), freePort, isOnEngineNetwork),
     hosts: (host.ExtraHosts ?? []).map((text) => hostsLine(text, nodeAddress)),
     nameServers: host.Dns ?? [],
     searchDomains: host.DnsSearch ?? [],
@@ -97,12 +118,14 @@ function bindingsOf(config: CreatedDetails["Config"], host: CreatedDetails["Host
 function publishedPorts(
   bindings: Bindings,
   freePort: Parameters<typeof attachedContainer>[3],
+  isOnEngineNetwork: boolean,
 ): readonly PublishedPort[] {
   return Object.entries(bindings).flatMap(([key, hostBindings]) => {
     const [port = "", protocolName = "tcp"] = key.split("/");
     const protocol = protocolName as PublishedPort["protocol"];
-    return (hostBindings?.length ? hostBindings : [{}]).map(({ HostIp: address = "", HostPort: wanted = "" }) => {
+    return (hostBindings?.length ? hostBindings : [{}]).flatMap(({ HostIp: address = "", HostPort: wanted = "" }) => {
       if (!ANY_ADDRESS.has(address) && !IPV4.test(address)) {
+        if (isOnEngineNetwork) return [];
         throw new AttachmentRequestError(
           `port ${port} cannot be published at ${address}: name an IPv4 address of this node, or none`,
         );
@@ -113,6 +136,25 @@ function publishedPorts(
       return { protocol, targetPort: Number(port), publishedPort, ...hostAddress };
     });
   });
+}
+
+/** Returns the record with what is known of its networks now; the newer entries come first. */
+export function withKnown(container: AttachedContainer, newer: readonly KnownNetwork[]): AttachedContainer {
+  const all = [...newer, ...(container.known ?? [])];
+  return {
+    ...container,
+    known: container.networks.flatMap(({ target }) => all.find((one) => one.target === target) ?? []),
+  };
+}
+
+/** Returns the namespace of a running container. */
+export function namespaceOf(details: CreatedDetails): ContainerNamespace | undefined {
+  const path = details.NetworkSettings?.SandboxKey;
+  // A file that the user has mounted takes the place of the engine's.
+  const file = [details.HostnamePath, details.HostsPath, details.ResolvConfPath].find((one) =>
+    one?.includes(`/containers/${details.Id}/`),
+  );
+  return details.State.Running && path && file ? { path, folder: dirname(file) } : undefined;
 }
 
 /** Turns "db:192.0.2.7" or "db=192.0.2.7" into a line of a hosts file. */

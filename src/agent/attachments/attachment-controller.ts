@@ -1,5 +1,5 @@
 /**
- * Keeps the networks of one container that a user started with `docker run`, from its start until it has ended for good. The engine starts, stops and
+ * Holds the addresses of a standalone container on a network, from its start until it has ended for good or is disconnected. The engine starts, stops and
  * removes the container; the controller only reacts.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -21,13 +21,13 @@ import type { Clock } from "../worker/clock.js";
 export interface AttachmentDependencies {
   readonly containers: EngineContainers;
   readonly clock: Clock;
-  /** Called before a container gets its network. @throws TaskError when the container does not wait for it any more */
+  /** Called before a container gets its addresses. @throws TaskError when the container does not wait for them any more */
   readonly admit: (controller: AttachmentController) => void;
   /** Called with each state of the container that its engine reports. */
-  readonly seen: (container: ContainerDetails) => void;
+  readonly seen?: (container: ContainerDetails) => void;
 }
 
-/** A container that has ended keeps its networks for this long: `docker restart` starts it again at once, and it has the same addresses then. */
+/** A container that has ended keeps its addresses for this long: `docker restart` starts it again at once, and it has the same ones then. */
 const RESTART_GRACE_MS = 2000;
 /**
  * How long the engine may take to start a container once its networks are there. A longer timeout tolerates a slower engine, but holds the addresses of a
@@ -39,12 +39,14 @@ export class AttachmentController implements TaskController {
   readonly #files: ContainerFiles;
   readonly #deps: AttachmentDependencies;
   readonly #detached = new AbortController();
-  /** When the container last got its networks, in milliseconds since 1970; 0 when an earlier agent gave them to it. */
-  #attachedAtMs = 0;
-  /** Whether the container has its networks, or had them when an earlier agent ended. */
+  readonly #released = new AbortController();
+  /** When a start of the container last used the addresses, in milliseconds since 1970; 0 when none has under this agent. */
+  #usedAtMs = 0;
+  /** Whether the container has the addresses, or had them when an earlier agent ended. */
   #isHeld: boolean;
   readonly #exit = new SingleFlight(() => this.#awaitEnd());
 
+  /** @param files those that earlier versions kept for a container */
   constructor(
     readonly task: Task,
     readonly containerId: string,
@@ -56,25 +58,28 @@ export class AttachmentController implements TaskController {
     this.#isHeld = task.status?.state === TaskState.RUNNING;
   }
 
-  /** Whether the container can start again on the same networks. */
+  /** Whether the container can use the addresses. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
 
   async prepare(): Promise<void> {}
 
-  async start(sandbox: TaskSandbox): Promise<StartedTask> {
+  async start(_sandbox?: TaskSandbox): Promise<StartedTask> {
     this.#deps.admit(this);
-    await this.join(sandbox);
+    this.#isHeld = true;
     return { pid: 0, containerId: this.containerId };
   }
 
-  /** Lets the OCI runtime put the container into the sandbox. */
-  async join(sandbox: TaskSandbox): Promise<void> {
-    this.#isHeld = true;
-    this.#attachedAtMs = this.#deps.clock.now();
-    await this.#files.make([], [], true);
-    await this.#files.join(this.containerId, sandbox);
+  /** Keeps the addresses for a start of the container that is under way. */
+  async join(_sandbox?: TaskSandbox): Promise<void> {
+    this.#usedAtMs = this.#deps.clock.now();
+  }
+
+  /** Ends the attachment, whatever the container does. */
+  release(): void {
+    this.#isHeld = false;
+    this.#released.abort();
   }
 
   async isRunning(): Promise<boolean> {
@@ -92,34 +97,36 @@ export class AttachmentController implements TaskController {
 
   async #awaitEnd(): Promise<TaskExit> {
     const { containers, clock, seen } = this.#deps;
-    let idleSinceMs: number | undefined;
+    let idle: { readonly finishedAt: string; readonly sinceMs: number } | undefined;
     const hasEnded = (container: ContainerDetails): boolean | number => {
-      seen(container);
-      if (isUp(container)) {
-        idleSinceMs = undefined;
-        return false;
-      }
+      seen?.(container);
+      if (isUp(container)) return false;
       const nowMs = clock.now();
-      idleSinceMs ??= nowMs;
-      const hasStarted = Date.parse(container.State.StartedAt) >= this.#attachedAtMs;
-      const leftMs = (hasStarted ? idleSinceMs + RESTART_GRACE_MS : this.#attachedAtMs + START_TIMEOUT_MS) - nowMs;
+      const { FinishedAt: finishedAt } = container.State;
+      if (idle?.finishedAt !== finishedAt) idle = { finishedAt, sinceMs: nowMs };
+      const isStarting = this.#usedAtMs > 0 && Date.parse(finishedAt) < this.#usedAtMs;
+      const leftMs = (isStarting ? this.#usedAtMs + START_TIMEOUT_MS : idle.sinceMs + RESTART_GRACE_MS) - nowMs;
       if (leftMs > 0) return leftMs;
       this.#isHeld = false;
       return true;
     };
     try {
-      await containers.until(this.containerId, hasEnded, this.#detached.signal);
+      await containers.until(
+        this.containerId,
+        hasEnded,
+        AbortSignal.any([this.#detached.signal, this.#released.signal]),
+      );
     } catch (error) {
-      if (!isStatus(error, 404)) throw error;
+      if (!isStatus(error, 404) && !this.#released.signal.aborted) throw error;
       this.#isHeld = false;
     }
     // The attachment is complete however the program ended: its exit code concerns only the user who started it.
     return { code: 0 };
   }
 
-  /** Called when the cluster ends the attachment. The container belongs to the user who started it, and keeps running without the network. */
+  /** Called when the cluster ends the attachment. The container belongs to the user who started it, and keeps running. */
   async shutdown(): Promise<void> {
-    this.#isHeld = false;
+    this.release();
   }
 
   async terminate(): Promise<void> {
@@ -135,7 +142,7 @@ export class AttachmentController implements TaskController {
   }
 }
 
-/** Returns whether the container runs, or will by itself: between two attempts of its restart policy it keeps its networks. */
+/** Returns whether the container runs, or will by itself: between two attempts of its restart policy it keeps its addresses. */
 function isUp({ State: { Running: isRunning, Status: status } }: ContainerDetails): boolean {
   return isRunning || status === "restarting";
 }

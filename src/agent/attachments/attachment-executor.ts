@@ -1,11 +1,8 @@
-/**
- * The executor of the runtime "attachment": its tasks hold networks for containers that users start with `docker run`, and run nothing themselves.
- */
+/** The executor of the runtime "attachment": its tasks hold addresses for standalone containers, and run nothing themselves. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Executor, PLAIN_RUNTIME, TaskError } from "../runtime/contract.js";
 import { ContainerFiles } from "../runtime/docker/container-files.js";
 import type { EngineContainers } from "../runtime/docker/engine-containers.js";
-import type { ContainerDetails } from "../runtime/docker/engine-types.js";
 import type { Clock } from "../worker/clock.js";
 import { containerOfAttachment } from "./attached-container.js";
 import { AttachmentController } from "./attachment-controller.js";
@@ -16,7 +13,9 @@ export interface AttachmentExecutorOptions {
   readonly runDir: string;
   readonly containers: EngineContainers;
   readonly clock: Clock;
-  /** Called when a container gets its networks. */
+  /** Returns whether a container waits for addresses; by default, whether its OCI runtime does. */
+  readonly isAwaited?: (containerId: string) => boolean;
+  /** Called when a container gets addresses. */
   readonly onHeld: (containerId: string) => void;
 }
 
@@ -25,7 +24,7 @@ export class AttachmentExecutor implements Executor {
   readonly describe = PLAIN_RUNTIME.describe;
   readonly onChange = PLAIN_RUNTIME.onChange;
   readonly #options: AttachmentExecutorOptions;
-  /** The newest controller of each container. */
+  /** The controllers by task id. */
   readonly #controllers = new Map<string, AttachmentController>();
 
   constructor(options: AttachmentExecutorOptions) {
@@ -35,20 +34,27 @@ export class AttachmentExecutor implements Executor {
   controller(task: Task): AttachmentController {
     const { containers, clock } = this.#options;
     const containerId = containerOfAttachment(task) ?? "";
-    const controller = new AttachmentController(task, containerId, this.#files(task.id), {
-      containers,
-      clock,
-      admit: () => this.#admit(controller),
-      seen: (container) => this.#rename(container),
-    });
-    if (!this.held(containerId)) this.#controllers.set(containerId, controller);
+    const admit = () => this.#admit(containerId);
+    const controller =
+      this.#controllers.get(task.id) ??
+      new AttachmentController(task, containerId, this.#files(task.id), { containers, clock, admit });
+    this.#controllers.set(task.id, controller);
     return controller;
   }
 
-  /** Returns the controller that holds the networks of a container; undefined when it has none. */
+  /** Returns the controllers that hold addresses for a container, the oldest first. */
+  holding(containerId: string): readonly AttachmentController[] {
+    return [...this.#controllers.values()].filter((one) => one.containerId === containerId && one.isHeld);
+  }
+
+  /** Returns the first of {@link holding}. */
   held(containerId: string): AttachmentController | undefined {
-    const controller = this.#controllers.get(containerId);
-    return controller?.isHeld ? controller : undefined;
+    return this.holding(containerId)[0];
+  }
+
+  /** Forgets the controllers of all other tasks. */
+  keepOnly(taskIds: ReadonlySet<string>): void {
+    for (const id of this.#controllers.keys()) if (!taskIds.has(id)) this.#controllers.delete(id);
   }
 
   /** Returns no task: the only files that attachments leave are those of their containers, which the executor for containers finds and removes. */
@@ -60,26 +66,13 @@ export class AttachmentExecutor implements Executor {
     await this.#files(taskId).remove();
   }
 
-  /**
-   * Makes the controller the owner of its container's networks, and acknowledges the OCI runtime's request.
-   * @throws TaskError when the container does not need these networks any more
-   */
-  #admit(controller: AttachmentController): void {
-    const { containerId } = controller;
-    const fail = (reason: string): never => {
-      throw new TaskError(`container ${containerId.slice(0, 12)} ${reason}`, true);
-    };
-    if (this.held(containerId)) fail("has its networks already");
-    if (!this.#options.records.isAwaited(containerId)) fail("does not wait for its networks any more");
-    this.#options.records.answered(containerId);
-    this.#controllers.set(containerId, controller);
-    this.#options.onHeld(containerId);
-  }
-
-  /** The new name of a renamed container resolves from its next start on. */
-  #rename({ Id: id, Name: name }: ContainerDetails): void {
-    const known = this.#options.records.get(id);
-    if (known && name !== `/${known.name}`) this.#options.records.save({ ...known, name: name.replace(/^\//, "") });
+  /** @throws TaskError when the container does not need addresses any more */
+  #admit(containerId: string): void {
+    const { records, onHeld, isAwaited = (id) => records.isAwaited(id) } = this.#options;
+    if (!isAwaited(containerId)) {
+      throw new TaskError(`container ${containerId.slice(0, 12)} does not wait for its networks any more`, true);
+    }
+    onHeld(containerId);
   }
 
   #files(taskId: string): ContainerFiles {

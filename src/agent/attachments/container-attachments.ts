@@ -1,114 +1,135 @@
 /**
- * Attaches containers that users start with `docker run` to networks of the cluster. Each running one has an attachment: a task without a program, to
- * which the managers give addresses, and for which the node prepares a sandbox as for any other task. The OCI runtime asks for it whenever the engine
- * starts the container, and puts the container into it.
+ * Attaches standalone containers, such as those of `docker run`, to networks of the cluster. A container's namespace belongs to its engine, and the agent adds
+ * to it: when the OCI runtime asks, before the container's first instruction, and when a container that runs is connected or found.
  */
+import { basename } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import type { PublishedPort } from "../network/local-task.js";
+import { KeyedQueue } from "../../api/keyed-queue.js";
+import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
 import { TaskError } from "../runtime/contract.js";
-import type { EngineContainers } from "../runtime/docker/engine-containers.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
-import { backOffMs, type Clock } from "../worker/clock.js";
-import type { TaskNetwork } from "../worker/sandbox-lifecycle.js";
+import { backOffMs } from "../worker/clock.js";
 import {
   type AttachedContainer,
   AttachmentRequestError,
   attachedContainer,
   type CreatedDetails,
   containerOfAttachment,
+  namespaceOf,
   type RequestedNetworks,
   taskOfContainer,
+  withKnown,
 } from "./attached-container.js";
-import { type AttachmentCalls, AttachmentError } from "./attachment-calls.js";
-import { AttachmentExecutor } from "./attachment-executor.js";
-import type { ContainerRecords } from "./container-records.js";
-import { freePort, isTaken, type TakenPorts } from "./node-ports.js";
+import type { AttachmentExecutor } from "./attachment-executor.js";
+import { AttachmentRequests, type AttachmentRequestsOptions } from "./attachment-requests.js";
+import { ContainerSandboxes, type ContainerSandboxesOptions, isMounted } from "./container-sandboxes.js";
+import { mountOfNamespace } from "./engine-networking.js";
+import { freePort } from "./node-ports.js";
+import { grantOf, sandboxIdOf, usedAttachments } from "./sandbox-plan.js";
 
-export interface ContainerAttachmentsOptions {
-  readonly records: ContainerRecords;
-  readonly runDir: string;
-  readonly containers: EngineContainers;
-  readonly calls: AttachmentCalls;
-  readonly network: Pick<TaskNetwork, "connect">;
-  /** Returns the tasks of this node. */
-  readonly tasks: () => readonly Task[];
-  readonly takenPorts: () => TakenPorts;
+export interface ContainerAttachmentsOptions extends AttachmentRequestsOptions, ContainerSandboxesOptions {
   /** An address of this node that containers reach. */
   readonly nodeAddress: string;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly log: Log;
 }
 
 export interface ListedContainer {
+  /** The container, with only those ports that the engine does not publish itself. */
   readonly container: AttachedContainer;
-  /** The task that holds its networks; undefined while it does not run. */
+  /** The attachments that it uses, each with one network; none while it does not run. */
+  readonly attachments: readonly Task[];
+  /** The first of them. */
   readonly task: Task | undefined;
 }
 
-/**
- * The time limit of a start, which is a little shorter than the OCI runtime's. It exceeds a minute, because the allocator quarantines released
- * addresses for that long.
- */
-const START_TIMEOUT_MS = 80_000;
+/** What is known of a container that has a record. */
+interface Followed {
+  /** Its namespace while it runs, and when that was learned, in milliseconds since 1970. */
+  running?: ContainerNamespace & { readonly sinceMs: number };
+  /** Until when the engine connects it to a network of its own, in monotonic milliseconds. */
+  engineConnectsUntilMs: number;
+  /** When a failure is retried, in monotonic milliseconds. */
+  retryAtMs: number;
+}
+
 /** The retry limit for a request that the engine cannot serve yet. With the backoff this covers more than a minute, enough for an engine to start. */
 const MAX_RETRIES = 20;
+/** The interval at which running containers are compared with their records, which finds what was changed through the engine's own socket. */
+const RESYNC_INTERVAL_MS = 2000;
+/** The pause after a running container could not be attached, as when its network was removed. */
+const RETRY_DELAY_MS = 30_000;
+/** How long the engine has to connect a container, in case the caller never says that it has. */
+const ENGINE_CONNECT_MS = 30_000;
 
 export class ContainerAttachments {
   /** Runs the tasks that are attachments. */
   readonly executor: AttachmentExecutor;
   readonly #options: ContainerAttachmentsOptions;
-  /** The starts that are under way by container id, each with a function that ends its wait, with the reason if there will be no network. */
-  readonly #starts = new Map<string, (failure?: string) => void>();
-  /** The ids of attachments that are being removed from the cluster. */
-  readonly #detaching = new Set<string>();
+  readonly #requests: AttachmentRequests;
+  readonly #sandboxes: ContainerSandboxes;
+  readonly #followed = new Map<string, Followed>();
+  /** The changes by container id. */
+  readonly #changes = new KeyedQueue();
+  /** The containers whose OCI runtime is being answered. */
+  readonly #starting = new Set<string>();
   readonly #stopped = new AbortController();
 
   constructor(options: ContainerAttachmentsOptions) {
     this.#options = options;
-    const { records, runDir, containers, clock } = options;
-    const onHeld = (id: string) => this.#starts.get(id)?.();
-    this.executor = new AttachmentExecutor({ records, runDir, containers, clock, onHeld });
+    this.#requests = new AttachmentRequests(options);
+    this.#sandboxes = new ContainerSandboxes(options, this.#requests);
+    this.executor = this.#requests.executor;
   }
 
   /** Must be called once the tasks of an earlier agent are known. */
   start(): void {
-    this.#options.records.watch((id) => this.#handleRequest(id));
-    this.tasksChanged();
-    void this.#forgetRemoved();
+    const { records } = this.#options;
+    this.#requests.start();
+    for (const { id } of records.all) this.#follow(id);
+    records.watch((id) => this.#handleRequest(id));
+    void this.#resync();
   }
 
   stop(): void {
     this.#stopped.abort();
+    this.#requests.stop();
     this.#options.records.close();
   }
 
-  /**
-   * Sets the networks that a container is attached to from its next start on. @throws AttachmentRequestError for a request that cannot be met, EngineError
-   */
-  async setNetworks(containerId: string, requested: RequestedNetworks): Promise<void> {
-    const { containers, records, nodeAddress, takenPorts } = this.#options;
-    const details = (await containers.inspect(containerId)) as CreatedDetails;
-    if (details.State.Running) {
-      throw new AttachmentRequestError(
-        "a running container keeps its networks of the cluster: stop it first, and start it again",
-      );
-    }
-    const known = takenPorts();
-    const others = records.all.filter(({ id }) => id !== details.Id).flatMap(({ ports }) => ports);
-    const taken = { ...known, published: [...known.published, ...others] };
-    const choose = (protocol: "tcp" | "udp" | "sctp", first: number, last: number): number => {
-      const port = freePort(taken, protocol, first, last);
-      if (port === undefined) throw new AttachmentRequestError("all ports that this container may publish are in use");
-      taken.published.push({ protocol, publishedPort: port });
-      return port;
-    };
-    records.save(attachedContainer(details, requested, nodeAddress, choose));
+  /** The ids of the sandboxes that standalone containers may have. */
+  get sandboxIds(): readonly string[] {
+    return this.#options.records.all.map(({ id }) => sandboxIdOf(id));
   }
 
-  /** Returns an attachment's task as the network is to see it, with the names of its container. @throws TaskError */
+  /**
+   * Sets the networks of a container. One that runs has them when this resolves, and keeps the earlier ones when it rejects.
+   * @throws AttachmentRequestError for a request that cannot be met, AttachmentError, TaskError, EngineError
+   */
+  async setNetworks(containerId: string, requested: RequestedNetworks): Promise<void> {
+    const { containers, records, clock } = this.#options;
+    const details = (await containers.inspect(containerId)) as CreatedDetails;
+    const { Id: id } = details;
+    await this.#changes.run(id, async () => {
+      const before = records.get(id);
+      const { mode, networks, known = [], isEngineConnecting = false } = requested;
+      const container = withKnown({ ...(before ?? this.#newRecord(details, requested)), mode, networks }, known);
+      records.save(container);
+      const followed = this.#follow(id);
+      this.#see(details);
+      followed.engineConnectsUntilMs = isEngineConnecting ? clock.steady() + ENGINE_CONNECT_MS : 0;
+      const isChanged = isEngineConnecting || !isDeepStrictEqual(before?.networks, networks);
+      if (followed.running && !isChanged && this.#sandboxes.earlier(id)) return;
+      try {
+        await this.#attach(id);
+      } catch (error) {
+        records.save(before ?? { ...container, networks: [] });
+        await this.#attach(id).catch(() => {});
+        throw error;
+      }
+    });
+  }
+
+  /** Returns an attachment's task with the names of its container. @throws TaskError */
   described(task: Task): Task {
     const id = containerOfAttachment(task);
     if (id === undefined) return task;
@@ -123,108 +144,175 @@ export class ContainerAttachments {
   }
 
   list(): readonly ListedContainer[] {
-    const { records, tasks } = this.#options;
-    const byId = new Map(tasks().map((task) => [task.id, task]));
-    return records.all.map((container) => ({
-      container,
-      task: byId.get(this.executor.held(container.id)?.task.id ?? ""),
-    }));
+    return this.#options.records.all.map((record) => {
+      const sandbox = this.#sandboxes.of(record.id) ?? this.#sandboxes.earlier(record.id);
+      const attachments = sandbox ? usedAttachments(record, this.#requests.held(record.id)) : [];
+      return { container: { ...record, ports: sandbox?.hostPorts ?? record.ports }, attachments, task: attachments[0] };
+    });
   }
 
   /** Must be called when a container was removed from the engine. */
   removed(containerId: string): void {
+    if (!this.#options.records.get(containerId)) return;
     this.#options.records.delete(containerId);
+    this.#followed.delete(containerId);
+    this.#attachSoon(containerId);
   }
 
-  /** Must be called when tasks of this node have changed, so that attachments which have ended are removed from the cluster. */
+  /** Must be called when tasks of this node have changed. */
   tasksChanged(): void {
-    const cancellation = this.#options
-      .tasks()
-      .filter((task) => containerOfAttachment(task) !== undefined && isTerminal(task))
-      .filter(({ id }) => !this.#detaching.has(id));
-    for (const task of cancellation) {
-      const { id, status } = task;
-      this.#detaching.add(id);
-      if (status?.err) this.#starts.get(containerOfAttachment(task)!)?.(status.err);
-      void this.#detach(id).finally(() => this.#detaching.delete(id));
+    this.#requests.tasksChanged();
+  }
+
+  #newRecord(details: CreatedDetails, requested: RequestedNetworks): AttachedContainer {
+    const { records, nodeAddress, takenPorts } = this.#options;
+    const known = takenPorts();
+    const taken = { ...known, published: [...known.published, ...records.all.flatMap(({ ports }) => ports)] };
+    return attachedContainer(details, requested, nodeAddress, (protocol, first, last) => {
+      const port = freePort(taken, protocol, first, last);
+      if (port === undefined) throw new AttachmentRequestError("all ports that this container may publish are in use");
+      taken.published.push({ protocol, publishedPort: port });
+      return port;
+    });
+  }
+
+  /** Brings a container's attachments and sandbox to what its record says. Must run in the container's queue. */
+  async #attach(id: string): Promise<void> {
+    const { records, clock } = this.#options;
+    const followed = this.#followed.get(id);
+    const record = records.get(id);
+    if (record && followed?.running && isMounted(followed.running)) {
+      const { running } = followed;
+      await this.#requests.acquire(record);
+      await this.#sandboxes.apply(record, running, followed.engineConnectsUntilMs > clock.steady());
+      this.#learnNetworks(id);
+    } else await this.#sandboxes.release(id);
+    await this.#requests.release(id, record ? usedAttachments(record, this.#requests.held(id)) : []);
+  }
+
+  #attachSoon(id: string): void {
+    const { clock, log } = this.#options;
+    const work = async () => {
+      const followed = this.#followed.get(id);
+      // The sandbox of an earlier version stays while its container runs, because replacing it would break connections.
+      const isLeftAlone = followed?.running !== undefined && this.#sandboxes.earlier(id) !== undefined;
+      if (isLeftAlone || this.#stopped.signal.aborted) return;
+      await this.#attach(id).catch((error: Error) => {
+        if (followed) followed.retryAtMs = clock.steady() + RETRY_DELAY_MS;
+        log(`container ${id.slice(0, 12)} is not attached to its networks: ${error.message}`, "warning");
+      });
+    };
+    void this.#changes.run(id, work);
+  }
+
+  /** Remembers the ids and names of a container's networks, which a worker cannot look up while the container does not run. */
+  #learnNetworks(id: string): void {
+    const { records } = this.#options;
+    const record = records.get(id);
+    if (!record) return;
+    const known = record.networks.flatMap((requested) => {
+      const network = this.#requests
+        .held(id)
+        .map((task) => grantOf(task, requested)?.network)
+        .find(Boolean);
+      return network ? { target: requested.target, id: network.id, name: network.spec?.annotations?.name ?? "" } : [];
+    });
+    const learned = withKnown(record, known);
+    if (!isDeepStrictEqual(learned, record)) records.save(learned);
+  }
+
+  /** Follows a container's state on its engine, until it is removed. */
+  #follow(id: string): Followed {
+    const known = this.#followed.get(id);
+    if (known) return known;
+    const { containers, log } = this.#options;
+    const { signal } = this.#stopped;
+    const shared = this.#sandboxes.of(id)?.shared;
+    const followed = { ...(shared && { running: { ...shared, sinceMs: 0 } }), engineConnectsUntilMs: 0, retryAtMs: 0 };
+    this.#followed.set(id, followed);
+    let isFirst = true;
+    const condition = (details: object): boolean => {
+      if (this.#see(details as CreatedDetails) || isFirst) this.#attachSoon(id);
+      isFirst = false;
+      return false;
+    };
+    containers.until(id, condition, signal).catch((error: Error) => {
+      if (isStatus(error, 404)) this.removed(id);
+      else if (!signal.aborted)
+        log(`container ${id.slice(0, 12)} is not watched any more: ${error.message}`, "warning");
+    });
+    return followed;
+  }
+
+  /** Takes in a container's state, which may be older than the last request of its OCI runtime. @returns whether anything has changed */
+  #see(details: CreatedDetails): boolean {
+    const { records, clock } = this.#options;
+    const followed = this.#followed.get(details.Id);
+    const record = records.get(details.Id);
+    if (!followed || !record) return false;
+    const name = details.Name.replace(/^\//, "");
+    if (name !== record.name) records.save({ ...record, name });
+    const before = followed.running;
+    const namespace = namespaceOf(details);
+    const hasEnded = !namespace && Date.parse(details.State.FinishedAt) >= (before?.sinceMs ?? 0);
+    if (hasEnded || (before && !isMounted(before))) delete followed.running;
+    if (namespace && isMounted(namespace) && !isSame(namespace, followed.running)) {
+      followed.running = { ...namespace, sinceMs: clock.now() };
+    }
+    return name !== record.name || followed.running !== before;
+  }
+
+  async #resync(): Promise<void> {
+    const { clock } = this.#options;
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      await clock.pause(RESYNC_INTERVAL_MS, signal);
+      for (const [id, { running, retryAtMs }] of this.#followed) {
+        if (running && retryAtMs <= clock.steady() && !this.#changes.isBusy(id)) this.#attachSoon(id);
+      }
     }
   }
 
   /** Handles a request of the OCI runtime for a container's networks, which may date from a time when no agent ran. */
   #handleRequest(id: string): void {
     const { records, log } = this.#options;
-    if (this.#starts.has(id)) return;
+    if (this.#starting.has(id)) return;
     if (!records.isAwaited(id)) {
       void this.#startLate(id);
       return;
     }
-    this.#starts.set(id, () => {});
-    this.#attach(id)
+    this.#starting.add(id);
+    const answer = () =>
+      this.#prepareStart(id).then(
+        () => records.grant(id),
+        (error: Error) => records.refuse(id, error.message),
+      );
+    this.#changes
+      .run(id, answer)
       .catch((error: Error) => log(`container ${id.slice(0, 12)} gets no answer: ${error.message}`, "warning"))
-      .finally(() => this.#starts.delete(id));
+      .finally(() => this.#starting.delete(id));
   }
 
-  async #attach(id: string): Promise<void> {
+  async #prepareStart(id: string): Promise<void> {
     const { records, network, clock } = this.#options;
-    const cancellation = new AbortController();
-    const outcome = new Promise<string | undefined>((resolve) => this.#starts.set(id, resolve));
+    const { namespace, folder, taskId } = records.request(id);
+    const path = mountOfNamespace(namespace);
+    if (path === undefined)
+      throw new AttachmentRequestError("tswarmd does not see the network namespace of this container among its mounts");
+    if (taskId !== "") return network.moveSandbox(taskId, path);
+    if (!records.get(id)) throw new AttachmentRequestError("the networks of this container are not known any more");
+    const followed = this.#follow(id);
+    followed.running = { path, folder, sinceMs: clock.now() };
+    const keep = () => Promise.all(this.executor.holding(id).map((controller) => controller.join()));
     try {
-      const container = records.get(id);
-      if (!container) throw new AttachmentRequestError("the networks of this container are not known any more");
-      this.#checkPorts(container);
-      const held = this.executor.held(id);
-      if (held) {
-        const sandbox = await network.connect(held.task);
-        records.answered(id);
-        await held.join(sandbox);
-        return;
-      }
-      const timeout = clock.pause(START_TIMEOUT_MS, cancellation.signal).then(() => timeoutMessage(container));
-      const attachment = this.#requestAttachment(container, cancellation.signal);
-      // An attachment that its container did not get would only hold addresses.
-      const failure = await Promise.race([outcome, timeout, attachment.then(() => outcome)]);
-      if (failure === undefined) return;
-      void attachment.then((attachmentId) => this.#detach(attachmentId)).catch(() => {});
-      throw new AttachmentRequestError(failure);
+      await keep();
+      await this.#attach(id);
+      await keep();
     } catch (error) {
-      records.refuse(id, (error as Error).message);
-    } finally {
-      cancellation.abort();
-    }
-  }
-
-  #checkPorts({ id, ports }: AttachedContainer): void {
-    if (this.executor.held(id)) return;
-    const taken = this.#options.takenPorts();
-    const port = ports.find((one) => isTaken(taken, one));
-    if (port)
-      throw new AttachmentRequestError(`Bind for 0.0.0.0:${port.publishedPort} failed: port is already allocated`);
-  }
-
-  /** Asks until a manager answers. @returns the id of the attachment @throws AttachmentError for what they refuse */
-  async #requestAttachment(container: AttachedContainer, cancellation: AbortSignal): Promise<string> {
-    const { calls, clock, random } = this.#options;
-    for (let attempt = 0; ; attempt++) {
-      try {
-        return await calls.attach(container);
-      } catch (error) {
-        if (!(error instanceof AttachmentError && error.isTemporary) || cancellation.aborted) throw error;
-        await clock.pause(backOffMs(attempt, random()), cancellation);
-      }
-    }
-  }
-
-  async #detach(attachmentId: string): Promise<void> {
-    const { calls, clock, random, log } = this.#options;
-    const { signal } = this.#stopped;
-    for (let attempt = 0; !signal.aborted; attempt++) {
-      try {
-        await calls.detach(attachmentId);
-        break;
-      } catch (error) {
-        if (attempt === 0) log(`an address is given back later: ${(error as Error).message}`, "notice");
-        await clock.pause(backOffMs(attempt, random()), signal);
-      }
+      delete followed.running;
+      await this.#sandboxes.release(id);
+      await this.#requests.release(id);
+      throw error;
     }
   }
 
@@ -233,46 +321,23 @@ export class ContainerAttachments {
    * again.
    */
   async #startLate(id: string): Promise<void> {
-    const { records, containers, log } = this.#options;
+    const { records, containers, clock, random, log } = this.#options;
+    const { signal } = this.#stopped;
     records.answered(id);
-    try {
-      await this.#withRetries(() => containers.start(id));
-    } catch (error) {
-      log(`container ${id.slice(0, 12)} cannot be started: ${(error as Error).message}`, "warning");
-    }
-  }
-
-  /** Forgets the containers that were removed while no agent ran. */
-  async #forgetRemoved(): Promise<void> {
-    const { records, containers } = this.#options;
-    for (const { id } of records.all) {
-      await this.#withRetries(() => containers.inspect(id)).catch((error: unknown) => {
-        if (isStatus(error, 404)) records.delete(id);
-      });
-    }
-  }
-
-  async #withRetries<Result>(work: () => Promise<Result>): Promise<Result> {
-    const { clock, random } = this.#options;
-    for (let attempt = 0; ; attempt++) {
+    for (let attempt = 0; records.get(id) && !signal.aborted; attempt++) {
       try {
-        return await work();
+        return await containers.start(id);
       } catch (error) {
-        const isTemporary = error instanceof EngineError && error.isTemporary;
-        if (!isTemporary || attempt === MAX_RETRIES || this.#stopped.signal.aborted) throw error;
-        await clock.pause(backOffMs(attempt, random()), this.#stopped.signal);
+        if (!(error instanceof EngineError && error.isTemporary) || attempt === MAX_RETRIES) {
+          return log(`container ${id.slice(0, 12)} cannot be started: ${(error as Error).message}`, "warning");
+        }
+        await clock.pause(backOffMs(attempt, random()), signal);
       }
     }
   }
 }
 
-function isTerminal({ status }: Task): boolean {
-  return (status?.state ?? TaskState.NEW) >= TaskState.COMPLETE;
-}
-
-function timeoutMessage({ networks }: AttachedContainer): string {
-  const names = networks.map(({ target }) => target).join(", ");
-  const wanted = networks.flatMap(({ addresses }) => addresses);
-  const about = wanted.length > 0 ? `, perhaps because ${wanted.join(" and ")} is in use` : "";
-  return `Could not attach to network ${names}: the cluster has given it no address in time${about}`;
+/** An engine names a namespace's file by /var/run, and the kernel by /run. */
+function isSame(one: ContainerNamespace, other: ContainerNamespace | undefined): boolean {
+  return other !== undefined && basename(one.path) === basename(other.path);
 }

@@ -2,20 +2,31 @@
  * The containers that this node attaches to networks, on disk. The folder is also where the OCI runtime asks for a network: the engine may
  * start a container before it answers anybody, and at that time a file is all that both sides can count on.
  *
- * For a container ID there are: `ID.json`, what is known of it; `ID.wanted`, made by the OCI runtime, which waits for the network and has
- * written its process id; `ID.refused`, the agent's reason why there will be none.
+ * For a container ID there are: `ID.json`, what is known of it; `ID.wanted`, made by the OCI runtime, which waits for the network; and the
+ * agent's answer, `ID.granted`, or `ID.refused` with the reason why there will be none.
  */
-import { existsSync, type FSWatcher, mkdirSync, readdirSync, readFileSync, rmSync, watch } from "node:fs";
+import { existsSync, type FSWatcher, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, watch } from "node:fs";
 import { join } from "node:path";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
 import type { AttachedContainer } from "./attached-container.js";
 
 const RECORD = ".json";
 const WANTED = ".wanted";
+const GRANTED = ".granted";
 const REFUSED = ".refused";
 const ID = /^[0-9a-f]{64}$/;
 /** The interval for polling the folder in case inotify drops an event. It is only a fallback, so a delay of seconds is acceptable. */
 const POLL_INTERVAL_MS = 2000;
+
+/** The lines of `ID.wanted` after the first, which is the process id of the OCI runtime. */
+export interface NetworkRequest {
+  /** The container's namespace, such as "net:[4026532000]". */
+  readonly namespace: string;
+  /** The engine's folder with the container's resolv.conf and hosts. */
+  readonly folder: string;
+  /** The task whose container it is; "" for a standalone container. */
+  readonly taskId: string;
+}
 
 export class ContainerRecords {
   readonly #folder: string;
@@ -47,7 +58,7 @@ export class ContainerRecords {
 
   delete(id: string): void {
     if (!this.#containers.delete(id)) return;
-    for (const suffix of [RECORD, WANTED, REFUSED]) rmSync(this.#path(id, suffix), { force: true });
+    for (const suffix of [RECORD, WANTED, GRANTED, REFUSED]) rmSync(this.#path(id, suffix), { force: true });
   }
 
   /** Calls the listener with each container that waits for its network, perhaps more than once. */
@@ -70,11 +81,22 @@ export class ContainerRecords {
   /** Whether the OCI runtime still waits for this container's network. */
   isAwaited(id: string): boolean {
     try {
-      const pid = Number(readFileSync(this.#path(id, WANTED), "utf8"));
+      const pid = Number.parseInt(readFileSync(this.#path(id, WANTED), "utf8"), 10);
       return pid > 0 && existsSync(`/proc/${pid}`);
     } catch {
       return false;
     }
+  }
+
+  /** Reads what the OCI runtime asks for. @throws Error when it has given up */
+  request(id: string): NetworkRequest {
+    const [, namespace = "", folder = "", taskId = ""] = readFileSync(this.#path(id, WANTED), "utf8").split("\n");
+    return { namespace, folder, taskId };
+  }
+
+  /** Tells the OCI runtime that the container has its networks. */
+  grant(id: string): void {
+    if (existsSync(this.#path(id, WANTED))) renameSync(this.#path(id, WANTED), this.#path(id, GRANTED));
   }
 
   /** Removes a request that was answered, or whose OCI runtime has ended. */

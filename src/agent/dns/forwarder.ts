@@ -44,6 +44,7 @@ export class Forwarder {
   /**
    * Forwards a query to the upstream servers. Never rejects.
    * @param own the sandbox's own servers, which are asked instead of the host's; none when empty
+   * @param first servers that are asked before either
    * @returns the answer for the client, SERVFAIL where there is none
    */
   async forward(
@@ -51,13 +52,14 @@ export class Forwarder {
     transport: DnsTransport,
     sandbox: string,
     own: readonly Upstream[] = [],
+    first: readonly Upstream[] = [],
   ): Promise<Buffer> {
     const waiting = this.#perSandbox.get(sandbox) ?? 0;
     if (waiting >= this.#options.maxPerSandbox || this.stats.outstanding >= this.#options.maxPerNode) {
       this.stats.overLimit++;
       return emptyResponse(query, RCODE.SERVFAIL);
     }
-    const servers = own.length > 0 ? own : this.#servers();
+    const servers = [...first, ...(own.length > 0 ? own : this.#servers())];
     if (servers.length === 0) {
       this.stats.noUpstream++;
       return emptyResponse(query, RCODE.SERVFAIL);

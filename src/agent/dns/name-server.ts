@@ -5,8 +5,10 @@
  */
 
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
+import { KeyedQueue } from "../../api/keyed-queue.js";
 import type { Log } from "../../api/log/log.js";
 import type { ClusterView } from "../cluster-view.js";
+import { RESOLVER_ADDRESS } from "./constants.js";
 import { Forwarder, type ForwarderStats } from "./forwarder.js";
 import { nameKey } from "./name.js";
 import type { Query } from "./query.js";
@@ -71,8 +73,8 @@ export class NameServer {
   readonly #zones: ZoneTable;
   readonly #forwarder: Forwarder;
   readonly #served = new Map<string, ServedSandbox>();
-  /** The last pending operation of each task. These promises never reject: the caller gets the error. */
-  readonly #pendingOperations = new Map<string, Promise<void>>();
+  /** The additions and removals by task id, because two listeners cannot share a sandbox's port. */
+  readonly #operations = new KeyedQueue();
   readonly #counts = { queries: 0, answered: 0, refused: 0, ignored: 0 };
   readonly #unsubscribe: () => void;
 
@@ -106,7 +108,7 @@ export class NameServer {
    * @throws SystemCallError when its namespace cannot be entered or the port is taken
    */
   add(sandbox: NamedSandbox): Promise<void> {
-    return this.#serialize(sandbox.task.id, async () => {
+    return this.#operations.run(sandbox.task.id, async () => {
       const before = this.#served.get(sandbox.task.id);
       if (before && JSON.stringify(before.sandbox) === JSON.stringify(sandbox)) return;
       await this.#close(sandbox.task.id);
@@ -116,7 +118,7 @@ export class NameServer {
 
   /** Stops answering in the sandbox of a task, and releases its namespace. */
   remove(taskId: string): Promise<void> {
-    return this.#serialize(taskId, () => this.#close(taskId));
+    return this.#operations.run(taskId, () => this.#close(taskId));
   }
 
   /** Returns the current addresses of a name on one network, in one family; undefined for an unknown name. */
@@ -127,7 +129,7 @@ export class NameServer {
 
   async stop(): Promise<void> {
     this.#unsubscribe();
-    await Promise.all([...this.#pendingOperations.values()]);
+    await this.#operations.settled();
     await Promise.all([...this.#served.keys()].map((taskId) => this.remove(taskId)));
   }
 
@@ -138,13 +140,16 @@ export class NameServer {
   }
 
   #listen(sandbox: NamedSandbox): Promise<SandboxListener> {
-    const { id, name, nameServers = [] } = sandbox.task;
+    const { id, name, nameServers = [], shared } = sandbox.task;
+    const { namespacePath } = sandbox;
     const own = upstreamsAt(nameServers);
+    const ports = shared?.resolver;
+    const engine = ports ? [{ address: RESOLVER_ADDRESS, port: ports.udp, tcpPort: ports.tcp, namespacePath }] : [];
     const names = new SandboxNames(sandbox.task, sandbox.networks, (networkId) => this.#zones.zone(networkId));
     return SandboxListener.open({
-      namespacePath: sandbox.namespacePath,
+      namespacePath,
       answer: (query, transport) =>
-        this.#answer(query, transport, names, (asked) => this.#forwarder.forward(asked, transport, id, own)),
+        this.#answer(query, transport, names, (asked) => this.#forwarder.forward(asked, transport, id, own, engine)),
       maxTcpConnections: this.#options.maxTcpConnections,
       tcpIdleTimeoutMs: this.#options.tcpIdleTimeoutMs,
       maxOutstandingPerConnection: MAX_OUTSTANDING_PER_CONNECTION,
@@ -156,20 +161,6 @@ export class NameServer {
     const served = this.#served.get(taskId);
     this.#served.delete(taskId);
     await served?.listener.close();
-  }
-
-  /** Runs the additions and removals of one sandbox one after the other, because two listeners cannot share its port. */
-  #serialize(taskId: string, work: () => Promise<void>): Promise<void> {
-    const operation = (this.#pendingOperations.get(taskId) ?? Promise.resolve()).then(work);
-    const settled = operation.then(
-      () => undefined,
-      () => undefined,
-    );
-    this.#pendingOperations.set(taskId, settled);
-    void settled.then(() => {
-      if (this.#pendingOperations.get(taskId) === settled) this.#pendingOperations.delete(taskId);
-    });
-    return operation;
   }
 
   #answer(

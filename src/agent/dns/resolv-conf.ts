@@ -11,6 +11,10 @@ const HOST_FILE = "/etc/resolv.conf";
 export interface Upstream {
   readonly address: string;
   readonly port: number;
+  /** The server's TCP port, where it differs from its UDP port. */
+  readonly tcpPort?: number;
+  /** The network namespace that the server is in; the host's when absent. */
+  readonly namespacePath?: string;
 }
 
 /** The server that is asked where the file names none, or is missing. */

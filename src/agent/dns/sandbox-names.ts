@@ -31,6 +31,8 @@ export interface SandboxTask {
   readonly ownAddress?: string | undefined;
   /** The task's own name servers, for names that the cluster does not know; the host's when absent. */
   readonly nameServers?: readonly string[];
+  /** The ports of the engine's resolver in the sandbox, which is asked first for names that the cluster does not know. */
+  readonly shared?: { readonly resolver?: { readonly udp: number; readonly tcp: number } };
   readonly attachments: readonly {
     readonly networkId: string;
     readonly addressPrefix: string;

@@ -1,10 +1,13 @@
 /**
- * Sends one query to one upstream server over real sockets of the host's namespace. Every UDP query has a socket, and so a port,
+ * Sends one query to one upstream server over real sockets. Every UDP query has a socket, and so a port,
  * of its own, which is connected so that only the queried server can answer.
  */
+
 import { randomInt } from "node:crypto";
 import dgram from "node:dgram";
+import { closeSync, openSync } from "node:fs";
 import net from "node:net";
+import { connectTcp, openUdpSocket } from "../../../netns/index.js";
 import type { Query } from "./query.js";
 import type { Upstream } from "./resolv-conf.js";
 import type { DnsTransport } from "./resolver.js";
@@ -25,20 +28,40 @@ export type UpstreamExchange = (
   timeoutMs: number,
 ) => Promise<UpstreamAnswer | NoAnswer>;
 
-export const exchange: UpstreamExchange = (query, server, transport, timeoutMs) => {
+export const exchange: UpstreamExchange = async (query, server, transport, timeoutMs) => {
   const id = randomInt(0x10000);
   const message = upstreamQuery(query, id);
   const accept = (bytes: Buffer) => readUpstreamAnswer(bytes, query, id);
   return transport === "udp"
-    ? overUdp(message, server, timeoutMs, accept)
+    ? overUdp(await udpSocketFor(server), message, server, timeoutMs, accept)
     : overTcp(message, server, timeoutMs, accept);
 };
 
 type Accept = (bytes: Buffer) => UpstreamAnswer | undefined;
 
-function overUdp(message: Buffer, server: Upstream, timeoutMs: number, accept: Accept) {
+async function udpSocketFor({ address, namespacePath }: Upstream): Promise<dgram.Socket> {
+  if (namespacePath === undefined) return dgram.createSocket(net.isIPv6(address) ? "udp6" : "udp4");
+  return withNamespace(namespacePath, (fd) => openUdpSocket(fd, { address: "0.0.0.0", port: 0 }));
+}
+
+function tcpSocketFor({ address, namespacePath, ...ports }: Upstream): net.Socket {
+  const port = ports.tcpPort ?? ports.port;
+  if (namespacePath === undefined) return net.connect({ host: address, port });
+  return withNamespace(namespacePath, (fd) => connectTcp(fd, { address, port }));
+}
+
+/** @param open must create its socket before it returns */
+function withNamespace<Result>(path: string, open: (fd: number) => Result): Result {
+  const fd = openSync(path, "r");
+  try {
+    return open(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function overUdp(socket: dgram.Socket, message: Buffer, server: Upstream, timeoutMs: number, accept: Accept) {
   return new Promise<UpstreamAnswer | NoAnswer>((settle) => {
-    const socket = dgram.createSocket(net.isIPv6(server.address) ? "udp6" : "udp4");
     const end = (result: UpstreamAnswer | NoAnswer): void => {
       clearTimeout(timer);
       socket.removeAllListeners();
@@ -61,7 +84,7 @@ function overUdp(message: Buffer, server: Upstream, timeoutMs: number, accept: A
 function overTcp(message: Buffer, server: Upstream, timeoutMs: number, accept: Accept) {
   return new Promise<UpstreamAnswer | NoAnswer>((settle) => {
     const reader = new FrameReader();
-    const socket = net.connect({ host: server.address, port: server.port });
+    const socket = tcpSocketFor(server);
     const end = (result: UpstreamAnswer | NoAnswer): void => {
       clearTimeout(timer);
       socket.removeAllListeners();

@@ -1,4 +1,5 @@
 /** Keeps the userland proxy for IPv6 clients in sync with the published ports, while this host has an address that such clients can reach. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import type { Log } from "../../api/log/log.js";
@@ -45,6 +46,15 @@ export class Ipv6Clients {
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     await this.#worker?.terminate();
+  }
+
+  /** Resolves when the proxy listens on the ports that are published now, and on no others. */
+  async update(): Promise<void> {
+    const before = this.#ports;
+    this.#poll();
+    if (this.#ports === before || !this.#worker) return;
+    // The next poll starts a proxy that has failed again.
+    await once(this.#worker, "message", { signal: AbortSignal.timeout(POLL_INTERVAL_MS) }).catch(() => {});
   }
 
   #poll(): void {

@@ -13,13 +13,13 @@ import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
 import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
 import type { DataPlaneClient } from "./data-plane-client.js";
-import type { DataPlaneChange, DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
+import type { ContainerChange, DataPlaneChange, DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
 import { ENCRYPTION } from "./encrypted-networks.js";
 import type { RowOwner } from "./endpoint-rows.js";
 import { savedGatewayAddress } from "./gateway-addresses.js";
 import { ipv6Blocker } from "./ipv6-support.js";
 import { JoinedNetworks } from "./joined-networks.js";
-import { type LocalTask, type PublishedPort, readTask } from "./local-task.js";
+import { type LocalAttachment, type LocalTask, type PublishedPort, readTask } from "./local-task.js";
 import { NetworkCheckpoint } from "./network-checkpoint.js";
 import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-facts.js";
 import type { NetworkKey } from "./network-key-ring.js";
@@ -135,11 +135,50 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async connect(assigned: Task): Promise<TaskSandbox> {
-    const { dataPlane, facts, namespacePath, expand } = this.#options;
+    const { namespacePath, expand } = this.#options;
     const task = expand(assigned);
     const { task: read, networks } = readTask(task);
     const hostPorts = this.#options.containerPorts?.(assigned) ?? read.hostPorts;
     const local = { ...read, hostPorts };
+    const known = this.#tasks.get(local.id);
+    await this.#build(local, networks);
+    if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
+      await this.#publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
+    } else if (known.task.hostname !== local.hostname) {
+      // An earlier version has published the template of the hostname.
+      await this.#publish(local.id, known.state, 0);
+    }
+    return {
+      namespacePath: namespacePath(local.id),
+      hostname: local.hostname,
+      resolvConf: resolvConf(task, hostResolverConfig()),
+      hosts: hostsFile(task, local.hostname, this.#ownAddresses(local), this.#options.owner.tunnelAddress),
+    };
+  }
+
+  /**
+   * Creates or changes the sandbox of a standalone container. Its names resolve at once, as in Docker.
+   * @throws TaskError
+   */
+  async connectContainer(local: LocalTask, networks: readonly NetworkFacts[], change: ContainerChange): Promise<void> {
+    const before = this.#tasks.get(local.id)?.task.attachments ?? [];
+    const isKept = ({ taskId, networkId }: LocalAttachment) =>
+      local.attachments.some((one) => one.taskId === taskId && one.networkId === networkId);
+    this.#rows.withdrawTask({ ...local, attachments: before.filter((one) => !isKept(one)) });
+    await this.#build(local, networks, change);
+    await this.#publish(local.id, EndpointState.ENDPOINT_ACTIVE, CONNECT_DEADLINE_MS);
+  }
+
+  /** Moves a task's sandbox into the namespace that an engine has mounted at the path. @throws TaskError */
+  async moveSandbox(taskId: string, namespacePath: string): Promise<void> {
+    const task = this.#tasks.get(taskId)?.task;
+    if (!task) throw new TaskError(`task ${taskId} has no sandbox`, false);
+    await this.#build(task, this.#networksOf(task), { namespacePath });
+  }
+
+  /** Brings a sandbox with its resolver to the state that the task describes. @throws TaskError */
+  async #build(local: LocalTask, networks: readonly NetworkFacts[], change: ContainerChange = {}): Promise<void> {
+    const { dataPlane, facts, names } = this.#options;
     if (facts.packetFilter === "none") {
       throw new TaskError(`this node has no working packet filter: ${facts.packetFilterReasons.join("; ")}`, true);
     }
@@ -155,9 +194,11 @@ export class AgentNetwork implements TaskNetwork {
     this.#networks.learn(networks);
     const known = this.#tasks.get(local.id);
     this.#tasks.set(local.id, { task: local, state: known?.state ?? EndpointState.ENDPOINT_CONNECTED });
+    // The data plane must know that a container has left a network before it forgets the network.
+    const applied = dataPlane.change({ kind: "task", task: local, ...change });
     this.#subscribe();
     // The task is recorded before anything starts in its sandbox; otherwise the next agent would take the sandbox for an orphan.
-    const [found] = await Promise.all([dataPlane.change({ kind: "task", task: local }), this.#checkpoint.write()]);
+    const [found] = await Promise.all([applied, this.#checkpoint.write()]);
     const isEncrypted = networks.some(({ encryption }) => encryption === "ipsec");
     const problems = found.filter(
       ({ place }) =>
@@ -171,19 +212,8 @@ export class AgentNetwork implements TaskNetwork {
         false,
       );
     }
+    if (change.namespacePath !== undefined) await names.remove(local.id);
     await this.#addNames(local);
-    if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
-      await this.#publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
-    } else if (known.task.hostname !== local.hostname) {
-      // An earlier version has published the template of the hostname.
-      await this.#publish(local.id, known.state, 0);
-    }
-    return {
-      namespacePath: namespacePath(local.id),
-      hostname: local.hostname,
-      resolvConf: resolvConf(task, hostResolverConfig()),
-      hosts: hostsFile(task, local.hostname, this.#ownAddresses(local), this.#options.owner.tunnelAddress),
-    };
   }
 
   async activate(task: Task, options: ActivateOptions = {}): Promise<void> {
@@ -314,8 +344,12 @@ export class AgentNetwork implements TaskNetwork {
     this.#networks.subscribe(this.tasks);
   }
 
+  #networksOf({ attachments }: LocalTask): readonly NetworkFacts[] {
+    return attachments.flatMap(({ networkId }) => this.#networks.all.get(networkId) ?? []);
+  }
+
   #addNames(task: LocalTask): Promise<void> {
-    const networks = task.attachments.flatMap((one) => this.#networks.all.get(one.networkId) ?? []);
+    const networks = this.#networksOf(task);
     const [ownAddress] = this.#ownAddresses(task);
     const { names, namespacePath } = this.#options;
     return names.add({ task: { ...task, ownAddress }, namespacePath: namespacePath(task.id), networks });

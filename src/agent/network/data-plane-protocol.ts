@@ -30,6 +30,22 @@ export interface IngressFacts {
   readonly addressPrefix: string;
 }
 
+/** What a task's sandbox takes from its container, and gives to it. */
+export interface ContainerChange {
+  /** Where an engine has mounted the namespace that is the sandbox from now on. */
+  readonly namespacePath?: string;
+  readonly files?: NameFiles;
+}
+
+/** The texts for the engine's resolv.conf and hosts of a container. */
+export interface NameFiles {
+  readonly folder: string;
+  /** When absent, the file gets the engine's text back. */
+  readonly resolvConf?: string;
+  /** When absent, the file stays as it is. */
+  readonly hosts?: string;
+}
+
 /** The changes that the data plane accepts. Each is answered by `done` with the same sequence once the kernel has it. */
 export type DataPlaneChange =
   | { readonly kind: "rows"; readonly update: RowUpdate }
@@ -37,7 +53,7 @@ export type DataPlaneChange =
   /** No task of this node is on these networks any more. */
   | { readonly kind: "networks-gone"; readonly networkIds: readonly string[] }
   | { readonly kind: "ingress"; readonly ingress: IngressFacts }
-  | { readonly kind: "task"; readonly task: LocalTask }
+  | ({ readonly kind: "task"; readonly task: LocalTask } & ContainerChange)
   | { readonly kind: "task-gone"; readonly taskId: string }
   /** The keys of encrypted networks that a manager distributes. */
   | { readonly kind: "network-keys"; readonly distributed: readonly NetworkKey[] }

@@ -3,10 +3,12 @@
  * wait for it. Changes that arrive together are applied together. A resync of the whole kernel state is split into parts, one for
  * each sandbox, so that a change never waits for all of it.
  */
+
 import { setPriority } from "node:os";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { enterHostMountNamespace, isUnitProcess } from "../daemon-unit.js";
+import { containerPort } from "./container-port.js";
 import { DataPlane } from "./data-plane.js";
 import type { DataPlaneOptions, DataPlaneProblem, FromDataPlane, ToDataPlane } from "./data-plane-protocol.js";
 import { GatewayAddresses, gatewayAddressesFile } from "./gateway-addresses.js";
@@ -51,7 +53,8 @@ function start(): void {
   // On Linux a process id of 0 means the calling thread.
   setPriority(0, NICE);
   if (isUnitProcess()) enterHostMountNamespace();
-  const kernel = openKernel(options);
+  const own = openKernel(options);
+  const kernel = { ...own, containers: containerPort(options, own) };
   const addresses = new GatewayAddresses(gatewayAddressesFile(options.stateDir), () =>
     chooseBridgeSubnet(options.bridgeName),
   );

@@ -11,7 +11,7 @@ import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../model/address.js";
 import type { ServiceRow } from "../cluster-view.js";
-import type { DataPlaneChange, DataPlaneOptions, DataPlaneProblem } from "./data-plane-protocol.js";
+import type { ContainerChange, DataPlaneChange, DataPlaneOptions, DataPlaneProblem } from "./data-plane-protocol.js";
 import { DirtyState } from "./dirty-state.js";
 import { ENCRYPTION, EncryptedNetworks } from "./encrypted-networks.js";
 import type { GatewayAddresses } from "./gateway-addresses.js";
@@ -40,6 +40,8 @@ export class DataPlane {
    */
   #phase: "restoring" | "running" | "down" = "restoring";
   #hostRules: PacketRules = [];
+  /** The changes of containers that are still to be made, by sandbox id. */
+  readonly #containerChanges = new Map<string, ContainerChange>();
   /** The MTU of each network's links, by network id. */
   #localNetworks: ReadonlyMap<string, number> = new Map();
   #dirty = new DirtyState();
@@ -70,6 +72,9 @@ export class DataPlane {
         this.#touchSandbox(INGRESS_SANDBOX, [change.ingress.networkId]);
         return;
       case "task":
+        if (change.namespacePath !== undefined || change.files) {
+          this.#containerChanges.set(change.task.id, { ...this.#containerChanges.get(change.task.id), ...change });
+        }
         this.wanted.setTask(change.task);
         this.#touchSandbox(
           change.task.id,
@@ -167,6 +172,7 @@ export class DataPlane {
     );
     this.#hostRules = [];
     this.#sandboxes.clear();
+    problems.push(...this.#releaseContainers(() => false));
     problems.push(...this.#kernel.overlay.removeAll(this.wanted.node()));
     // The VXLAN devices of encrypted networks need what the rest removes.
     if (problems.length > 0) return problems;
@@ -227,6 +233,7 @@ export class DataPlane {
     if (!task) return;
     this.wanted.tasks.delete(taskId);
     this.#sandboxes.delete(taskId);
+    this.#containerChanges.delete(taskId);
     this.#dirty.sandboxIds.add(taskId);
     for (const attachment of task.attachments) this.#dirty.networkIds.add(attachment.networkId);
     this.#dirty.goneSandboxIds.add(taskId);
@@ -240,6 +247,7 @@ export class DataPlane {
     problems.push(...this.#attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
+    problems.push(...this.#changeContainers(wanted));
     const ipsec = this.wanted.ipsec();
     // VXLAN devices of networks that WireGuard encrypts are created in the namespace of its device, and removed before it.
     const tunnel = this.wanted.tunnel(wanted);
@@ -254,6 +262,9 @@ export class DataPlane {
     if (dirty.everything) {
       const { hostFirewall, inside } = this.#kernel;
       problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
+    }
+    if (dirty.everything || dirty.goneSandboxIds.size > 0) {
+      problems.push(...this.#releaseContainers((id) => this.wanted.tasks.has(id)));
     }
     const trimmed = this.#kernel.overlay.trim(wanted, scope);
     problems.push(...trimmed);
@@ -285,6 +296,31 @@ export class DataPlane {
       [...dirty.networkIds].filter((id) => this.#localNetworks.has(id) && !networkIds.has(id)),
     );
     return { networkIds, entryNetworkIds, sandboxIds: dirty.sandboxIds };
+  }
+
+  /** Moves sandboxes into the namespaces of their containers, and writes the containers' files. */
+  #changeContainers(wanted: NodeWanted): readonly DataPlaneProblem[] {
+    const { containers, overlay } = this.#kernel;
+    const changes = [...this.#containerChanges];
+    this.#containerChanges.clear();
+    return changes.flatMap(([id, { namespacePath, files }]) =>
+      this.#attempt(id, () => {
+        if (files) containers?.writeFiles(id, files);
+        if (namespacePath === undefined || containers?.isAdopted(id, namespacePath)) return;
+        const others = { ...wanted, sandboxes: wanted.sandboxes.filter((sandbox) => sandbox.id !== id) };
+        overlay.trim(others, { networkIds: new Set(), entryNetworkIds: new Set(), sandboxIds: new Set([id]) });
+        containers?.adopt(id, namespacePath);
+        // A load balancer remembers what it has written to the earlier namespace.
+        this.#sandboxes.delete(id);
+        this.#sandboxes.set(id, this.#makeSandbox(id));
+      }),
+    );
+  }
+
+  #releaseContainers(isWanted: (sandboxId: string) => boolean): readonly DataPlaneProblem[] {
+    const { containers } = this.#kernel;
+    const unwanted = containers?.shared().filter((id) => !isWanted(id)) ?? [];
+    return unwanted.flatMap((id) => this.#attempt(id, () => containers?.release(id)));
   }
 
   /** Leaves out the sandboxes that are to be removed, so that nothing is created for them. */

@@ -34,12 +34,13 @@ export function taskEndpoints(
 ): readonly Endpoint[] {
   return task.attachments.map((attachment) => {
     const address = bareAddress(attachment.addressPrefix);
+    const taskId = attachment.taskId ?? task.id;
     return {
-      id: endpointId(task.id, attachment.networkId),
+      id: endpointId(taskId, attachment.networkId),
       kind: EndpointKind.ENDPOINT_TASK,
       nodeId: owner.nodeId,
       networkId: attachment.networkId,
-      taskId: task.id,
+      taskId,
       taskName: task.name,
       slot: task.slot,
       serviceId: task.serviceId,

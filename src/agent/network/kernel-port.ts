@@ -6,7 +6,7 @@ import type { PacketFilter, RuleDrift } from "../../../netns/packet-filter/rules
 import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { ObservedItem } from "../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../model/network-encryption.js";
-import type { DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
+import type { DataPlaneFacts, DataPlaneProblem, NameFiles } from "./data-plane-protocol.js";
 import type { TunnelNeeds } from "./tunnel-wanted.js";
 
 /** The part of the node's links that a pass reconciles. */
@@ -88,6 +88,20 @@ export interface TunnelPort {
   observe(needs: TunnelNeeds | undefined): readonly ObservedItem[];
 }
 
+/** Sandboxes in the namespaces of containers. */
+export interface ContainerPort {
+  /** Returns whether the sandbox is the namespace that is mounted at the path. */
+  isAdopted(sandboxId: string, namespacePath: string): boolean;
+  /** Makes the namespace that is mounted at the path a sandbox, which must not exist. @throws Error */
+  adopt(sandboxId: string, namespacePath: string): void;
+  /** @throws Error of the file system */
+  writeFiles(sandboxId: string, files: NameFiles): void;
+  /** Returns the shared sandboxes that have to be released before they are removed. */
+  shared(): readonly string[];
+  /** Removes our rules and texts from a container, which may run on. @throws Error */
+  release(sandboxId: string): void;
+}
+
 export type TargetNamespace = "host" | { readonly sandboxId: string };
 
 export interface KernelPort {
@@ -103,6 +117,8 @@ export interface KernelPort {
   /** The packet filter; absent where no back-end works. */
   readonly packetFilter?: PacketFilter;
   readonly hostFirewall: HostFirewallPort;
+  /** Absent where no container is attached. */
+  readonly containers?: ContainerPort;
   readonly ipsec: IpsecPort;
   /** Returns a driver for one sandbox; undefined where no driver works. */
   loadBalancer(sandboxId: string): LoadBalancer | undefined;

@@ -17,7 +17,7 @@ const FIRST_EPHEMERAL_PORT = 32_768;
 const MAX_SERVED_PORTS = 16;
 
 /** TCP_LISTEN and, for UDP, TCP_CLOSE of include/net/tcp_states.h: the values of `st` for a socket that accepts new flows. */
-const LISTENING = { tcp: "0A", udp: "07" } as const;
+export const LISTENING = { tcp: "0A", udp: "07" } as const;
 
 /**
  * Checks ports of a sandbox.

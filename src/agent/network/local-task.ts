@@ -28,6 +28,28 @@ export interface LocalAttachment {
   readonly addressPrefix6?: string;
   /** Further names of a task without a service; those of a service are in its row. */
   readonly aliases?: readonly string[];
+  /** The task that holds the address, in the sandbox of a standalone container, which has one for each network. */
+  readonly taskId?: string;
+  /** The number of the interface; by default the attachment's position. */
+  readonly interfaceNumber?: number;
+}
+
+/** What a Docker Engine has set up in the namespace of a standalone container. */
+export interface EngineNetworking {
+  /** Whether the engine has interfaces there, or has had any. */
+  readonly hasLinks: boolean;
+  /** Whether it has the default route, and so publishes the container's ports. */
+  readonly hasGateway: boolean;
+  /** The ports of its resolver at 127.0.0.11, which knows the names on its networks. */
+  readonly resolver?: { readonly udp: number; readonly tcp: number };
+}
+
+/** The namespace of a container, which its runtime has created. */
+export interface ContainerNamespace {
+  /** Where the engine has mounted it. */
+  readonly path: string;
+  /** The engine's folder with the container's resolv.conf and hosts. */
+  readonly folder: string;
 }
 
 export interface LocalTask {
@@ -46,6 +68,8 @@ export interface LocalTask {
   readonly hostPorts: readonly PublishedPort[];
   /** The ports that the task's rows report; see port-reports.ts. */
   readonly listening?: ListeningPorts;
+  /** Present for a standalone container, whose namespace the agent shares with the engine. */
+  readonly shared?: ContainerNamespace & EngineNetworking;
 }
 
 /**

@@ -166,8 +166,18 @@ export function interfaceNames(overlayCount: number, hasGateway: boolean): Inter
   };
 }
 
-/** Returns whether a task may reach the outside. One whose networks are all internal may not. */
+/** Returns the names of a task's interfaces. An engine calls its own eth0, eth1 and so on, whatever else is in the namespace. */
+export function interfaceNamesOf({ attachments, shared }: LocalTask, hasGateway: boolean): InterfaceNames {
+  const numbers = attachments.map(({ interfaceNumber }, position) => interfaceNumber ?? position);
+  if (shared?.hasLinks)
+    return { overlays: numbers.map((number) => `ov${number}`), ...(hasGateway && { gateway: "ovgw" }) };
+  const all = interfaceNames(Math.max(-1, ...numbers) + 1, hasGateway);
+  return { ...all, overlays: numbers.map((number) => all.overlays[number]!) };
+}
+
+/** Returns whether a task reaches the outside through the gateway bridge. One whose networks are all internal does not. */
 export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
+  if (task.shared?.hasGateway) return false;
   return task.attachments.length === 0 || task.attachments.some((one) => !networks.get(one.networkId)?.internal);
 }
 
@@ -182,7 +192,7 @@ export function ingressAttachment(task: LocalTask, networks: ReadonlyMap<string,
 
 export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
   const gatewayPrefix = hasExternalAccess(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
-  const names = interfaceNames(task.attachments.length, gatewayPrefix !== undefined);
+  const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
   const ingress = ingressAttachment(task, state.networks);
   const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
   const ipv6PrefixOf = ({ networkId, addressPrefix6 }: LocalAttachment) => {
@@ -190,6 +200,10 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
     return facts && carriesIpv6(facts, state) ? addressPrefix6 : undefined;
   };
   const ipv6 = task.attachments.some(ipv6PrefixOf) ? OVERLAY_IPV6 : NO_IPV6;
+  const linksOfIpv4 = [...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)), names.gateway ?? []];
+  const sysctls = task.shared
+    ? sharedSysctls(state.hasIpv6 ? linksOfIpv4.flat() : [])
+    : { ...TASK_SYSCTLS, ...(state.hasIpv6 ? ipv6 : {}), ...(ingress ? PUBLISHED_SYSCTLS : {}) };
   return {
     id: task.id,
     interfaces: task.attachments.map((attachment, index) =>
@@ -208,8 +222,14 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
       ...(ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : []),
       ...(gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [gatewayRoute(state, names)] : []),
     ],
-    sysctls: { ...TASK_SYSCTLS, ...(state.hasIpv6 ? ipv6 : {}), ...(ingress ? PUBLISHED_SYSCTLS : {}) },
+    sysctls,
   };
+}
+
+/** The engine's links in a shared sandbox may need IPv6, so it is turned off on each of ours instead of by default. */
+function sharedSysctls(linksWithoutIpv6: readonly string[]): Readonly<Record<string, string>> {
+  const off = linksWithoutIpv6.map((link) => [`net/ipv6/conf/${link}/disable_ipv6`, "1"]);
+  return { ...SANDBOX_SYSCTLS, ...Object.fromEntries(off) };
 }
 
 function ingressSandbox(state: NodeNetworkState): Sandbox | undefined {

@@ -34,3 +34,19 @@ export function hostsFile(task: Task, hostname: string, addresses: readonly stri
   ];
   return `${lines.join("\n")}\n`;
 }
+
+/** Begins each line of the engine's resolv.conf that ours has replaced. */
+const REPLACED = "#engine:";
+
+/**
+ * Returns the text of a resolv.conf that the engine has written. It stays if it names the resolver's address already. Otherwise it is kept as
+ * comments below ours, from which it is restored exactly: an engine stops updating a file that differs from what it wrote.
+ * @param ours undefined to restore the engine's text
+ */
+export function sharedResolvConf(present: string, ours: string | undefined): string {
+  const replaced = present.split("\n").filter((line) => line.startsWith(REPLACED));
+  const original = replaced.length > 0 ? replaced.map((line) => line.slice(REPLACED.length)).join("\n") : present;
+  const lines = original.split("\n");
+  if (ours === undefined || lines.includes(`nameserver ${RESOLVER_ADDRESS}`)) return original;
+  return ours + lines.map((line) => `${REPLACED}${line}\n`).join("");
+}

@@ -46,7 +46,7 @@ export class RowPublisher {
   }
 
   withdrawTask({ id, attachments }: LocalTask): void {
-    for (const { networkId } of attachments) this.#directory.withdraw(endpointId(id, networkId));
+    for (const { networkId, taskId = id } of attachments) this.#directory.withdraw(endpointId(taskId, networkId));
   }
 
   publishIngress(ingress: IngressFacts): void {

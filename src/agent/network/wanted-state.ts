@@ -17,7 +17,14 @@ import type { LocalTask } from "./local-task.js";
 import { ingressGateways, keepsClientAddress } from "./mesh-return.js";
 import type { NetworkFacts } from "./network-facts.js";
 import type { NetworkKeyStore } from "./network-key-store.js";
-import { hasExternalAccess, INGRESS_SANDBOX, ingressAttachment, interfaceNames, nodeWanted } from "./node-wanted.js";
+import {
+  hasExternalAccess,
+  INGRESS_SANDBOX,
+  ingressAttachment,
+  interfaceNames,
+  interfaceNamesOf,
+  nodeWanted,
+} from "./node-wanted.js";
 import { RowTable } from "./row-table.js";
 import { sandboxRules } from "./sandbox-rules.js";
 import { type TunnelNeeds, tunnelNeeds } from "./tunnel-wanted.js";
@@ -156,7 +163,7 @@ export class WantedState {
     const task = this.tasks.get(sandboxId);
     if (!task) return [];
     const gatewayPrefix = hasExternalAccess(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
-    const names = interfaceNames(task.attachments.length, gatewayPrefix !== undefined);
+    const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
     const ingress = ingressAttachment(task, this.networks);
     return sandboxRules({
       ...(ingress && {

@@ -1,6 +1,7 @@
 /** Tests which networks a request to create a container names, and the request that the engine gets instead. */
 import test from "ava";
 import {
+  createConnectable,
   createForRuntime,
   createWarnings,
   readRequestedNetworks,
@@ -53,4 +54,32 @@ test("the engine creates a container without a network, for the OCI runtime that
   t.is(createWarnings(body).length, 2);
   t.deepEqual(createWarnings({ Image: "a" }), []);
   t.throws(() => createForRuntime({ HostConfig: { Runtime: "kata" } }), { message: /leave out --runtime kata$/ });
+});
+
+test("the engine gets its own networks of a container that is on both kinds", (t) => {
+  const EndpointsConfig = { shop: { Aliases: ["a"] }, app: { MacAddress: "02:42:00:00:00:01" } };
+  const body = {
+    Image: "a",
+    HostConfig: { NetworkMode: "shop", Links: ["db"] },
+    NetworkingConfig: { EndpointsConfig },
+  };
+  t.deepEqual(createForRuntime(body, ["app"]), {
+    Image: "a",
+    HostConfig: { Links: ["db"], NetworkMode: "app", Runtime: "tswarm" },
+    NetworkingConfig: { EndpointsConfig: { app: EndpointsConfig.app } },
+  });
+  t.deepEqual(createWarnings(body, ["app"]), []);
+});
+
+test("a container on the engine's networks gets the runtime only if it can be connected later", (t) => {
+  t.deepEqual(createConnectable({ Image: "a" }), { Image: "a", HostConfig: { Runtime: "tswarm" } });
+  const others = [
+    { Runtime: "runc" },
+    { NetworkMode: "host" },
+    { NetworkMode: "none" },
+    { NetworkMode: "container:a" },
+    7,
+  ];
+  for (const HostConfig of others) t.is(createConnectable({ Image: "a", HostConfig }), undefined);
+  for (const body of [undefined, null, [], { NetworkDisabled: true }]) t.is(createConnectable(body), undefined);
 });

@@ -1,8 +1,4 @@
-/**
- * The OCI runtime `tswarm` of the node's engine: a shell script that adds the network namespace prepared by the agent to the container's
- * bundle, and leaves everything else to runc. So the container has its addresses before its first instruction. If anything fails, the
- * container does not start; it never runs in the host's network.
- */
+/** Installs the OCI runtime `tswarm` of the node's engine, a shell script, and the files by which it finds the agent. */
 import {
   existsSync,
   mkdirSync,
@@ -16,30 +12,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
-import { quote } from "../process/launch-scripts.js";
+import { AGENT, ATTACHED, ENGINE_CONTAINERS, LINK, runtimeScript } from "./runtime-script.js";
 
 /** The folder of the script, in the node's state folder. The engine's configuration contains the script's path. */
 const FOLDER = "runtime";
 const SCRIPT = "tswarm";
-/**
- * A symbolic link to the folder where the agent keeps the namespaces of its containers. That folder depends on the node's id, which is not
- * known at first.
- */
-const LINK = "sandboxes";
 /** The file that contains the path of the engine's socket. */
 const ENGINE = "engine";
-/** The folder in which the script asks for the network of a container of `docker run`. */
-const ATTACHED = "attached";
-/** A symbolic link to the agent's folder in /proc, which is there while the agent runs. */
-const AGENT = "agent";
-
-/**
- * How long the script waits for an agent that does not run, as while it is replaced by a newer one, in tenths of a second. It is short, because an engine
- * that starts before the agent is blocked meanwhile.
- */
-const AGENT_TIMEOUT_TENTHS = 50;
-/** How long the script waits for a network, in tenths of a second. It exceeds the minute for which released addresses are quarantined. */
-const NETWORK_TIMEOUT_TENTHS = 900;
 
 export function runtimePath(stateDir: string): string {
   return join(stateDir, FOLDER, SCRIPT);
@@ -48,73 +27,6 @@ export function runtimePath(stateDir: string): string {
 /** The folder of the containers of `docker run`. */
 export function attachedFolder(stateDir: string): string {
   return join(stateDir, FOLDER, ATTACHED);
-}
-
-/**
- * Returns the text of the script. Its arguments are those of runc, `--root DIR … create --bundle DIR --pid-file FILE ID`; only `create` is
- * handled specially.
- *
- * The agent starts the containers of tasks, and has prepared their networks before. Others are started by the engine whenever somebody asks it to,
- * or by itself, so the script asks the agent for their networks and waits. An engine that starts with its host waits for no agent that does not run.
- */
-function runtimeScript(folder: string): string {
-  return `#!/bin/sh
-# Written by tswarmd: runc, with the network namespace that tswarm has prepared for the container.
-set -eu
-sandboxes=${quote(join(folder, LINK))}
-attached=${quote(join(folder, ATTACHED))}
-agent=${quote(join(folder, AGENT))}
-bundle= log= create= previous= id=
-for word in "$@"; do
-  case $previous in
-    --bundle | -b) bundle=$word ;;
-    --log) log=$word ;;
-  esac
-  [ "$word" != create ] || create=yes
-  previous=$word id=$word
-done
-[ -n "$create" ] || exec runc "$@"
-
-fail() { # what the engine shows is the last error in this log
-  [ -z "$log" ] || printf '{"level":"error","msg":"tswarm: %s"}\\n' "$1" >>"$log"
-  echo "tswarm: $1" >&2
-  exit 1
-}
-if [ ! -e "$sandboxes/$id" ] && [ -e "$attached/$id.json" ]; then
-  rm -f "$attached/$id.refused"
-  echo $$ >"$attached/$id.asking"
-  mv "$attached/$id.asking" "$attached/$id.wanted"
-  tenths=0
-  until [ -e "$sandboxes/$id" ]; do
-    if [ -e "$attached/$id.refused" ]; then
-      read -r reason <"$attached/$id.refused"
-      rm "$attached/$id.refused"
-      fail "$reason"
-    fi
-    [ -e "$agent/" ] || [ $tenths -lt ${AGENT_TIMEOUT_TENTHS} ] || fail "no tswarmd of a cluster runs here: it starts this container when it does"
-    if [ $tenths -ge ${NETWORK_TIMEOUT_TENTHS} ]; then
-      rm -f "$attached/$id.wanted"
-      fail "tswarmd has not prepared the network of this container in time"
-    fi
-    tenths=$((tenths + 1))
-    sleep 0.1
-  done
-  rm -f "$attached/$id.wanted"
-fi
-[ -r "$sandboxes/$id" ] || fail "this container belongs to a task: tswarm alone starts it, once"
-files=$(readlink "$sandboxes/$id")
-files=\${files%/*}
-read -r namespace <"$sandboxes/$id"
-rm "$sandboxes/$id"
-[ -e "$namespace" ] || fail "the network of this container is gone"
-config=$bundle/config.json
-# The engine mounts files of its own for the names, where nobody has mounted others.
-sed -i -e 's|{"type":"network"}|{"type":"network","path":"'"$namespace"'"}|' \\
-  -e 's|"[^"]*/containers/'"$id"'/resolv.conf"|"'"$files"'/resolv.conf"|' \\
-  -e 's|"[^"]*/containers/'"$id"'/hosts"|"'"$files"'/hosts"|' "$config"
-grep -qF '{"type":"network","path":"'"$namespace"'"}' "$config" || fail "the bundle has no network namespace of its own"
-exec runc "$@"
-`;
 }
 
 /** Writes the script to where the engine's configuration expects it. */
@@ -133,8 +45,15 @@ export function hasRuntime(stateDir: string): boolean {
   return existsSync(runtimePath(stateDir));
 }
 
+/** Returns the ids of the containers that cannot be started or stopped without the script. The engine need not run. */
+export function containersOfRuntime(stateDir: string): readonly string[] {
+  const folder = join(stateDir, FOLDER, ENGINE_CONTAINERS);
+  const ids = existsSync(folder) ? readdirSync(folder) : [];
+  return ids.filter((id) => currentText(join(folder, id, "hostconfig.json"))?.includes(`"Runtime":"${SCRIPT}"`));
+}
+
 export function removeRuntime(stateDir: string): void {
-  rmSync(runtimePath(stateDir), { force: true });
+  for (const name of [SCRIPT, ENGINE_CONTAINERS]) rmSync(join(stateDir, FOLDER, name), { force: true });
 }
 
 /**

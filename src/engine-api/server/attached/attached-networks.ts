@@ -1,5 +1,5 @@
 /** Finds the cluster's networks that containers of this node can be attached to, and the containers that were started on them with `docker run`. */
-import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
+import type { AttachedContainer, KnownNetwork } from "../../../api/generated/tswarm/v1/attachment.js";
 import { LocalContainersService } from "../../../api/generated/tswarm/v1/attachment.js";
 import { LocalNodeState } from "../../../api/generated/tswarm/v1/node.js";
 import { type Connection, RpcError } from "../../../client/connection.js";
@@ -15,6 +15,15 @@ export interface ClusterNetwork {
   readonly Name: string;
   readonly Attachable: boolean;
 }
+
+export interface NetworkChange extends RequestedNetworks {
+  readonly known?: readonly KnownNetwork[];
+  /** Whether the engine is about to connect the container to one of its own networks. */
+  readonly engineConnects?: boolean;
+}
+
+/** The timeout of a change. An address that is asked for may be quarantined for a minute. */
+const SET_TIMEOUT_MS = 120_000;
 
 export class AttachedNetworks {
   readonly #backends: Backends;
@@ -35,34 +44,39 @@ export class AttachedNetworks {
   }
 
   /** Sets the cluster networks of a container. @throws ApiError when the daemon refuses them */
-  async set(containerId: string, { mode, networks }: RequestedNetworks): Promise<void> {
+  async set(containerId: string, { mode, networks, known = [], engineConnects }: NetworkChange): Promise<void> {
     const requested = networks.map(({ target, aliases, addresses }) => ({
       target,
       aliases: [...aliases],
       addresses: [...addresses],
       driverAttachmentOpts: {},
     }));
+    const request = { containerId, networkMode: mode, networks: requested, known: [...known], engineConnects };
     try {
-      await this.#node().call(LocalContainersService.setNetworks, {
-        containerId,
-        networkMode: mode,
-        networks: requested,
-      });
+      await this.#node().call(LocalContainersService.setNetworks, request, SET_TIMEOUT_MS);
     } catch (error) {
       if (error instanceof RpcError) throw new ApiError(400, error.message);
       throw await toApiError(error, this.#node);
     }
   }
 
+  /** Returns whether a network belongs to the cluster. @throws ApiError for a network that only services may use */
+  async isOfCluster(call: ServerCall, name: string): Promise<boolean> {
+    return (await this.attachable(call, name)) !== undefined;
+  }
+
   /**
-   * Returns whether a network belongs to the cluster. A worker cannot list the cluster's networks, so there every network that the engine does not
-   * know counts as one; the managers check the name when the container starts.
+   * Finds a network of the cluster by its name, its id or the beginning of that. A worker cannot list the cluster's networks, so there every network that
+   * the engine does not know counts as one, with an empty id; the managers check the name when the container starts.
    * @throws ApiError for a network that only services may use
    */
-  async isOfCluster(call: ServerCall, name: string): Promise<boolean> {
-    if (ENGINE_NETWORK.test(name)) return false;
+  async attachable(call: ServerCall, name: string): Promise<KnownNetwork | undefined> {
+    if (ENGINE_NETWORK.test(name)) return undefined;
     const found = await this.#find(call, name);
-    if (found === "unknown") return (await this.#isMember()) && !(await this.#isOfEngine(call, name));
+    if (found === "unknown") {
+      const isOfCluster = (await this.#isMember()) && !(await this.#isOfEngine(call, name));
+      return isOfCluster ? { target: name, id: "", name } : undefined;
+    }
     if (found && !found.Attachable) {
       const reason = `network ${found.Name} not manually attachable`;
       throw new ApiError(
@@ -70,7 +84,12 @@ export class AttachedNetworks {
         `Could not attach to network ${name}: rpc error: code = PermissionDenied desc = ${reason}`,
       );
     }
-    return found !== undefined;
+    return found && { target: name === found.Id ? name : found.Name, id: found.Id, name: found.Name };
+  }
+
+  /** Returns whether this node is in a cluster, and its engine has tswarm's OCI runtime. */
+  async canAttach(): Promise<boolean> {
+    return (await this.#isMember()) && (await this.#backends.facts.info()).engineProblem === "";
   }
 
   /** Looks a network up in the cluster. @returns undefined when the cluster has no such network; "unknown" when it does not answer here */
@@ -100,8 +119,8 @@ export function versionOf({ url }: ServerCall): string {
   return /^\/v\d+\.\d+(?=\/)/.exec(url)?.[0] ?? "";
 }
 
-/** Returns whether two names stand for the same network of a container: its name or its id. */
-export function isNamed({ attached }: AttachedContainer, target: string, name: string): boolean {
-  const names = attached.map(({ network }) => [network?.id, network?.spec?.annotations?.name]);
-  return target === name || names.some((both) => both.includes(target) && both.includes(name));
+/** Returns whether a name, an id or the beginning of one stands for the network that a container was given as `target`. */
+export function isNamed({ known }: AttachedContainer, target: string, name: string): boolean {
+  const network = known.find((one) => one.target === target);
+  return target === name || network?.name === name || (name !== "" && network?.id.startsWith(name) === true);
 }

@@ -1,6 +1,6 @@
 /**
  * Reads which networks a client requests for a container, and rewrites the request so that the engine creates the container for tswarm's OCI runtime,
- * without a network. Keys are compared without regard to case, as the engine does. This module is pure.
+ * with only the engine's own networks. Keys are compared without regard to case, as the engine does. This module is pure.
  */
 import { ApiError } from "../../route.js";
 
@@ -21,13 +21,15 @@ export interface RequestedNetworks {
 /** Networks that every engine has, and those of other containers. */
 export const ENGINE_NETWORK = /^($|(default|bridge|host|none)$|container:)/;
 
-/** The OCI runtime that puts a container into the sandbox that the agent has prepared. */
-const RUNTIME = "tswarm";
+/** Network modes that give a container no namespace of its own, or no network. */
+export const EXCLUSIVE_MODE = /^((host|none)$|container:)/;
+
+/** The OCI runtime that asks the agent for a container's networks before it starts. */
+export const RUNTIME = "tswarm";
 
 export function readRequestedNetworks(body: unknown): RequestedNetworks {
-  const { hostconfig, networkingconfig } = lowerCased(body);
-  const mode = String(lowerCased(hostconfig).networkmode ?? "");
-  const endpoints = Object.entries((lowerCased(networkingconfig).endpointsconfig as object | null) ?? {});
+  const mode = String(fieldOf(fieldOf(body, "hostconfig"), "networkmode") ?? "");
+  const endpoints = endpointsOf(body);
   const networks = endpoints.map(([name, settings]) => readEndpoint(name, settings));
   // Endpoints replace the default network, and are added to a network mode that was chosen explicitly.
   const isOther = mode !== "" && !endpoints.some(([name]) => name === mode);
@@ -44,36 +46,73 @@ export function readEndpoint(target: string, settings: unknown): RequestedNetwor
   return { target, aliases: Array.isArray(aliases) ? aliases.map(String) : [], addresses };
 }
 
-/** Returns a warning, which docker shows, for each setting of a request that has no effect on networks of the cluster. */
-export function createWarnings(body: unknown): readonly string[] {
-  const { hostconfig, networkingconfig, macaddress } = lowerCased(body);
-  const endpoints = Object.values((lowerCased(networkingconfig).endpointsconfig as object | null) ?? {}).map(
-    lowerCased,
-  );
-  const hasMac = [macaddress, ...endpoints.map((one) => one.macaddress)].some(Boolean);
-  const links = [lowerCased(hostconfig).links, ...endpoints.map((one) => one.links)];
+/**
+ * Returns a warning, which docker shows, for each setting of a request that has no effect on networks of the cluster.
+ * @param ofEngine the requested networks that are the engine's
+ */
+export function createWarnings(body: unknown, ofEngine: readonly string[] = []): readonly string[] {
+  const ofCluster = endpointsOf(body)
+    .filter(([name]) => !ofEngine.includes(name))
+    .map(([, settings]) => lowerCased(settings));
+  const general = { macaddress: fieldOf(body, "macaddress"), links: fieldOf(fieldOf(body, "hostconfig"), "links") };
+  const ignored: readonly Fields[] = ofEngine.length === 0 ? [general, ...ofCluster] : ofCluster;
   return [
-    ...(hasMac ? ["MAC addresses on networks of the cluster follow from IP addresses: the one given is not used"] : []),
-    ...(links.some((one) => Array.isArray(one) && one.length > 0)
+    ...(ignored.some(({ macaddress }) => macaddress)
+      ? ["MAC addresses on networks of the cluster follow from IP addresses: the one given is not used"]
+      : []),
+    ...(ignored.some(({ links }) => Array.isArray(links) && links.length > 0)
       ? ["Links have no effect on networks of the cluster: containers reach each other by their names and aliases"]
       : []),
   ];
 }
 
-/** Returns the body for the engine: a container without a network, which the OCI runtime gives one. @throws ApiError for another runtime */
-export function createForRuntime(body: unknown): Fields {
+/**
+ * Returns the body for the engine: a container on the engine's networks alone, to which the OCI runtime adds those of the cluster.
+ * @param ofEngine the requested networks that are the engine's
+ * @throws ApiError for another runtime
+ */
+export function createForRuntime(body: unknown, ofEngine: readonly string[] = []): Fields {
   const host = fieldOf(body, "hostconfig");
-  const wanted = String(lowerCased(host).runtime ?? "");
+  const wanted = String(fieldOf(host, "runtime") ?? "");
   if (wanted !== "" && wanted !== "runc" && wanted !== RUNTIME) {
     throw new ApiError(
       400,
-      `networks of the cluster need the OCI runtime ${RUNTIME}, which runs runc: leave out --runtime ${wanted}`,
+      `networks of the cluster need the OCI runtime ${RUNTIME}, which runs the engine's default runtime: leave out --runtime ${wanted}`,
     );
   }
+  if (ofEngine.length === 0) {
+    return {
+      ...without(body, "hostconfig", "networkingconfig", "macaddress"),
+      HostConfig: { ...without(host, "networkmode", "runtime", "links"), NetworkMode: "none", Runtime: RUNTIME },
+    };
+  }
+  const { mode } = readRequestedNetworks(body);
+  const NetworkMode = ofEngine.includes(mode) ? mode : ofEngine[0];
   return {
-    ...without(body, "hostconfig", "networkingconfig", "macaddress"),
-    HostConfig: { ...without(host, "networkmode", "runtime", "links"), NetworkMode: "none", Runtime: RUNTIME },
+    ...without(body, "hostconfig", "networkingconfig"),
+    HostConfig: { ...without(host, "networkmode", "runtime"), NetworkMode, Runtime: RUNTIME },
+    NetworkingConfig: {
+      EndpointsConfig: Object.fromEntries(endpointsOf(body).filter(([name]) => ofEngine.includes(name))),
+    },
   };
+}
+
+/**
+ * Returns the body for a container on networks of the engine. A container's runtime cannot be changed, and many clients connect further networks only after
+ * they have created it, so it gets the one that can add them before its first instruction.
+ * @returns undefined for a container that names its runtime, or can have no further network
+ */
+export function createConnectable(body: unknown): Fields | undefined {
+  const host = fieldOf(body, "hostconfig");
+  const isObject = (value: unknown) => typeof value === "object" && !Array.isArray(value);
+  if (!body || !isObject(body) || !isObject(host ?? {}) || fieldOf(host, "runtime") || fieldOf(body, "networkdisabled"))
+    return undefined;
+  if (EXCLUSIVE_MODE.test(String(fieldOf(host, "networkmode")))) return undefined;
+  return { ...without(body, "hostconfig"), HostConfig: { ...without(host, "runtime"), Runtime: RUNTIME } };
+}
+
+function endpointsOf(body: unknown): readonly (readonly [name: string, settings: unknown])[] {
+  return Object.entries((fieldOf(fieldOf(body, "networkingconfig"), "endpointsconfig") as object | null) ?? {});
 }
 
 function fieldOf(value: unknown, key: string): unknown {

@@ -1,0 +1,19 @@
+/** The network as the worker uses it. Attachments get no sandboxes of their own: their container has one for all of them. */
+import type { TaskSandbox } from "../runtime/contract.js";
+import type { TaskNetwork } from "../worker/sandbox-lifecycle.js";
+import { containerOfAttachment } from "./attached-container.js";
+
+const NO_SANDBOX: TaskSandbox = { namespacePath: "", hostname: "", resolvConf: "", hosts: "" };
+
+export function withoutAttachments(network: Required<TaskNetwork>): TaskNetwork {
+  return {
+    connect: async (task, ...rest) =>
+      containerOfAttachment(task) === undefined ? network.connect(task, ...rest) : NO_SANDBOX,
+    // These do nothing without a sandbox, and an earlier version may have made one.
+    activate: (task, options) => network.activate(task, options),
+    drain: (task, options) => network.drain(task, options),
+    withdraw: (taskId) => network.withdraw(taskId),
+    release: (taskId) => network.release(taskId),
+    portStatus: (task) => network.portStatus(task),
+  };
+}

@@ -1,0 +1,119 @@
+/**
+ * The text of the OCI runtime `tswarm`, which gives a container its networks before its first instruction and leaves everything else to the engine's
+ * default runtime. If anything fails, the container does not start; it never runs in the host's network.
+ */
+import { join } from "node:path";
+import { NAMESPACE_FOLDER } from "../../../../netns/namespace.js";
+import { quote } from "../process/launch-scripts.js";
+
+/**
+ * A symbolic link to the folder where the agent keeps the namespaces of its containers. That folder depends on the node's id, which is not
+ * known at first.
+ */
+export const LINK = "sandboxes";
+/** The folder in which the script asks the agent for networks: see attachments/container-records.ts. */
+export const ATTACHED = "attached";
+/** A symbolic link to the agent's folder in /proc, which is there while the agent runs. */
+export const AGENT = "agent";
+/** A symbolic link to the engine's folder of containers, once a standalone container has used the script. */
+export const ENGINE_CONTAINERS = "containers";
+
+/** How often the script looks for the agent's answer in a second. */
+const POLLS_PER_SECOND = 50;
+/** How long it waits for an agent that does not run, as while that is upgraded. It is short, because an engine that starts first is blocked meanwhile. */
+const AGENT_TIMEOUT_SECONDS = 5;
+/** How long it waits for a network. This exceeds the minute for which released addresses are quarantined. */
+const NETWORK_TIMEOUT_SECONDS = 90;
+
+/**
+ * Returns the text of the script. Its arguments are those of runc, `--root DIR --log FILE … create --bundle DIR … ID`.
+ *
+ * The agent starts the containers of tasks, and has prepared their namespaces: `create` writes the path into the bundle. Other containers get a namespace
+ * from the runtime, and `start` asks the agent to add to it and waits; by then every version of the engine has added its own networks. So do tasks in a
+ * user namespace, which must own their network namespace.
+ * @param folder the folder of the script
+ */
+export function runtimeScript(folder: string): string {
+  return `#!/bin/sh
+# Written by tswarmd: the engine's default runtime, with the networks of the cluster.
+set -eu
+sandboxes=${quote(join(folder, LINK))}
+attached=${quote(join(folder, ATTACHED))}
+agent=${quote(join(folder, AGENT))}
+next=${quote(join(folder, "next"))}
+[ -x "$next" ] || next=runc
+bundle= log= verb= previous= id=
+for word in "$@"; do
+  case $previous in
+    --bundle | -b) bundle=$word ;;
+    --log) log=$word ;;
+  esac
+  case $word in create | start) verb=$word ;; esac
+  previous=$word id=$word
+done
+[ -n "$verb" ] || exec "$next" "$@"
+# containerd keeps the log in the bundle, and only "create" names the bundle.
+bundle=\${bundle:-\${log%/*}}
+config=$bundle/config.json
+
+fail() { # what the engine shows is the last error in this log
+  [ -z "$log" ] || printf '{"level":"error","msg":"tswarm: %s"}\\n' "$1" >>"$log"
+  echo "tswarm: $1" >&2
+  exit 1
+}
+find_engine_folder() {
+  files=$(grep -o '"[^"]*/containers/'"$id"'/\\(hostname\\|hosts\\|resolv.conf\\)"' "$config" | head -n 1)
+  files=\${files#?} files=\${files%/*}
+}
+ask() { # the id of the task, if it is one
+  find_engine_folder
+  rm -f "$attached/$id.granted" "$attached/$id.refused"
+  printf '%s\\n' $$ "$(readlink "/proc/$(cat "$bundle/init.pid")/ns/net")" "$files" "$1" >"$attached/$id.asking"
+  mv "$attached/$id.asking" "$attached/$id.wanted"
+  polls=0
+  until [ -e "$attached/$id.granted" ]; do
+    if [ -e "$attached/$id.refused" ]; then
+      read -r reason <"$attached/$id.refused"
+      rm "$attached/$id.refused"
+      fail "$reason"
+    fi
+    [ -e "$agent/" ] || [ $polls -lt ${AGENT_TIMEOUT_SECONDS * POLLS_PER_SECOND} ] || fail "no tswarmd of a cluster runs here: it starts this container when it does"
+    if [ $polls -ge ${NETWORK_TIMEOUT_SECONDS * POLLS_PER_SECOND} ]; then
+      rm -f "$attached/$id.wanted"
+      fail "tswarmd has not prepared the network of this container in time"
+    fi
+    polls=$((polls + 1))
+    sleep ${1 / POLLS_PER_SECOND}
+  done
+  rm "$attached/$id.granted"
+}
+
+if [ $verb = start ]; then
+  if [ -e "$bundle/tswarm-task" ]; then
+    ask "$(cat "$bundle/tswarm-task")"
+  elif [ -e "$attached/$id.json" ] && grep -q '"target"' "$attached/$id.json"; then
+    ask ""
+  fi
+elif [ -r "$sandboxes/$id" ]; then
+  files=$(readlink "$sandboxes/$id")
+  files=\${files%/*}
+  read -r namespace <"$sandboxes/$id"
+  rm "$sandboxes/$id"
+  [ -e "$namespace" ] || fail "the network of this container is gone"
+  if grep -qF '{"type":"user"' "$config"; then
+    case $namespace in ${NAMESPACE_FOLDER}/*) echo "\${files##*/}" >"$bundle/tswarm-task" ;; esac
+  else
+    sed -i 's|{"type":"network"}|{"type":"network","path":"'"$namespace"'"}|' "$config"
+    grep -qF '{"type":"network","path":"'"$namespace"'"}' "$config" || fail "the bundle has no network namespace of its own"
+  fi
+else
+  # The containers of tasks have files from the folder beside that of the sandboxes.
+  if tasks=$(readlink "$sandboxes") && grep -qF "\\"\${tasks%/*}/containers/" "$config"; then
+    fail "this container belongs to a task: tswarm alone starts it, once"
+  fi
+  find_engine_folder
+  [ -z "$files" ] || ln -sfn "\${files%/*}" ${quote(join(folder, ENGINE_CONTAINERS))} || :
+fi
+exec "$next" "$@"
+`;
+}
