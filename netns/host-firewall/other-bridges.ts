@@ -1,6 +1,7 @@
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import type { Link } from "../../native-bindings/route/link.js";
 import type { Route } from "../../native-bindings/route/route.js";
+import type { HostLinks } from "./forwarding-rules.js";
 
 /** Kinds of links that connect containers and virtual machines to a bridge, and do not lead out of the host. */
 const INNER_KINDS: ReadonlySet<string> = new Set(["veth", "tun"]);
@@ -9,6 +10,15 @@ const INNER_KINDS: ReadonlySet<string> = new Set(["veth", "tun"]);
 export function otherBridges(bridge: string): string[] {
   using socket = RouteSocket.open();
   return guestBridges(socket.links(), socket.routes()).filter((name) => name !== bridge);
+}
+
+/** Lists the links of the calling thread's namespace that can have addresses. Our bridge is among them even before it exists. */
+export function hostLinks(bridge: string): HostLinks {
+  using socket = RouteSocket.open();
+  const links = socket.links();
+  const guests = [bridge, ...guestBridges(links, socket.routes())];
+  const others = links.filter(({ name, master }) => !guests.includes(name) && !master);
+  return { guestBridges: guests, others: others.map(({ name, kind }) => ({ name, isBridge: kind === "bridge" })) };
 }
 
 /**

@@ -2,7 +2,7 @@
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { type BlockingRule, findBlockingRule, type ProbePacket } from "./evaluate.js";
 import { firewallsAt, type ObservedFirewall } from "./firewalls.js";
-import { guestBridges } from "./other-bridges.js";
+import { guestBridges, hostLinks } from "./other-bridges.js";
 import { type AllowedTraffic, remedy } from "./remedy.js";
 
 export interface NodeTraffic {
@@ -114,6 +114,27 @@ export function checkTrafficPaths(traffic: NodeTraffic): readonly TrafficPath[] 
       return [{ found: describeBlockingRule(firewall, stop), remedy: remedy(opening, firewall, stop) }];
     }),
   }));
+}
+
+/**
+ * Finds two links of the host between which no firewall stops new connections, in the network namespace that the calling thread is in. They may
+ * be the same link, since a neighbour can use the host as its gateway.
+ * @throws PacketFilterError, NetlinkError
+ */
+export function findOpenRoute(bridge: string): { readonly from: string; readonly to: string } | undefined {
+  const outer = uplinks(bridge);
+  const bridges = new Set(hostLinks(bridge).others.flatMap(({ name, isBridge }) => (isBridge ? [name] : [])));
+  const firewalls = firewallsAt("forward", bridge);
+  const pairs = outer.flatMap((from) => outer.map((to) => ({ from, to })));
+  // What stays on one bridge cannot be told from frames that it only switches.
+  const routes = [
+    ...pairs.filter(({ from, to }) => from !== to),
+    ...pairs.filter(({ from, to }) => from === to && !bridges.has(to)),
+  ];
+  return routes.find(({ from, to }) => {
+    const packet = { inInterface: from, outInterface: to, protocol: "tcp", state: "new", translated: false } as const;
+    return firewalls.every((firewall) => firstBlockingRule(firewall, "forward", [packet]) === undefined);
+  });
 }
 
 function firstBlockingRule(

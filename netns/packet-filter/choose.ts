@@ -73,6 +73,20 @@ export function choosePacketFilter(options: PacketFilterChoiceOptions = {}): Pac
 }
 
 /**
+ * Returns a second filter of a back-end that was chosen, with a table or chains of its own.
+ * @throws PacketFilterError when the back-end's programs are gone
+ */
+export function anotherPacketFilter(
+  name: PacketFilterName,
+  { table, chainPrefix }: Required<Omit<PacketFilterChoiceOptions, "only">>,
+): PacketFilter {
+  if (name === "nftables") return new NftablesFilter({ table });
+  const commands = findIptables(name === "iptables-nft" ? "nft" : "legacy");
+  if (typeof commands === "string") throw new PacketFilterError(commands);
+  return new IptablesFilter(commands, { chainPrefix });
+}
+
+/**
  * Probes one back-end by writing test rules and removing them.
  * @returns the back-end, or the reason why it cannot be used
  */

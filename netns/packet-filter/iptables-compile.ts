@@ -150,7 +150,7 @@ function interfaceWords(match: PacketMatch): string[] {
   return [
     ...(match.inInterface === undefined ? flag("! -i", match.notInInterface) : flag("-i", match.inInterface)),
     ...(match.outInterface === undefined ? flag("! -o", match.notOutInterface) : flag("-o", match.outInterface)),
-  ];
+  ].map((word) => word.replace(/\*$/, "+"));
 }
 
 function flag(option: string, value: string | undefined): string[] {

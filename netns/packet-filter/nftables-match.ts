@@ -75,7 +75,8 @@ export function compileMatch(match: PacketMatch): { expressions: Expression[]; p
 
 function matchInterface(key: MetaKey, name: string | undefined, operator: "eq" | "neq"): Expression[] {
   if (name === undefined) return [];
-  return [{ kind: "meta", key, destination: REGISTER }, compare(operator, Buffer.concat([Buffer.from(name)], 16))];
+  const bytes = name.endsWith("*") ? Buffer.from(name.slice(0, -1)) : Buffer.concat([Buffer.from(name)], 16);
+  return [{ kind: "meta", key, destination: REGISTER }, compare(operator, bytes)];
 }
 
 function matchMac(mac: string | undefined): Expression[] {

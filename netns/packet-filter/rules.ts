@@ -18,6 +18,7 @@ export interface PacketMatch {
    */
   readonly destinationPorts?: readonly number[];
   readonly sourcePort?: number;
+  /** The name of an interface; in this field and the next three, a `*` at the end stands for any rest. */
   readonly inInterface?: string;
   readonly notInInterface?: string;
   readonly outInterface?: string;

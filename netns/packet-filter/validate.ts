@@ -48,6 +48,11 @@ export function validateRules(rules: PacketRules): void {
   }
 }
 
+/** Whether a rule can name this interface. */
+export function isInterfaceName(name: string): boolean {
+  return INTERFACE_NAME.test(name);
+}
+
 function* faultsOf(rule: PacketRule): Generator<string> {
   const { action, hook, match } = rule;
   const hooks = HOOKS_OF[action.kind];
@@ -154,7 +159,7 @@ function* interfaceFaults(match: PacketMatch, hook: PacketHook): Generator<strin
     for (const field of fields) {
       const name = match[field];
       if (name === undefined) continue;
-      if (!INTERFACE_NAME.test(name)) yield `${field} ${JSON.stringify(name)}: not an interface's name`;
+      if (!isInterfaceName(name.replace(/\*$/, ""))) yield `${field} ${JSON.stringify(name)}: not an interface's name`;
       if (!hooks.includes(hook)) yield `${field} is not known in ${hook}, only in ${hooks.join(", ")}`;
     }
   }

@@ -75,7 +75,7 @@ asRoot("doctor probes the kernel, and tells that no daemon answers", async (t) =
   t.is(status, usable ? 0 : 1);
   t.deepEqual(
     firewall.map(({ name }) => name),
-    ["to tasks", "from tasks", "tunnels"],
+    ["to tasks", "from tasks", "tunnels", "forwarding"],
   );
   t.regex(daemon.error, /^Cannot connect to the tswarm daemon at \/nonexistent\/sock\./);
   const names = checks.map(({ name }) => name);

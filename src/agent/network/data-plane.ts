@@ -245,6 +245,9 @@ export class DataPlane {
     const scope = this.#scope(dirty, wanted);
     const problems: DataPlaneProblem[] = [...this.#attempt("gateway addresses", () => this.wanted.saveAddresses())];
     problems.push(...this.#attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
+    const { hostFirewall, inside } = this.#kernel;
+    // Before the overlay, which would turn forwarding on without any limit.
+    problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.())));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
     problems.push(...this.#changeContainers(wanted));
@@ -259,10 +262,7 @@ export class DataPlane {
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
     problems.push(...this.#applyHostRules(hostWanted, verify));
-    if (dirty.everything) {
-      const { hostFirewall, inside } = this.#kernel;
-      problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
-    }
+    if (dirty.everything) problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
       problems.push(...this.#releaseContainers((id) => this.wanted.tasks.has(id)));
     }

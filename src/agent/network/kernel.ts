@@ -1,13 +1,20 @@
 /** Implements {@link KernelPort} with the node's namespaces, overlay, packet filter and load balancer. */
 import { accessSync, constants } from "node:fs";
 import { totalmem } from "node:os";
+import { join } from "node:path";
 import { guardDrift, IpsecTunnels, markFrames } from "../../../ipsec/index.js";
 import { chooseLoadBalancer } from "../../../ipvs/choose.js";
 import { ConntrackSocket } from "../../../native-bindings/conntrack/index.js";
 import { DockerUserRules } from "../../../netns/host-firewall/docker-user.js";
+import { ForwardingGuard, GUARD_NAMES } from "../../../netns/host-firewall/forwarding-guard.js";
 import { checkTrafficPaths } from "../../../netns/host-firewall/traffic-paths.js";
 import { inNamespace, namespaceExists, openNamespace } from "../../../netns/index.js";
-import { choosePacketFilter, type PacketFilterChoice } from "../../../netns/packet-filter/choose.js";
+import {
+  anotherPacketFilter,
+  choosePacketFilter,
+  type PacketFilterChoice,
+  type PacketFilterName,
+} from "../../../netns/packet-filter/choose.js";
 import { kernelHasIpv6 } from "../../../netns/packet-filter/kernel-families.js";
 import { PacketFilterError } from "../../../netns/packet-filter/rules.js";
 import { sysctlFile } from "../../../netns/sysctl.js";
@@ -63,7 +70,7 @@ export function openKernel(options: DataPlaneOptions): KernelPort {
     overlay: overlayPort(options),
     ...(tunnel && { tunnel }),
     ...(filter.choice ? { packetFilter: filter.choice.filter } : {}),
-    hostFirewall: hostFirewallPort(options),
+    hostFirewall: hostFirewallPort(options, filter.choice?.filter.name),
     ipsec: ipsecPort(options),
     loadBalancer: () => (balancer.name === "none" ? undefined : balancer.create()),
     inside: (place, work) => {
@@ -75,14 +82,33 @@ export function openKernel(options: DataPlaneOptions): KernelPort {
   };
 }
 
-function hostFirewallPort({ bridgeName, vxlanPort }: DataPlaneOptions): HostFirewallPort {
+/** The file in the state folder that says that tswarm has turned forwarding on. It describes the host, so it outlives a membership. */
+const FORWARDING_RECORD = "forwarding";
+
+function hostFirewallPort(options: DataPlaneOptions, filterName: PacketFilterName | undefined): HostFirewallPort {
+  const { bridgeName, vxlanPort, stateDir } = options;
   const rules = new DockerUserRules(bridgeName);
+  const guard =
+    filterName &&
+    new ForwardingGuard({
+      bridge: bridgeName,
+      filter: anotherPacketFilter(filterName, GUARD_NAMES),
+      recordFile: join(stateDir, FORWARDING_RECORD),
+    });
   return {
-    apply: () => rules.apply(),
-    observe: () => rules.observe(),
+    turnOnForwarding: () => guard?.turnOn(),
+    apply: () => {
+      // In this order, because the guard may set a policy that only these rules let our packets pass.
+      rules.apply();
+      guard?.apply();
+    },
+    observe: () => [...rules.observe(), ...(guard?.observe() ?? [])],
     trafficPaths: (encryptions) =>
       checkTrafficPaths({ bridge: bridgeName, vxlanPort, ...encryptedTraffic(encryptions, vxlanPort) }),
-    clear: () => rules.clear(),
+    clear: () => {
+      rules.clear();
+      guard?.clear();
+    },
   };
 }
 

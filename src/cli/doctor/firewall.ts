@@ -1,6 +1,7 @@
 /** Checks whether this host's firewalls let a node's packets pass, whichever program manages them. */
 
-import { checkTrafficPaths } from "../../../netns/host-firewall/traffic-paths.js";
+import { configuredForwarding, isForwarding } from "../../../netns/host-firewall/forwarding-setting.js";
+import { checkTrafficPaths, findOpenRoute } from "../../../netns/host-firewall/traffic-paths.js";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/data-path.js";
@@ -19,17 +20,42 @@ export function checkFirewall(info: NodeInfoResponse | undefined): readonly Secu
       ...encryptedTraffic(new Set(encryptions), vxlanPort),
       ...(managerPort === undefined ? {} : { managerPort }),
     });
-    return paths.map(({ name, describe, obstacles }) => ({
-      name,
-      describe,
-      state: obstacles.length === 0 ? "pass" : "warn",
-      reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `shut by ${found}`).join("; "),
-      remedy: obstacles.map(({ remedy }) => remedy).join("; "),
-    }));
+    const results = paths.map(
+      ({ name, describe, obstacles }): SecurityResult => ({
+        name,
+        describe,
+        state: obstacles.length === 0 ? "pass" : "warn",
+        reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `shut by ${found}`).join("; "),
+        remedy: obstacles.map(({ remedy }) => remedy).join("; "),
+      }),
+    );
+    return [...results, checkForwarding()];
   } catch (error) {
     const reason = (error as Error).message;
     return [{ name: "all", describe: "the host's firewalls", state: "unknown", reason, remedy: "run tsctl as root" }];
   }
+}
+
+/**
+ * Checks that the host routes the packets of others only if it is configured to. Earlier releases turned forwarding on without a limit, and
+ * left no record of it.
+ * @param root the folder below which the host's sysctl.d folders are
+ */
+export function checkForwarding(root = "/"): SecurityResult {
+  const check = { name: "forwarding", describe: "packets of other hosts that this one routes", remedy: "" };
+  if (!isForwarding()) return { ...check, state: "pass", reason: "off" };
+  const route = findOpenRoute(GATEWAY_BRIDGE);
+  const file = configuredForwarding(root);
+  if (!route) return { ...check, state: "pass", reason: "the host routes nothing between its own links" };
+  if (file !== undefined) return { ...check, state: "pass", reason: `the host is a router by ${file}` };
+  return {
+    ...check,
+    state: "warn",
+    reason: `the host routes from ${route.from} to ${route.to}: an earlier tswarm may have turned that on`,
+    remedy:
+      "sysctl -w net.ipv4.ip_forward=0, and tswarmd turns it on again for tasks and containers only; " +
+      "on a router or VPN gateway, echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-router.conf instead",
+  };
 }
 
 /** Returns the port of this node's manager; undefined on a worker. */

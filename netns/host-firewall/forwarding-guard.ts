@@ -1,0 +1,102 @@
+/**
+ * Turns forwarding on in the calling thread's network namespace without making the host a router. A host on which somebody else has turned
+ * it on is left alone.
+ *
+ * A Docker Engine that writes iptables rules sets the policy of FORWARD to DROP, but only if it finds forwarding off. Beside such an engine the
+ * guard sets that policy, so the host is the same whichever of the two starts first. Elsewhere it has rules of its own.
+ */
+import { existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import type { PacketFilter, PacketRules, RuleDrift } from "../packet-filter/rules.js";
+import { dropBesideEngine, hasEngineChains } from "./engine-policy.js";
+import { forwardingRules } from "./forwarding-rules.js";
+import { configuredForwarding, isForwarding, setForwarding } from "./forwarding-setting.js";
+import { hostLinks, otherBridges } from "./other-bridges.js";
+
+/** The names of the guard's table, or of its chains with iptables. */
+export const GUARD_NAMES = { table: "tswarm-forwarding", chainPrefix: "TSWARM-FW" } as const;
+
+export interface ForwardingGuardOptions {
+  readonly bridge: string;
+  /** A filter with {@link GUARD_NAMES}. */
+  readonly filter: PacketFilter;
+  /** The file that remembers that the guard has turned forwarding on. */
+  readonly recordFile: string;
+  /** The folder below which the host's sysctl.d folders are. Default: "/". */
+  readonly root?: string;
+}
+
+export class ForwardingGuard {
+  readonly #options: ForwardingGuardOptions;
+  /** The setting lasts as long as its namespace, so a record of another boot or host says nothing. */
+  readonly #lifetime: string;
+  #hasTurnedOn: boolean;
+  #isRecorded: boolean;
+  /** False once the filter is known to be empty, which spares reading it. */
+  #mayHaveRules = true;
+
+  constructor(options: ForwardingGuardOptions) {
+    this.#options = options;
+    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+    this.#lifetime = `${boot} ${readlinkSync("/proc/thread-self/ns/net")}\n`;
+    this.#isRecorded = existsSync(options.recordFile) && readFileSync(options.recordFile, "utf8") === this.#lifetime;
+    this.#hasTurnedOn = this.#isRecorded;
+  }
+
+  /**
+   * Turns forwarding on if it is off, after the limits are in place.
+   * @throws PacketFilterError, or an Error of the file system
+   */
+  turnOn(): void {
+    if (isForwarding()) return;
+    this.#hasTurnedOn = true;
+    this.apply();
+    setForwarding(true);
+  }
+
+  /**
+   * Repairs the limits, or removes the rules that are not wanted.
+   * @throws as {@link turnOn}
+   */
+  apply(): void {
+    const { filter, recordFile } = this.#options;
+    const rules = this.#isWanted() && !dropBesideEngine() ? this.#rules() : [];
+    if (rules.length > 0 || this.#mayHaveRules) {
+      this.#mayHaveRules = true;
+      filter.apply(rules);
+      this.#mayHaveRules = rules.length > 0;
+    }
+    if (!this.#hasTurnedOn || this.#isRecorded) return;
+    writeFileSync(recordFile, this.#lifetime, { mode: 0o600 });
+    this.#isRecorded = true;
+  }
+
+  /** Compares the rules with the wanted ones without writing anything. @throws PacketFilterError */
+  observe(): readonly RuleDrift[] {
+    return this.#options.filter.observe(this.#isWanted() && !hasEngineChains() ? this.#rules() : []);
+  }
+
+  /**
+   * Removes the rules, and turns forwarding off again unless the guests of other programs have come to need it. Then the record stays, for
+   * the next guard.
+   * @throws as {@link turnOn}
+   */
+  clear(): void {
+    const { bridge, filter, recordFile } = this.#options;
+    const isNeeded = this.#isWanted() && (dropBesideEngine() || otherBridges(bridge).length > 0);
+    if (!isNeeded) {
+      if (this.#isWanted()) setForwarding(false);
+      rmSync(recordFile, { force: true });
+      this.#hasTurnedOn = false;
+      this.#isRecorded = false;
+    }
+    filter.clear();
+  }
+
+  #isWanted(): boolean {
+    return this.#hasTurnedOn && configuredForwarding(this.#options.root) === undefined;
+  }
+
+  #rules(): PacketRules {
+    return forwardingRules(hostLinks(this.#options.bridge));
+  }
+}
