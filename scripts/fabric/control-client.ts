@@ -1,4 +1,5 @@
 /** A client of the control API, for test steps in which the start of a command would take too long. */
+
 import type { Client, ServiceError } from "@grpc/grpc-js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -12,6 +13,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService, ManagerState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
+import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../src/api/node-labels.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 export interface ProcessService {
@@ -52,6 +54,7 @@ export async function removeNode(socket: string, nodeId: string): Promise<void> 
 }
 
 export interface NodeState {
+  /** Whether the node is ready, and knows whether it runs containers. */
   readonly isReady: boolean;
   readonly isManager: boolean;
   readonly isReachable: boolean;
@@ -61,7 +64,9 @@ export interface NodeState {
 export async function nodeStates(socket: string): Promise<readonly NodeState[]> {
   const answer = await ask(socket, ControlService.listNodes, { filters: undefined }, ANSWER_TIMEOUT_MS);
   return (answer?.nodes ?? []).map((node) => ({
-    isReady: node.status?.state === NodeStatus_State.READY,
+    isReady:
+      node.status?.state === NodeStatus_State.READY &&
+      node.description?.engine?.labels[ENGINE_PROBLEM_LABEL] !== ENGINE_UNPROVEN,
     isManager: node.role === NodeRole.MANAGER,
     isReachable: node.managerStatus?.reachability === RaftMemberStatus_Reachability.REACHABLE,
   }));

@@ -17,6 +17,8 @@ export const TUNNEL_ADDRESS_LABEL = "tswarm.tunnel-address";
 export const ENGINE_LABEL = "tswarm.engine";
 /** Why the node runs no containers, with what to do about it; absent where it does, or was told to run none. */
 export const ENGINE_PROBLEM_LABEL = "tswarm.engine.problem";
+/** Its value until the node's first test container has run. */
+export const ENGINE_UNPROVEN = "the Docker Engine has not run a test container yet";
 
 /** What the node's disk has left, "less than 64 MiB free", while that is too little for tasks to start; absent otherwise. */
 export const DISK_PRESSURE_LABEL = "tswarm.disk-pressure";

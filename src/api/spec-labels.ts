@@ -30,6 +30,8 @@ export const TASK_NAME_LABEL = "com.docker.swarm.task.name";
 /** The type of the plugins that say what a node permits containers beyond Docker's defaults. Each plugin is named after the label. */
 export const PRIVILEGE_PLUGIN = "Privilege";
 export type Privilege = "privileged" | "devices" | "gpus";
+/** The plugin of that type of a node that allows devices, and whose engine finds them by their names in the Container Device Interface. */
+export const CDI_DEVICES = "cdi-devices";
 
 /** The service label that records platforms chosen by the user, which are not replaced by those of a new image. */
 export const PLATFORMS_LABEL = "tswarm.placement.platforms";

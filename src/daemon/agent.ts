@@ -225,7 +225,7 @@ export class Agent {
         tasks: () => this.#worker.tasks(),
         listNamed: namedImagesCall(() => this.#managers.ofSession()),
       };
-      const node = { nodeId, stateDir, runDir, log };
+      const node = { nodeId, stateDir, runDir, log, needsProof: true };
       this.#containers = new DockerExecutor({ ...node, socketPath, allowed, volumes, onRemoved, imageCleanUp });
       this.#containers.onChange(() => this.describeAnew());
       this.attachments = this.#attachmentsOf(this.#containers);
@@ -400,6 +400,8 @@ export class Agent {
     await this.#worker.start();
     const taskIds = this.#worker.tasks().map((task) => task.id);
     await this.#network.keepOnly(new Set([...taskIds, ...(this.attachments?.sandboxIds ?? [])]));
+    // So a new node is ready for containers once it is ready. One with tasks must not risk being taken for dead.
+    if (taskIds.length === 0) await this.#containers?.settled();
     this.#session.start();
     this.#ipv6Clients.start();
     this.attachments?.start();

@@ -20,6 +20,8 @@ export interface GpuRequest {
 export interface HostPrivileges {
   readonly privileged: boolean;
   readonly devices: readonly HostDevice[];
+  /** Devices by their names in the Container Device Interface, such as "nvidia.com/gpu=all"; absent when there are none. */
+  readonly cdiDevices?: readonly string[];
   readonly gpus?: GpuRequest;
   /** The error in the labels, in one line; no node can run the container. */
   readonly problem?: string;
@@ -33,6 +35,12 @@ const PULL_POLICIES = ["always", "missing", "never"];
 const PERMISSIONS = /^(?!.*(.).*\1)[rwm]{1,3}$/;
 const GPU_ID = /^\w[\w:.-]*$/;
 const NAMED = "device=";
+/** Matches VENDOR/CLASS=NAME, as the specification of the Container Device Interface defines its parts. */
+const CDI_NAME = /^[a-z](?:[\w.-]*[a-z\d])?\/[a-z](?:[\w.-]*[a-z\d])?=[a-z\d](?:[\w.:-]*[a-z\d])?$/i;
+
+export function isCdiName(text: string): boolean {
+  return CDI_NAME.test(text);
+}
 
 /** Reads the labels; an empty label counts as an absent one. */
 export function readHostPrivileges(labels: Labels): HostPrivileges {
@@ -46,21 +54,28 @@ export function readHostPrivileges(labels: Labels): HostPrivileges {
     problem: `label ${label}: ${JSON.stringify(labels[label])} is not ${expected}`,
   });
   if (!["", "true", "false"].includes(privileged)) return bad(PRIVILEGED_LABEL, "true or false");
-  const read = devices === "" ? [] : devices.split(",").map(readDevice);
+  const entries = devices === "" ? [] : devices.split(",");
+  const cdiDevices = entries.filter(isCdiName);
+  const read = entries.filter((entry) => !isCdiName(entry)).map(readDevice);
   if (read.includes(undefined)) {
-    return bad(DEVICES_LABEL, "a list of devices such as /dev/fuse,/dev/sda:/dev/xvda:r");
+    return bad(DEVICES_LABEL, "a list of devices such as /dev/fuse,/dev/sda:/dev/xvda:r,nvidia.com/gpu=all");
   }
   const request = gpus === "" ? undefined : readGpus(gpus);
   if (gpus !== "" && !request) return bad(GPUS_LABEL, "all, a number, or device=ID,ID");
   if (pull !== "" && !PULL_POLICIES.includes(pull)) return bad(PULL_LABEL, "always, missing or never");
-  return { privileged: privileged === "true", devices: read as HostDevice[], ...(request && { gpus: request }) };
+  return {
+    privileged: privileged === "true",
+    devices: read as HostDevice[],
+    ...(cdiDevices.length > 0 && { cdiDevices }),
+    ...(request && { gpus: request }),
+  };
 }
 
 /** Returns the privileges that a node must allow. */
-export function wantedPrivileges({ privileged, devices, gpus }: HostPrivileges): readonly Privilege[] {
+export function wantedPrivileges({ privileged, devices, cdiDevices, gpus }: HostPrivileges): readonly Privilege[] {
   return [
     ...(privileged ? (["privileged"] as const) : []),
-    ...(devices.length > 0 ? (["devices"] as const) : []),
+    ...(devices.length > 0 || cdiDevices ? (["devices"] as const) : []),
     ...(gpus ? (["gpus"] as const) : []),
   ];
 }

@@ -33,6 +33,19 @@ test("node ls", async (t) => {
   t.is(await output(t, "node", "ls", "-q"), `${HOST1.id}\n${HOST2.id}\n`);
 });
 
+test("node ls says why a node that has an engine runs no containers", async (t) => {
+  const { peer } = t.context;
+  const reporting = (node: Node, labels: Record<string, string>) =>
+    Node.fromPartial({ ...node, description: { ...node.description, engine: { labels } } });
+  peer.nodes = [
+    reporting(HOST1, { "tswarm.engine.problem": "there is no engine" }),
+    reporting(HOST2, { "tswarm.engine": "docker 4.3.1", "tswarm.engine.problem": "the engine is Podman" }),
+  ];
+  const { stdout, stderr } = await tsctl(peer, "node", "ls");
+  t.regex(stdout, /host2 .* no\n$/);
+  t.is(stderr, "host2: runs no containers: the engine is Podman\n");
+});
+
 test("an empty list prints its header, [] or nothing", async (t) => {
   const { peer } = t.context;
   peer.nodes = [];

@@ -50,6 +50,7 @@ const FLAGS: readonly (readonly [Flags, Partial<ContainerSpec>])[] = [
     { device: ["/dev/fuse", "/dev/sda:/dev/xvda:r"] },
     { labels: { "com.tswarm.devices": "/dev/fuse,/dev/sda:/dev/xvda:r" } },
   ],
+  [{ device: ["a.com/b=0:1", "a.com/b=0:2"] }, { labels: { "com.tswarm.devices": "a.com/b=0:1,a.com/b=0:2" } }],
   [{ gpus: "all" }, { labels: { "com.tswarm.gpus": "all" } }],
   [{ gpus: "count=2" }, { labels: { "com.tswarm.gpus": "2" } }],
   [{ gpus: '"device=0,GPU-1f"' }, { labels: { "com.tswarm.gpus": "device=0,GPU-1f" } }],
@@ -113,6 +114,8 @@ test("an update removes container settings that create has set", (t) => {
   }).spec;
   const devices = change(begun, { deviceRm: ["/dev/fuse"], deviceAdd: ["/dev/sda:/dev/b"] });
   t.is(containerOf(devices).labels["com.tswarm.devices"], "/dev/sda:/dev/b");
+  const named = change(draft({ device: ["a.com/b=0:1", "a.com/b=0:2"] }).spec, { deviceRm: ["a.com/b=0:1"] });
+  t.is(containerOf(named).labels["com.tswarm.devices"], "a.com/b=0:2");
   const nothing = change(devices, {
     containerLabelRm: ["a"],
     sysctlRm: ["net.a=1"],

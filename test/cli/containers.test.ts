@@ -42,6 +42,14 @@ test("doctor on an engine that is ready, and on one that is not: each line ends 
   t.regex(page(SOCKET, { facts: inSwarm }), /live restore: .*: docker swarm leave, then set it$/m);
 });
 
+test("doctor tells what the daemon has found out about the engine, and knows Podman without it", (t) => {
+  const node = { engine: "docker 20.10.24", engineProblem: "a test container does not start: check runc" };
+  t.regex(page(SOCKET, { facts: GOOD }, node), /^ {2}tasks: +a test container does not start: check runc$/m);
+  t.false(assessEngine(SOCKET, { facts: GOOD }, node).usable);
+  t.true(assessEngine(SOCKET, { facts: GOOD }, { ...node, engineProblem: "" }).usable);
+  t.regex(page(SOCKET, { facts: { ...GOOD, BuildahVersion: "1.28.2" } }), /^Containers: {2}Podman at /);
+});
+
 test("doctor without an engine is one line", (t) => {
   const away = (code: string | undefined) => page(SOCKET, { code, reason: "refused" });
   t.is(

@@ -33,6 +33,16 @@ security_opt: ["no-new-privileges:true", "seccomp:unconfined", apparmor=unconfin
   t.deepEqual(stack.warnings, []);
 });
 
+test("CDI names are devices, wherever Compose has them", (t) => {
+  const stack = loadKeys(`devices: [a.com/b=0, {source: a.com/b=1, target: a.com/b=1, permissions: rwm}]
+deploy: {resources: {reservations: {devices: [{driver: cdi, device_ids: [a.com/b=0, "a.com/b=2:1"], capabilities: [gpu]}]}}}`);
+  t.like(containerIn(stack).labels, {
+    "com.tswarm.devices": "a.com/b=0,a.com/b=1,a.com/b=2:1",
+    "com.tswarm.gpus": undefined,
+  });
+  t.deepEqual(stack.warnings, []);
+});
+
 test("keys for rights that are off or empty change nothing", (t) => {
   const stack = loadKeys("privileged: ${UNSET:-false}\ndevices: ['${UNSET:-}']\ngpus: []\nsecurity_opt: []");
   t.deepEqual(containerIn(stack), containerIn(loadKeys("")));
@@ -89,7 +99,9 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["ports: ['[::1]:80:80/udp']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
   ["ports: ['::1:80:80']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
   ["ports: [{target: 80, host_ip: 127.0.0.1}]", `ports[0].host_ip: a port cannot be published on "127.0.0.1" ${ALONE}`],
-  ["devices: [nvidia.com/gpu=all]", 'devices[0]: "nvidia.com/gpu=all" is no device: write /dev/fuse'],
+  ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is no device: write /dev/fuse'],
+  ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device has no target or permissions"],
+  ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the driver cdi takes names and no count"],
   ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is no device'],
   ["devices: [{target: /dev/a}]", "devices[0]: the device has no source"],
   ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": a cluster knows no AppArmor profiles'],

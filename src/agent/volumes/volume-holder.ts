@@ -5,6 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { NODE_LABEL, TASK_NAME_LABEL } from "../../api/spec-labels.js";
+import { importEmptyImage, PROGRAM_FOLDERS } from "../runtime/docker/empty-image.js";
 import type { EngineClient } from "../runtime/docker/engine-client.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
 import type { VolumeDraft, VolumeUser } from "./contract.js";
@@ -12,10 +13,6 @@ import type { VolumeDraft, VolumeUser } from "./contract.js";
 const TASK_LABEL = "com.tswarm.volumes-of";
 /** The image is created when it is needed, from an empty archive. */
 const IMAGE = "tswarm/volumes:latest";
-/** An empty tar archive, which consists of two zero blocks of 512 bytes. */
-const EMPTY_ARCHIVE = new Uint8Array(1024);
-/** The folders that the host's sleep(1) needs. */
-const PROGRAM_FOLDERS = ["/bin", "/lib", "/lib64", "/usr"];
 const NOBODY = "65534:65534";
 
 interface HolderDetails {
@@ -74,16 +71,7 @@ async function create(client: EngineClient, name: string, body: object): Promise
   } catch (error) {
     if (!isStatus(error, 404) || !/no such image/i.test((error as Error).message)) throw error;
   }
-  const [repo, tag] = IMAGE.split(":") as [string, string];
-  const image = await client.stream({
-    method: "POST",
-    path: "/images/create",
-    query: { fromSrc: "-", repo, tag },
-    archive: EMPTY_ARCHIVE,
-  });
-  for await (const _progress of image) {
-    // The image exists once the engine has sent its last message.
-  }
+  await importEmptyImage(client, IMAGE);
   return attempt();
 }
 

@@ -1,10 +1,13 @@
 /** Checks whether this host's Docker Engine can run containers of the cluster, and how well. */
 import { send } from "../../client/image/http.js";
+import type { NodeEngine } from "../node/containers.js";
 import type { Section } from "../render/sections.js";
 
 /** The fields of the engine's answer to `GET /info` that matter here. */
 export interface EngineFacts {
   readonly ServerVersion?: string;
+  /** Only Podman has this field. */
+  readonly BuildahVersion?: string;
   readonly Runtimes?: Readonly<Record<string, unknown>> | null;
   readonly LiveRestoreEnabled?: boolean;
   readonly CgroupDriver?: string;
@@ -53,8 +56,16 @@ export async function askEngine(socketPath: string): Promise<EngineAnswer> {
   }
 }
 
-/** Judges whether an engine can run containers. @param socketPath is "off" when the daemon was configured to run no containers */
-export function assessEngine(socketPath: string, answer: EngineAnswer | undefined): ContainerVerdict {
+/**
+ * Judges whether an engine can run containers.
+ * @param socketPath is "off" when the daemon was configured to run no containers
+ * @param node what the daemon has found, which tests the engine while it is in a cluster
+ */
+export function assessEngine(
+  socketPath: string,
+  answer: EngineAnswer | undefined,
+  node?: NodeEngine,
+): ContainerVerdict {
   if (answer === undefined) {
     const found = "none, as tswarmd was told";
     return { usable: false, checks: [check("engine", "no", found, "start tswarmd without --engine-socket off")] };
@@ -62,7 +73,13 @@ export function assessEngine(socketPath: string, answer: EngineAnswer | undefine
   if (!("facts" in answer))
     return { usable: answer.code === "EACCES" ? undefined : false, checks: [absent(socketPath, answer)] };
   const { facts } = answer;
-  const checks = [version(socketPath, facts), runtime(facts), liveRestore(facts), cgroups(facts)];
+  if (facts.BuildahVersion !== undefined) {
+    const found = `Podman at ${socketPath}, whose containers would have no network`;
+    return { usable: false, checks: [check("engine", "no", found, "apt install docker.io in its place")] };
+  }
+  const registered = runtime(facts);
+  const tested = node?.engine && registered.state === "yes" ? [containers(node)] : [];
+  const checks = [version(socketPath, facts), registered, ...tested, liveRestore(facts), cgroups(facts)];
   return { usable: checks.every(({ state }) => state !== "no"), checks };
 }
 
@@ -99,6 +116,10 @@ function version(socketPath: string, { ServerVersion = "" }: EngineFacts): Conta
 function runtime({ Runtimes }: EngineFacts): ContainerCheck {
   if (Object.hasOwn(Runtimes ?? {}, OCI_RUNTIME)) return check("OCI runtime", "yes", `${OCI_RUNTIME} is registered`);
   return check("OCI runtime", "no", `the engine does not know ${OCI_RUNTIME}`, SETUP);
+}
+
+function containers({ engineProblem }: NodeEngine): ContainerCheck {
+  return check("tasks", engineProblem === "" ? "yes" : "no", engineProblem || "tswarmd starts containers here");
 }
 
 /** Checks the engine's live restore, which an engine that is in a swarm of Docker's own does not allow. */

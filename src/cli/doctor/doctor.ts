@@ -192,7 +192,7 @@ async function inspectDaemon(
 /** Checks the Docker Engine. A missing engine, or one that cannot run containers, is not a failure: a node runs processes without one. */
 async function inspectContainers(info: NodeInfoResponse | undefined): Promise<ContainerVerdict> {
   const socketPath = info?.engineSocket || DEFAULT_ENGINE_SOCKET;
-  return assessEngine(socketPath, socketPath === "off" ? undefined : await askEngine(socketPath));
+  return assessEngine(socketPath, socketPath === "off" ? undefined : await askEngine(socketPath), info);
 }
 
 async function inspectSecurity(invocation: Invocation, info: NodeInfoResponse | undefined): Promise<SecurityResult[]> {

@@ -1,5 +1,6 @@
 /** Tells whether a node runs containers, and why not. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, isTswarmAgent } from "../../api/node-labels.js";
 
 export interface NodeEngine {
@@ -23,4 +24,11 @@ export function engineOf({ description }: Node): NodeEngine {
 /** Formats the result for people: "docker 28.5.2", "no", or "no: …" with the reason. */
 export function containersText({ engine, engineProblem }: NodeEngine): string {
   return engineProblem === "" ? engine || "no" : `no: ${engineProblem}`;
+}
+
+/** Returns the reason, if any, why a ready node that has an engine runs no containers. A node that has none may be meant for processes. */
+export function unfitEngine(node: Node): readonly string[] {
+  const { engine, engineProblem } = engineOf(node);
+  const isUnfit = node.status?.state === NodeState.READY && engine !== "" && engineProblem !== "";
+  return isUnfit ? [`runs no containers: ${engineProblem}`] : [];
 }

@@ -9,7 +9,7 @@ import { addListFlags, printList, printRemarks, shortId } from "../render/list.j
 import { availability, capital, formatEnum, managerStatus, nodeState } from "../render/words.js";
 import { hasLabel, isWord, type Matchers, readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
-import { containersText, engineOf } from "./containers.js";
+import { engineOf, unfitEngine } from "./containers.js";
 import { diskProblem, networkProblems } from "./problems.js";
 
 const RECOVERING =
@@ -64,8 +64,8 @@ export const listNodesCommand: Action = async (invocation) => {
       { title: "ADDRESS", value: nodeAddress },
       { title: "CERT EXPIRES", value: (node) => certificate(node).text },
       { title: "VERSION", value: (node) => node.description?.engine?.engineVersion ?? "" },
-      // The reason why a node runs no containers is too long for a table; node inspect shows it.
-      { title: "CONTAINERS", value: (node) => containersText({ ...engineOf(node), engineProblem: "" }) },
+      // The reason why a node runs no containers is too long for a table, so it follows below.
+      { title: "CONTAINERS", value: (node) => (engineOf(node).engineProblem === "" && engineOf(node).engine) || "no" },
     ],
     fields: {
       ID: ({ id }) => id,
@@ -96,6 +96,7 @@ export const listNodesCommand: Action = async (invocation) => {
     // The status message of a node that is not ready is its reason, which the table shows already.
     ...(node.status?.state === NodeState.READY && node.status.message !== "" ? [node.status.message] : []),
     ...(recovering.has(node.id) ? [RECOVERING] : []),
+    ...unfitEngine(node),
     ...(diskProblem(node) ? [diskProblem(node)!] : []),
     ...problems(node),
   ];

@@ -2,7 +2,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
-import { PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
+import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
 import { encryptionAdvice } from "../../model/node-encryption.js";
 import type { ClusterState } from "./cluster-state.js";
 import { ENCRYPTION, PLUGINS } from "./filters.js";
@@ -79,6 +79,9 @@ function runtimeAdvice(descriptions: readonly NodeDescription[]): string {
 }
 
 function privilegeAdvice(name: string): string {
+  if (name === CDI_DEVICES) {
+    return 'no node that allows devices knows CDI names: it needs this release of tswarm, and Docker Engine 25 or later with the feature "cdi"';
+  }
   const what = name === "privileged" ? "privileged containers" : `containers with ${name} of the host`;
   return `no node allows ${what}: start tswarmd with --allow ${name} on one that may`;
 }

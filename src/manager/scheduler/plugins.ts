@@ -8,7 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Feature, hasFeature, IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
 import { predefinedNetwork } from "../../api/node-local-networks.js";
-import { PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
+import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
@@ -46,8 +46,9 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
     if (name !== "" && !predefinedNetwork(network)) needed.push({ type: "Network", name });
   }
   if (workload.kind === "container") {
-    const privileges = wantedPrivileges(readHostPrivileges(workload.spec.labels));
-    for (const name of privileges) needed.push({ type: PRIVILEGE_PLUGIN, name });
+    const privileges = readHostPrivileges(workload.spec.labels);
+    for (const name of wantedPrivileges(privileges)) needed.push({ type: PRIVILEGE_PLUGIN, name });
+    if (privileges.cdiDevices) needed.push({ type: PRIVILEGE_PLUGIN, name: CDI_DEVICES });
   }
   // An agent of an earlier release would write the word itself into the hosts file.
   if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });

@@ -4,7 +4,7 @@
  */
 import { Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
-import { readHostPrivileges } from "../../model/host-privileges.js";
+import { isCdiName, readHostPrivileges } from "../../model/host-privileges.js";
 import { readSecurityOption } from "../../model/security-option.js";
 import type { RightsKey } from "../stack.js";
 import type { Field } from "./field.js";
@@ -24,7 +24,8 @@ const GPU_CAPABILITIES = ["gpu", "nvidia", "compute", "utility"];
 export function readRightsLabels(service: Field, name: string, notes: ComposeWarnings): Record<string, string> {
   const gpus = gpusOf(service);
   const request = gpus && readGpus(gpus, name, notes);
-  const devices = readDevices(service.get("devices"), name, notes);
+  const reserved = cdiRequests(service).flatMap((one) => readCdiNames(one, name, notes));
+  const devices = [...new Set([...readDevices(service.get("devices"), name, notes), ...reserved])];
   const pull = service.get("pull_policy");
   const policy = pull && Object.hasOwn(PULL_POLICIES, pull.text()) ? PULL_POLICIES[pull.text()] : undefined;
   if (pull && policy === undefined) notes.ignore(`pull_policy: ${pull.text()}`, name);
@@ -38,7 +39,9 @@ export function readRightsLabels(service: Field, name: string, notes: ComposeWar
 
 /** Lists the keys by which a service asks for rights. */
 export function rightsKeysOf(service: Field): RightsKey[] {
-  const keys = (["privileged", "devices", "security_opt"] as const).filter((key) => service.get(key));
+  const keys = (["privileged", "devices", "security_opt"] as const).filter(
+    (key) => service.get(key) || (key === "devices" && cdiRequests(service).length > 0),
+  );
   return gpusOf(service) ? [...keys, "gpus"] : keys;
 }
 
@@ -70,9 +73,15 @@ function readDevices(field: Field | undefined, service: string, notes: ComposeWa
   const byTarget = new Map<string, string>();
   for (const one of withoutEmpty(field?.list("orOne") ?? [])) {
     const text = one.isMapping ? deviceText(one, service, notes) : one.text().trim();
-    const [device, second] = readHostPrivileges({ [DEVICES_LABEL]: text }).devices;
-    if (!device || second) {
-      throw one.error(`${JSON.stringify(text)} is no device: write /dev/fuse, or /dev/sda:/dev/xvda:r`);
+    if (isCdiName(text)) {
+      byTarget.set(text, text);
+      continue;
+    }
+    const [device] = readHostPrivileges({ [DEVICES_LABEL]: text }).devices;
+    if (!device || text.includes(",")) {
+      throw one.error(
+        `${JSON.stringify(text)} is no device: write /dev/fuse, or /dev/sda:/dev/xvda:r, or a CDI name such as nvidia.com/gpu=all`,
+      );
     }
     byTarget.set(device.containerPath, text);
   }
@@ -83,6 +92,11 @@ function deviceText(field: Field, service: string, notes: ComposeWarnings): stri
   checkKeys(field, DEVICE, notes, service, "devices.");
   const source = field.get("source")?.text();
   if (source === undefined) throw field.error("the device has no source: write source: /dev/fuse");
+  // `docker compose config` writes a CDI name as both source and target, with the default permissions.
+  const isPlain =
+    (field.get("target")?.text() ?? source) === source && (field.get("permissions")?.text() ?? "rwm") === "rwm";
+  if (isCdiName(source) && isPlain) return source;
+  if (isCdiName(source)) throw field.error("a CDI device has no target or permissions of its own: leave them out");
   return [source, field.get("target")?.text() ?? source, field.get("permissions")?.text() ?? "rwm"].join(":");
 }
 
@@ -90,9 +104,28 @@ function gpusOf(service: Field): Field | undefined {
   return service.get("gpus") ?? service.get("deploy")?.get("resources")?.get("reservations")?.get("devices");
 }
 
+/** Returns the reservations of devices that name the driver `cdi`. */
+function cdiRequests(service: Field): readonly Field[] {
+  const field = gpusOf(service);
+  return field?.isList ? field.list().filter(isCdiRequest) : [];
+}
+
+function isCdiRequest(field: Field): boolean {
+  return field.isMapping && field.get("driver")?.text() === "cdi";
+}
+
+function readCdiNames(field: Field, service: string, notes: ComposeWarnings): readonly string[] {
+  checkKeys(field, GPUS, notes, service, "gpus.");
+  const names = field.get("device_ids")?.texts() ?? [];
+  if (names.length === 0 || !names.every(isCdiName) || field.get("count")) {
+    throw field.error("the driver cdi takes names and no count: write device_ids: [nvidia.com/gpu=all]");
+  }
+  return names;
+}
+
 /** Reads `all`, or a list of devices with a count or ids; undefined for none. */
 function readGpus(field: Field, service: string, notes: ComposeWarnings): string | undefined {
-  const [first, ...more] = withoutEmpty(field.isList ? field.list() : [field]);
+  const [first, ...more] = withoutEmpty(field.isList ? field.list().filter((one) => !isCdiRequest(one)) : [field]);
   if (!first) return undefined;
   if (more.length > 0) throw field.error("one kind of device can be reserved: write one entry");
   const request = first.isMapping ? ofDevices(first, service, notes) : first.text();

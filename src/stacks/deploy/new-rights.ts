@@ -58,9 +58,10 @@ function rightsOf(spec: ServiceSpec | undefined): readonly Right[] {
   const add = (key: RightsKey, value: string, detail = "", isPrivilege = true): void => {
     rights.push({ key, value, isPrivilege, detail });
   };
-  const { privileged, devices, gpus } = readHostPrivileges(container.labels);
+  const { privileged, devices, cdiDevices = [], gpus } = readHostPrivileges(container.labels);
   if (privileged) add("privileged", "true");
   for (const { hostPath, permissions } of devices) add("devices", hostPath, [...permissions].sort().join(""));
+  for (const name of cdiDevices) add("devices", name);
   if (gpus) add("gpus", gpus.count < 0 ? "all" : gpus.ids.join(",") || String(gpus.count));
   const { seccomp, apparmor, selinuxContext, noNewPrivileges } = container.privileges ?? {};
   if (seccomp?.mode === Seccomp.UNCONFINED) add("security_opt", "seccomp=unconfined");

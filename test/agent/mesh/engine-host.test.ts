@@ -9,7 +9,7 @@ import test, { type ExecutionContext } from "ava";
 import { Engine } from "../../../scripts/fabric/engine.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
-import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
+import { LoadAwareDeadline, until } from "../../../scripts/fabric/poll.js";
 import { ItemState, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import { SOURCE, startWeb } from "./web-mesh.js";
@@ -22,7 +22,10 @@ const [OPEN_PORT, SHUT_PORT] = [80, 81];
 const docker = (engine: Engine, ...args: string[]) =>
   execFileSync("docker", ["--host", `unix://${engine.socket}`, ...args], { encoding: "utf8" }).trim();
 
-/** Starts an engine. As on any host, it finds forwarding disabled, enables it and sets the FORWARD policy to DROP. */
+/**
+ * Starts an engine. On the first host it finds forwarding disabled, enables it and sets the FORWARD policy to DROP. On the other, the node has
+ * started before it, and has to set the policy.
+ */
 async function startEngine(
   hosts: MeshHosts,
   on: MeshHost,
@@ -30,14 +33,15 @@ async function startEngine(
   engines: Map<MeshHost, Engine>,
 ): Promise<void> {
   const { host } = on;
+  if (on !== hosts.hosts[0]) await on.change({ kind: "restored" });
   const engine = await Engine.start({ namespace: host.namespace, folder: join(folder, host.name), name: host.name });
   engines.set(on, engine);
   const serve = `echo engine >/tmp/index.html; httpd -p ${SHUT_PORT} -h /tmp; exec httpd -f -p ${OPEN_PORT} -h /tmp`;
   await engine.load(makeImage({ tags: ["web:1"], config: { Cmd: ["sh", "-c", serve], StopSignal: "SIGKILL" } }));
   docker(engine, "run", "--detach", "--name", "web", "--publish", `9090:${OPEN_PORT}`, "web:1");
-  if (!hosts.run(host.namespace, ["iptables", "-S", "FORWARD"]).startsWith("-P FORWARD DROP")) {
-    throw new Error(`the engine on ${host.name} forwards everything: this test shows nothing`);
-  }
+  await until(`${host.name} does not forward everything`, () =>
+    hosts.run(host.namespace, ["iptables", "-S", "FORWARD"]).startsWith("-P FORWARD DROP"),
+  );
 }
 
 async function drifted(host: MeshHost): Promise<readonly ObservedItem[]> {

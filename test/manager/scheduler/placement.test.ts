@@ -282,6 +282,14 @@ test("an unschedulable container gets advice from the node that is closest to ru
     `${missing("1 node")}no node allows privileged containers: start tswarmd with --allow privileged on one that may`,
   );
   t.is(reasonOf(container({ "com.tswarm.gpus": "all" }), ready("a", runs)), undefined);
+  const named = container({ "com.tswarm.devices": "nvidia.com/gpu=all" });
+  const devices = [
+    ["Runtime", "container"],
+    ["Privilege", "devices"],
+  ] as [string, string][];
+  t.regex(reasonOf(named, ready("a", runs))!, /start tswarmd with --allow devices/);
+  t.regex(reasonOf(named, ready("a", engine({}, ...devices)))!, /no node that allows devices knows CDI names/);
+  t.is(reasonOf(named, ready("a", engine({}, ...devices, ["Privilege", "cdi-devices"]))), undefined);
   const global = task("x", { ...container(), nodeId: "a" });
   const decision = placeOnItsNode(
     global,

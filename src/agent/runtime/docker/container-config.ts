@@ -37,6 +37,8 @@ export interface ContainerPlan {
   readonly network: ContainerNetwork;
   /** Files that the agent provides: resolv.conf, hosts, secrets and configs. */
   readonly files: readonly ContainerMount[];
+  /** Further mounts in the form of `docker run --volume`. */
+  readonly binds?: readonly string[];
 }
 
 /** The name of the OCI runtime in the engine's configuration: see docs/containers.md. */
@@ -46,12 +48,13 @@ const NANOS = 1e9;
 /** The smallest memory reservation that Docker Engine accepts. */
 const MIN_RESERVATION_BYTES = 6 * 1024 * 1024;
 
-export function containerConfig({ task, spec, hostname, labels, network, files }: ContainerPlan): object {
+export function containerConfig({ task, spec, hostname, labels, network, files, binds = [] }: ContainerPlan): object {
   const { resources } = task.spec ?? {};
   // When the service names no log driver, the cluster's default applies.
   const logDriver = task.logDriver ?? task.spec?.logDriver;
   const { limits, reservations, swapBytes } = resources ?? {};
   const memory = limits?.memoryBytes ?? 0;
+  const mounts: { readonly Binds?: readonly string[] } = hostConfigMounts(files, spec.mounts);
   return withoutEmpty({
     Image: spec.image,
     Entrypoint: spec.command,
@@ -73,7 +76,8 @@ export function containerConfig({ task, spec, hostname, labels, network, files }
       ...networkConfig(task, spec, network),
       // The engine must not restart a task that has ended, because the orchestrator replaces it.
       RestartPolicy: { Name: "no" },
-      ...hostConfigMounts(files, spec.mounts),
+      ...mounts,
+      Binds: [...binds, ...(mounts.Binds ?? [])],
       Memory: memory,
       MemoryReservation: softLimit(reservations?.memoryBytes ?? 0, memory),
       MemorySwap: swapBytes === undefined ? 0 : swapBytes < 0 ? -1 : memory + swapBytes,
@@ -178,7 +182,7 @@ function securityOptions(privileges: Privileges | undefined): readonly string[] 
 }
 
 /** Returns the part of a HostConfig that grants these rights: devices, GPUs and the privileged mode. */
-function extraRights({ privileged, devices, gpus }: HostPrivileges): object {
+function extraRights({ privileged, devices, cdiDevices, gpus }: HostPrivileges): object {
   return {
     ...(privileged ? { Privileged: true } : {}),
     ...(devices.length > 0
@@ -190,9 +194,10 @@ function extraRights({ privileged, devices, gpus }: HostPrivileges): object {
           })),
         }
       : {}),
-    ...(gpus
-      ? { DeviceRequests: [{ Driver: "", Count: gpus.count, DeviceIDs: gpus.ids, Capabilities: [["gpu"]] }] }
-      : {}),
+    DeviceRequests: [
+      ...(gpus ? [{ Driver: "", Count: gpus.count, DeviceIDs: gpus.ids, Capabilities: [["gpu"]] }] : []),
+      ...(cdiDevices ? [{ Driver: "cdi", DeviceIDs: cdiDevices }] : []),
+    ],
   };
 }
 

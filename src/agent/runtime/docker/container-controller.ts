@@ -35,9 +35,10 @@ import { killStrays } from "./container-strays.js";
 import type { ContainerTask } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
 import type { EngineClient } from "./engine-client.js";
+import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.js";
 import type { ContainerCondition, EngineContainers } from "./engine-containers.js";
 import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
-import type { ContainerDetails } from "./engine-types.js";
+import type { ContainerDetails, EngineInfo } from "./engine-types.js";
 import { withImageNames } from "./image-names.js";
 import type { ImageStore } from "./image-store.js";
 import type { LogLimits } from "./log-limit.js";
@@ -48,7 +49,11 @@ export interface ContainerDependencies {
   readonly containers: EngineContainers;
   readonly images: Pick<ImageStore, "ensure">;
   /** Without it, containers have the log options of their service and their engine only. */
-  readonly logLimits?: LogLimits;
+  readonly logLimits?: LogLimits | undefined;
+  /** Returns the engine's description, after the OCI runtime has been told of it. Without it, the engine has Docker's defaults. */
+  readonly engine?: () => Promise<EngineInfo>;
+  /** Returns why this engine must not be given new containers. */
+  readonly problem?: ((engine: EngineInfo) => string | undefined) | undefined;
   readonly creations: Semaphore;
   readonly clock: Clock;
   /** Privileges beyond Docker's defaults that this node allows containers to have. */
@@ -233,13 +238,24 @@ export class ContainerController implements TaskController {
     const { name, network, task, label } = this.#task;
     const problem = mountProblem(spec.mounts, await this.#deps.client.version());
     if (problem !== undefined) this.#fail(problem);
+    const engine = await this.#deps.engine?.();
+    const unfit = engine && this.#deps.problem?.(engine);
+    // It is the node's fault and may pass, so the task waits, as it does for an engine that is down.
+    if (unfit !== undefined) throw new TaskError(`${label}: ${unfit}`, false);
     const user = { taskId: task.id, name };
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, spec.mounts));
     await this.#makeFiles();
     const files = this.#files.mounts(this.#task.payloads, network === "sandbox");
+    const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts) : undefined;
+    if (labelled?.problem !== undefined) this.#fail(labelled.problem);
     const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
-    const config = containerConfig({ ...this.#task, task: limited, spec: { ...spec, mounts }, files });
+    const config = containerConfig({
+      ...this.#task,
+      task: limited,
+      spec: { ...spec, mounts: [...(labelled?.mounts ?? mounts)] },
+      ...(labelled ? { files: [], binds: labelled.binds } : { files }),
+    });
     const { id, platformNote } = await this.#deps.containers.create(task.id, name, config);
     this.#id = id;
     this.#isNew = true;
@@ -248,7 +264,9 @@ export class ContainerController implements TaskController {
 
   async #makeFiles(): Promise<void> {
     const { payloads, label, network } = this.#task;
-    await this.#files.make(payloads, payloadData(payloads, this.#payloads, label), network === "sandbox");
+    const engine = await this.#deps.engine?.();
+    const data = payloadData(payloads, this.#payloads, label);
+    await this.#files.make(payloads, data, network === "sandbox", engine && containerRoot(engine));
   }
 
   #started(found: ContainerDetails): StartedTask {

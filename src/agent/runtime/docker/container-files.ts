@@ -3,12 +3,13 @@
  * namespace. All of this is in the node's folder in memory, so it outlives the agent and is lost after a reboot, like the container's
  * processes.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TaskSandbox } from "../contract.js";
 import type { PayloadFile } from "../process/payload-files.js";
 import { bindMount, type ContainerMount } from "./container-mounts.js";
+import { HOST_ROOT, type RootIds } from "./engine-confinement.js";
 
 /** Files for name resolution that the engine would otherwise write from its own view of the container's network. */
 const NAME_FILES = { "resolv.conf": "/etc/resolv.conf", hosts: "/etc/hosts" } as const;
@@ -40,21 +41,38 @@ export class ContainerFiles {
     return namesIn(join(runDir, TASKS));
   }
 
+  /** Whether any task but this one has files here. */
+  static areAny(runDir: string, exceptTaskId: string): boolean {
+    const folder = join(runDir, TASKS);
+    return existsSync(folder) && readdirSync(folder).some((name) => name !== exceptTaskId);
+  }
+
   areThere(): boolean {
     return existsSync(this.#folder);
   }
 
-  /** Creates every file that will be mounted into the container, because the engine refuses to mount missing files. */
-  async make(payloads: readonly PayloadFile[], data: readonly Uint8Array[], hasSandbox: boolean): Promise<void> {
+  /**
+   * Creates every file that will be mounted into the container, because the engine refuses to mount missing files.
+   * @param root the ids on the host of the container's root, from which those of its other users count
+   */
+  async make(
+    payloads: readonly PayloadFile[],
+    data: readonly Uint8Array[],
+    hasSandbox: boolean,
+    root: RootIds = HOST_ROOT,
+  ): Promise<void> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
     if (hasSandbox) {
-      for (const name of Object.keys(NAME_FILES)) await writeFile(join(this.#folder, name), "", { mode: 0o644 });
+      for (const path of Object.keys(NAME_FILES).map((name) => join(this.#folder, name))) {
+        await writeFile(path, "", { mode: 0o644 });
+        if (root !== HOST_ROOT) await chown(path, root.uid, root.gid);
+      }
     }
     for (const [at, { uid, gid, mode }] of payloads.entries()) {
       const path = this.#payload(at);
       await rm(path, { force: true });
       await writeFile(path, data[at]!, { mode: 0o600 });
-      await chown(path, uid, gid);
+      await chown(path, root.uid + uid, root.gid + gid);
       await chmod(path, mode);
     }
   }
@@ -81,6 +99,11 @@ export class ContainerFiles {
       rm(join(folder, containerId), { force: true }),
     ]);
     await symlink(join(this.#folder, NETWORK), join(folder, containerId));
+  }
+
+  /** Whether the OCI runtime has not taken what {@link join} has left for it. */
+  awaitsRuntime(containerId: string): boolean {
+    return existsSync(join(sandboxesFolder(this.#runDir), containerId));
   }
 
   async remove(): Promise<void> {

@@ -3,8 +3,14 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../../api/log/log.js";
-import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../../api/node-labels.js";
-import { IMAGE_VOLUME_DRIVER, NODE_LABEL, PRIVILEGE_PLUGIN, type Privilege } from "../../../api/spec-labels.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../../api/node-labels.js";
+import {
+  CDI_DEVICES,
+  IMAGE_VOLUME_DRIVER,
+  NODE_LABEL,
+  PRIVILEGE_PLUGIN,
+  type Privilege,
+} from "../../../api/spec-labels.js";
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../access/call-handler.js";
 import { Semaphore } from "../../concurrency.js";
@@ -14,14 +20,18 @@ import type { TaskLogs } from "../../logs/task-logs.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Clock, systemClock } from "../../worker/clock.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
-import { OCI_RUNTIME } from "./container-config.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
 import { ContainerFiles, sandboxesFolder } from "./container-files.js";
 import { ContainerLogs } from "./container-logs.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
+import { defaultRuntime, followDefaultRuntime } from "./default-runtime.js";
 import { EngineClient } from "./engine-client.js";
 import { EngineContainers, tasksOf } from "./engine-containers.js";
+import { EngineFitness } from "./engine-fitness.js";
+import { evidentProblem } from "./engine-problems.js";
+import { EngineProof, PROOF_TASK } from "./engine-proof.js";
 import { engineResources } from "./engine-resources.js";
+import type { EngineInfo } from "./engine-types.js";
 import { EngineWatch } from "./engine-watch.js";
 import { imageLookUp } from "./image-look-up.js";
 import { ImageStore } from "./image-store.js";
@@ -47,6 +57,8 @@ export interface DockerExecutorOptions {
   readonly random?: () => number;
   /** Without it, pulls are not recorded and no image is removed. */
   readonly imageCleanUp?: ImageCleanUp;
+  /** Whether the engine has to run a test container before the node says that it runs containers. */
+  readonly needsProof?: boolean;
   readonly log: Log;
 }
 
@@ -54,6 +66,8 @@ export interface DockerExecutorOptions {
 const FIRST_WITH_IMAGE_MOUNTS = 28;
 /** How many containers are created at once; with more, an engine does not get faster. */
 const MAX_CONCURRENT_CREATIONS = 8;
+/** How long the start and the end of an agent wait for a test container. */
+const PROOF_TIMEOUT_MS = 5000;
 
 export class DockerExecutor implements Executor {
   readonly runtime = "container";
@@ -65,6 +79,8 @@ export class DockerExecutor implements Executor {
   readonly #options: DockerExecutorOptions;
   readonly #watch: EngineWatch;
   readonly #deps: ContainerDependencies;
+  readonly #proof: EngineProof;
+  readonly #fitness: EngineFitness | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #taskListeners = new Set<(taskIds: readonly string[]) => void>();
   /** Tasks that had containers when they were last listed. */
@@ -74,6 +90,8 @@ export class DockerExecutor implements Executor {
     const {
       socketPath,
       nodeId,
+      stateDir,
+      runDir,
       allowed,
       volumes,
       log,
@@ -89,8 +107,10 @@ export class DockerExecutor implements Executor {
       engineTimeoutMs,
       clock,
       random,
-      onChange: () => {
-        for (const listener of this.#listeners) listener();
+      onChange: () => this.#changed(),
+      onInfo: (info) => {
+        followDefaultRuntime(stateDir, defaultRuntime(info));
+        this.#fitness?.observe(info, this.#watch.backMs);
       },
       onContainers: (containers) => this.#reportTasks(tasksOf(containers)),
       onRemoved: (id) => options.onRemoved?.(id),
@@ -111,12 +131,28 @@ export class DockerExecutor implements Executor {
       containers,
       images: this.nodeImages ?? store,
       logLimits: new LogLimits(containers, this.#watch, nodeId),
+      engine: async () => {
+        const info = await this.#watch.info();
+        followDefaultRuntime(stateDir, defaultRuntime(info));
+        return info;
+      },
+      problem: (info) => {
+        const problem = this.#problem(info);
+        return problem === ENGINE_UNPROVEN ? undefined : problem;
+      },
       creations: new Semaphore(MAX_CONCURRENT_CREATIONS),
       clock,
       allowed,
       volumes,
     };
     this.logs = new ContainerLogs(this.#client, this.#deps.containers);
+    const proof = new EngineProof(this.#deps, nodeId, runDir);
+    this.#proof = proof;
+    if (options.needsProof) {
+      const hasContainers = ContainerFiles.areAny(runDir, PROOF_TASK);
+      const onChange = () => this.#changed();
+      this.#fitness = new EngineFitness({ proof, socketPath, stateDir, runDir, hasContainers, clock, onChange, log });
+    }
   }
 
   /** The containers of the engine, also those that belong to no task. */
@@ -136,7 +172,20 @@ export class DockerExecutor implements Executor {
     this.nodeImages?.start();
   }
 
+  /** Resolves when it is known whether the node runs containers, or when that takes long. */
+  async settled(): Promise<void> {
+    const isOpen = () => !this.#watch.wasAsked || this.describe().problem === ENGINE_UNPROVEN;
+    if (!isOpen()) return;
+    let end = () => {};
+    const known = new Promise<void>((resolve) => {
+      end = this.onChange(() => isOpen() || resolve());
+    });
+    await this.#atMost(PROOF_TIMEOUT_MS, known);
+    end();
+  }
+
   async stop(): Promise<void> {
+    if (this.#fitness) await this.#atMost(PROOF_TIMEOUT_MS, this.#fitness.stop());
     await this.nodeImages?.stop();
     await this.#watch.stop();
     this.#client.close();
@@ -155,7 +204,7 @@ export class DockerExecutor implements Executor {
   }
 
   async list(): Promise<readonly string[]> {
-    const files = await ContainerFiles.list(this.#options.runDir);
+    const files = (await ContainerFiles.list(this.#options.runDir)).filter((id) => id !== PROOF_TASK);
     await this.#watch.available();
     return [...new Set([...files, ...(await this.#deps.containers.tasks())])];
   }
@@ -165,17 +214,14 @@ export class DockerExecutor implements Executor {
    * @throws Error when the engine does not answer in time; its message says what to do then
    */
   async clear(timeoutMs: number): Promise<void> {
-    const timeout = new AbortController();
-    const timedOut = this.#deps.clock.pause(timeoutMs, timeout.signal).then(() => true);
-    const isUnavailable = await Promise.race([this.#watch.available().then(() => false), timedOut]);
-    timeout.abort();
-    if (isUnavailable) {
+    if (!(await this.#atMost(timeoutMs, this.#watch.available()))) {
       const { state } = this.#watch;
       const reason = state.kind === "away" ? state.reason : "the Docker Engine does not answer";
       const label = `${NODE_LABEL}=${this.#options.nodeId}`;
       throw new Error(`containers may be left: ${reason}: later, "docker ps -aqf label=${label}" lists them`);
     }
     await Promise.all((await this.list()).map((id) => this.purge(id)));
+    await this.#proof.clear();
   }
 
   async purge(taskId: string): Promise<void> {
@@ -190,10 +236,9 @@ export class DockerExecutor implements Executor {
     if (state.kind === "away") {
       return { problem: state.reason, plugins: [], labels: { [ENGINE_PROBLEM_LABEL]: state.reason } };
     }
-    const { ServerVersion: version, Runtimes: runtimes = {}, Plugins: plugins } = state.info;
-    const problem = Object.hasOwn(runtimes, OCI_RUNTIME)
-      ? undefined
-      : `the Docker Engine does not know the runtime ${OCI_RUNTIME}: run "tswarmd engine-setup"`;
+    const { ServerVersion: version, Plugins: plugins, CDISpecDirs: cdiFolders } = state.info;
+    const { allowed } = this.#options;
+    const problem = this.#problem(state.info);
     const named = (type: string, names: readonly string[] | null | undefined): PluginDescription[] =>
       (names ?? []).map((name) => ({ type, name }));
     return {
@@ -203,7 +248,8 @@ export class DockerExecutor implements Executor {
         ...named("Volume", plugins?.Volume),
         ...(Number.parseInt(version, 10) >= FIRST_WITH_IMAGE_MOUNTS ? named("Volume", [IMAGE_VOLUME_DRIVER]) : []),
         ...named("Log", plugins?.Log),
-        ...named(PRIVILEGE_PLUGIN, this.#options.allowed),
+        ...named(PRIVILEGE_PLUGIN, allowed),
+        ...(allowed.includes("devices") && cdiFolders?.length ? named(PRIVILEGE_PLUGIN, [CDI_DEVICES]) : []),
       ],
       labels: { [ENGINE_LABEL]: `docker ${version}`, ...(problem && { [ENGINE_PROBLEM_LABEL]: problem }) },
     };
@@ -217,6 +263,23 @@ export class DockerExecutor implements Executor {
   onTraces(listener: (taskIds: readonly string[]) => void): () => void {
     this.#taskListeners.add(listener);
     return () => this.#taskListeners.delete(listener);
+  }
+
+  #problem(info: EngineInfo): string | undefined {
+    return evidentProblem(info) ?? this.#fitness?.problem;
+  }
+
+  #changed(): void {
+    for (const listener of [...this.#listeners]) listener();
+  }
+
+  /** Waits for some work. @returns false when the time is over first */
+  async #atMost(timeoutMs: number, work: Promise<void>): Promise<boolean> {
+    const timeout = new AbortController();
+    const timedOut = this.#deps.clock.pause(timeoutMs, timeout.signal).then(() => false);
+    const isDone = await Promise.race([work.then(() => true), timedOut]);
+    timeout.abort();
+    return isDone;
   }
 
   /** Reports only tasks that were listed twice in a row: those are not merely being removed. */

@@ -2,7 +2,23 @@
 
 export interface EngineInfo {
   readonly ServerVersion: string;
-  readonly Runtimes?: Readonly<Record<string, unknown>>;
+  readonly ID?: string;
+  /** Only Podman has this field. */
+  readonly BuildahVersion?: string;
+  /** A runtime without a path is a containerd shim. */
+  readonly Runtimes?: Readonly<
+    Record<string, { readonly path?: string; readonly runtimeArgs?: readonly string[] | null }>
+  >;
+  readonly DefaultRuntime?: string;
+  /** The build of the default runtime. */
+  readonly RuncCommit?: { readonly ID?: string };
+  readonly ContainerdCommit?: { readonly ID?: string };
+  /** Such as "name=userns" and "name=seccomp,profile=builtin". */
+  readonly SecurityOptions?: readonly string[] | null;
+  /** The folders of the Container Device Interface; none when it is off. */
+  readonly CDISpecDirs?: readonly string[] | null;
+  readonly CgroupDriver?: string;
+  readonly Driver?: string;
   readonly LiveRestoreEnabled?: boolean;
   readonly CgroupVersion?: string;
   readonly DockerRootDir?: string;

@@ -9,6 +9,7 @@ import type { Log } from "../../../api/log/log.js";
 import { backOffMs, type Clock } from "../../worker/clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
+import { engineFingerprint } from "./engine-problems.js";
 import type { ContainerSummary, EngineEvent, EngineInfo } from "./engine-types.js";
 
 export interface EngineWatchOptions {
@@ -21,6 +22,8 @@ export interface EngineWatchOptions {
   readonly random: () => number;
   /** Called when the engine becomes available or unavailable, or changes. */
   readonly onChange: () => void;
+  /** Called with each description of the engine, before it becomes the state. */
+  readonly onInfo?: (info: EngineInfo) => void;
   /** Called with all containers that have the label, each time they were listed. */
   readonly onContainers: (containers: readonly ContainerSummary[]) => void;
   /** Called with the id of each container that is removed, whatever its labels. */
@@ -51,14 +54,18 @@ const MAX_BACKOFF_MS = 5000;
 /** A connection that lasted this long counts as stable, and resets the backoff. An engine that crashes on start-up ends it sooner. */
 const STABLE_MS = 5000;
 
+const NOT_ASKED: EngineState = { kind: "away", reason: "the Docker Engine has not been asked yet" };
+
 export class EngineWatch {
   readonly #options: EngineWatchOptions;
   readonly #listeners = new Map<string, Set<() => void>>();
   readonly #stop = new AbortController();
-  #state: EngineState = { kind: "away", reason: "the Docker Engine has not been asked yet" };
+  #state: EngineState = NOT_ASKED;
   #keepsContainers = false;
   #wasConnected = false;
   #isFollowing = false;
+  /** Whether the state is that of the engine whose events are being read. */
+  #isCurrent = false;
   #reconnectedAtMs = 0;
   #loop: Promise<void> | undefined;
   #waiting: (() => void)[] = [];
@@ -69,6 +76,11 @@ export class EngineWatch {
 
   get state(): EngineState {
     return this.#state;
+  }
+
+  /** Whether the first request has been answered or has failed. */
+  get wasAsked(): boolean {
+    return this.#state !== NOT_ASKED;
   }
 
   /** Whether the engine keeps its containers running while it is down, as last known. */
@@ -113,6 +125,12 @@ export class EngineWatch {
     }
   }
 
+  /** Returns the description of the engine that answers now, which may have restarted with other settings. @throws EngineError */
+  async info(): Promise<EngineInfo> {
+    if (this.#isCurrent && this.#state.kind === "available") return this.#state.info;
+    return this.#options.client.json<EngineInfo>({ path: "/info" });
+  }
+
   /** Calls the listener whenever the container may have changed. @returns a function that removes the listener */
   watch(containerId: string, listener: () => void): () => void {
     const listeners = this.#listeners.get(containerId) ?? new Set();
@@ -140,6 +158,7 @@ export class EngineWatch {
           await Promise.race([this.#read(events), this.#pollContainers(events)]);
         } finally {
           this.#isFollowing = false;
+          this.#isCurrent = false;
           events.destroy();
         }
       } catch (error) {
@@ -202,6 +221,8 @@ export class EngineWatch {
   async #refresh(): Promise<void> {
     const { client, engineTimeoutMs: timeoutMs } = this.#options;
     const info = await client.json<EngineInfo>({ path: "/info", timeoutMs });
+    this.#options.onInfo?.(info);
+    this.#isCurrent = this.#isFollowing;
     this.#setState({ kind: "available", info });
   }
 
@@ -249,14 +270,14 @@ const CLOSED = new EngineError("the Docker Engine has closed the connection", NO
 function sameState(a: EngineState, b: EngineState): boolean {
   if (a.kind === "away" || b.kind === "away")
     return a.kind === b.kind && (a as { reason: string }).reason === (b as { reason: string }).reason;
-  const facts = ({ ServerVersion, Runtimes, LiveRestoreEnabled, Plugins, GenericResources }: EngineInfo) =>
+  const facts = (info: EngineInfo) =>
     JSON.stringify([
-      ServerVersion,
-      Object.keys(Runtimes ?? {}),
-      LiveRestoreEnabled,
-      Plugins?.Volume,
-      Plugins?.Log,
-      GenericResources,
+      engineFingerprint(info),
+      info.LiveRestoreEnabled,
+      info.Plugins?.Volume,
+      info.Plugins?.Log,
+      info.GenericResources,
+      info.CDISpecDirs,
     ]);
   return facts(a.info) === facts(b.info);
 }

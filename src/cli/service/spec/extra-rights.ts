@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../../api/spec-labels.js";
-import { readHostPrivileges as readLabels } from "../../../model/host-privileges.js";
+import { isCdiName, readHostPrivileges as readLabels } from "../../../model/host-privileges.js";
 import { addSwitch, repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
@@ -54,20 +54,20 @@ export function readExtraRights(flags: FlagReader): ExtraRightsEdit {
   };
 }
 
-/** Changes the list of devices, which are identified by their paths on the host. */
+/** Changes the list of devices, which are identified by their paths on the host or their CDI names. */
 function editDevices(current: readonly string[], add: readonly string[], remove: readonly string[]): readonly string[] {
-  const hostPath = (device: string) => device.split(":", 1)[0]!;
+  const hostPath = (device: string) => (isCdiName(device) ? device : device.split(":", 1)[0]!);
   const gone = new Set([...add, ...remove].map(hostPath));
   const missing = remove.map(hostPath).find((path) => !current.some((device) => hostPath(device) === path));
   if (missing !== undefined) throw new UsageError(`--device-rm: the service has no device ${missing}`);
   return [...current.filter((device) => !gone.has(hostPath(device))), ...add];
 }
 
-/** Reads a device: `/dev/fuse`, `/dev/sda:/dev/xvda`, `/dev/sda:r` or `/dev/sda:/dev/xvda:rwm`. */
+/** Reads a device: `/dev/fuse`, `/dev/sda:/dev/xvda`, `/dev/sda:r`, `/dev/sda:/dev/xvda:rwm` or `nvidia.com/gpu=all`. */
 function parseDevice(text: string, flag: string): string {
   if (text === "" || text.includes(",") || isBad(DEVICES_LABEL, text)) {
     throw new UsageError(
-      `${flag}: "${text}" is not a device: write /dev/fuse, or /dev/sda:/dev/xvda:r with r, w and m`,
+      `${flag}: "${text}" is not a device: write /dev/fuse, or /dev/sda:/dev/xvda:r with r, w and m, or a CDI name such as nvidia.com/gpu=all`,
     );
   }
   return text;

@@ -37,3 +37,15 @@ for (const [stopGracePeriod, seconds] of [
     t.like(containerConfig(plan), { StopTimeout: seconds });
   });
 }
+
+test("CDI names are requests for the engine's driver cdi", (t) => {
+  const spec = ContainerSpec.fromPartial({ labels: { "com.tswarm.devices": "/dev/fuse,nvidia.com/gpu=all" } });
+  const task = Task.fromPartial({});
+  const plan = { task, spec, name: "web.1", hostname: "web", labels: {}, network: "sandbox", files: [] } as const;
+  t.like(containerConfig(plan), {
+    HostConfig: {
+      Devices: [{ PathOnHost: "/dev/fuse" }],
+      DeviceRequests: [{ Driver: "cdi", DeviceIDs: ["nvidia.com/gpu=all"] }],
+    },
+  });
+});

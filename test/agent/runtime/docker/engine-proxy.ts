@@ -1,6 +1,7 @@
 /** A proxy between an agent and a real engine. It can answer chosen requests as a failing engine does, and pose as another version. */
 import { type ClientRequest, createServer, type IncomingMessage, request, type Server } from "node:http";
 import { connect, type Socket } from "node:net";
+import { json } from "node:stream/consumers";
 
 export type Treatment =
   /** The request is answered with status 500. */
@@ -21,6 +22,8 @@ export class EngineProxy {
   trouble = NO_TROUBLE;
   /** The API version that the proxy reports, such as "1.51", or undefined for the engine's own. */
   version: string | undefined;
+  /** Fields that replace those of the engine's answer to `GET /info`. */
+  info: object | undefined;
   readonly #late: Promise<() => Promise<void>>[] = [];
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -44,6 +47,11 @@ export class EngineProxy {
         return;
       }
       call.on("response", (answer) => {
+        if (what === "GET /info" && this.info) {
+          const patched = (real: unknown) => response.end(JSON.stringify({ ...(real as object), ...this.info }));
+          json(answer).then(patched, () => response.destroy());
+          return;
+        }
         const version = this.version === undefined ? {} : { "api-version": this.version };
         response.writeHead(answer.statusCode!, { ...answer.headers, ...version });
         response.flushHeaders();

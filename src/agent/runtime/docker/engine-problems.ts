@@ -1,0 +1,41 @@
+/** Finds in an engine's description why it cannot run the containers of tasks. This module is pure. */
+import { OCI_RUNTIME } from "./container-config.js";
+import { defaultRuntime } from "./default-runtime.js";
+import type { EngineInfo } from "./engine-types.js";
+
+/** Returns the cause and what to do; undefined when only a container can tell. */
+export function evidentProblem(info: EngineInfo): string | undefined {
+  if (info.BuildahVersion !== undefined) {
+    return "the engine is Podman, whose containers would have no network: install docker.io in its place";
+  }
+  if (!Object.hasOwn(info.Runtimes ?? {}, OCI_RUNTIME)) {
+    return `the Docker Engine does not know the runtime ${OCI_RUNTIME}: run "tswarmd engine-setup"`;
+  }
+  const runtime = defaultRuntime(info);
+  return "problem" in runtime ? runtime.problem : undefined;
+}
+
+/** The limit on an engine's message in a label of the node. */
+const MAX_FAILURE_LENGTH = 400;
+
+/** Adds the likely cause to a failed proof. @param ownPath the path of this node's runtime */
+export function explainFailure(failure: string, info: EngineInfo, stateDir: string, ownPath: string): string {
+  const path = info.Runtimes?.[OCI_RUNTIME]?.path;
+  if (path !== ownPath) {
+    return `the Docker Engine's runtime ${OCI_RUNTIME} is ${path}, which belongs to another state folder: run "tswarmd engine-setup --state-dir ${stateDir}"`;
+  }
+  const line = failure.replaceAll(/\s+/g, " ").trim().slice(0, MAX_FAILURE_LENGTH);
+  if (line.includes(ownPath)) return `${line}: run "tswarmd engine-setup"`;
+  const runtime = defaultRuntime(info);
+  const program = "command" in runtime ? runtime.command[0] : "runc";
+  return `${line}: check that ${program} works, and is new enough for Docker Engine ${info.ServerVersion}`;
+}
+
+/** Returns a text that changes with everything in the description that decides whether containers start. */
+export function engineFingerprint(info: EngineInfo): string {
+  const runtimes = Object.entries(info.Runtimes ?? {}).map(([name, one]) => [name, one.path, one.runtimeArgs]);
+  return JSON.stringify([
+    ...[info.ID, info.ServerVersion, info.RuncCommit?.ID, info.ContainerdCommit?.ID],
+    ...[info.DefaultRuntime, runtimes, info.SecurityOptions, info.CgroupDriver, info.Driver, info.DockerRootDir],
+  ]);
+}
