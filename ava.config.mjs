@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 
 /**
  * `npm test` has a quarter of an hour on two cores. What takes minutes of a whole cluster, and repeats in large what other tests do in small, runs by
- * `npm run soak`; what needs whole machines by `npm run systems`.
+ * `npm run soak`; what needs whole machines by `npm run systems`; what needs programs that Debian 12 lacks by `npm run engines`.
  */
 const SERIES = {
   soak: [
@@ -23,6 +23,7 @@ const SERIES = {
     .map((name) => `build/test/cluster/${name}.test.js`)
     .concat("build/test/deployments/*.test.js", "build/test/packaging/lifecycle.test.js"),
   systems: ["build/test/systems/**/*.test.js"],
+  engines: ["build/test/docker-tools/*.test.js"],
 };
 /** `npm test` tries a few of their seeds and cases, `npm run soak` many: see test/soak.ts. */
 const DEEPER = [

@@ -5,7 +5,14 @@ import { join, resolve } from "node:path";
 import type { TapResult } from "../bed/tap.js";
 import { enginePath } from "../fabric/engine-choice.js";
 import { BUILD } from "../fabric/programs.js";
-import { type Combination, type EnginesOptions, parseOptions, USAGE } from "./options.js";
+import {
+  type Combination,
+  DOCKER_TOOLS,
+  type EnginesOptions,
+  hasCurrentEngine,
+  parseOptions,
+  USAGE,
+} from "./options.js";
 import { type CombinationReport, runCombination } from "./run-combination.js";
 
 const PROJECT = resolve(BUILD, "..");
@@ -29,15 +36,21 @@ function readOptions(): EnginesOptions {
   }
 }
 
-/** Downloads the engines first, so that a missing one does not end the run half-way. */
-function fetchEngines(combinations: readonly Combination[]): void {
-  for (const release of new Set(combinations.map(({ release }) => release))) {
-    if (release === "bookworm") continue;
-    const { status } = spawnSync("bash", [join(PROJECT, "scripts/setup/fetch-engine.sh"), release], {
-      stdio: "inherit",
-    });
+function filesOf(combination: Combination, { files, currentFiles }: EnginesOptions): readonly string[] {
+  return hasCurrentEngine(combination) ? [...files, ...currentFiles] : files;
+}
+
+/** Downloads the engines and clients first, so that a missing one does not end the run half-way. */
+function fetchPrograms(options: EnginesOptions): void {
+  const fetch = (script: string, ...args: readonly string[]) => {
+    const { status } = spawnSync("bash", [join(PROJECT, "scripts/setup", script), ...args], { stdio: "inherit" });
     if (status !== 0) process.exit(1);
+  };
+  for (const release of new Set(options.combinations.map(({ release }) => release))) {
+    if (release !== "bookworm") fetch("fetch-engine.sh", release);
   }
+  const files = options.combinations.flatMap((combination) => filesOf(combination, options));
+  if (files.some((file) => file.includes(DOCKER_TOOLS))) fetch("fetch-docker-tools.sh");
 }
 
 function titleOf({ release, store, kernel }: Combination): string {
@@ -62,7 +75,8 @@ async function run(combination: Combination, options: EnginesOptions, signal: Ab
   const begunMs = performance.now();
   try {
     const onResult = ({ outcome, title }: TapResult) => console.log(`  ${MARKS[outcome]} ${title}`);
-    const report = await runCombination({ ...options, combination, project: PROJECT, folder, signal, onResult });
+    const tests = { files: filesOf(combination, options), titles: options.titles };
+    const report = await runCombination({ ...tests, combination, project: PROJECT, folder, signal, onResult });
     writeFileSync(join(PROJECT, log), report.output);
     const { line, hasPassed } = judge(report);
     for (const { outcome, title, diagnostics } of report.results) {
@@ -77,7 +91,7 @@ async function run(combination: Combination, options: EnginesOptions, signal: Ab
 }
 
 const options = readOptions();
-fetchEngines(options.combinations);
+fetchPrograms(options);
 mkdirSync(join(PROJECT, LOGS), { recursive: true });
 const interrupted = new AbortController();
 process.once("SIGINT", () => interrupted.abort());

@@ -14,6 +14,8 @@ export interface EnginesOptions {
   readonly combinations: readonly Combination[];
   /** The compiled test files, relative to the project. */
   readonly files: readonly string[];
+  /** Further files for the combinations that {@link hasCurrentEngine}. */
+  readonly currentFiles: readonly string[];
   /** Patterns of test titles, as AVA takes them. */
   readonly titles: readonly string[];
 }
@@ -28,7 +30,7 @@ export const USAGE = `usage: npm run engines -- [--engine E] [--store S] [--kern
   --deployments  also run test/deployments
   --match TITLE  run only the tests with this title; * stands for any text
   FILE, FOLDER   run these tests instead of the runtime, attachment and Engine
-                 API suites
+                 API suites, and of test/docker-tools on forky
 
 Without the first three flags, each engine runs with each of its stores on this
 machine's kernel, and then forky with containerd on Debian's. They may be
@@ -50,6 +52,8 @@ const SUITES = [
   "test/stacks/deploy/containers.test.ts",
 ];
 const DEPLOYMENTS = "test/deployments";
+/** The tests with current clients, some of which need a current engine. */
+export const DOCKER_TOOLS = "test/docker-tools";
 /** It has the defaults of a current installation of Docker. */
 const ON_DEBIAN: Combination = { release: "forky", store: "containerd", kernel: "debian" };
 
@@ -73,8 +77,14 @@ export function parseOptions(args: readonly string[], project: string): EnginesO
   return {
     combinations: values.engine || values.store || values.kernel ? combinations : [...combinations, ON_DEBIAN],
     files: [...new Set(paths.flatMap((path) => testFiles(path, project)))],
+    currentFiles: positionals.length > 0 ? [] : testFiles(DOCKER_TOOLS, project),
     titles: values.match ?? [],
   };
+}
+
+/** Debian's kernel is left out: the clients are too large for an emulated machine. */
+export function hasCurrentEngine({ release, kernel }: Combination): boolean {
+  return release === RELEASES.at(-1) && kernel === "host";
 }
 
 function chosen<Value extends string>(
