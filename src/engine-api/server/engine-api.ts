@@ -48,6 +48,8 @@ const BATCHES: Batches = {
   over: (channel) => new CallBatcher(channel),
 };
 
+const MEMBERSHIP = /^\/swarm\/(init|join|leave|unlock)$/;
+
 export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: EngineApiOptions): EngineApi {
   const manager = openConnection({ kind: "unix", path: controlSocket }, { timeoutMs: TIMEOUT_MS, batches: BATCHES });
   const node = openConnection({ kind: "unix", path: nodeSocket }, { timeoutMs: TIMEOUT_MS });
@@ -65,7 +67,9 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
   const server = new ApiServer({
     routes: [
       ...merged,
-      ...cluster.filter((route) => !isMerged(route)),
+      ...cluster
+        .filter((route) => !isMerged(route))
+        .map((route) => (MEMBERSHIP.test(route.path) ? facts.changedBy(route) : route)),
       ...volumeRoutes(engine, () => node, log),
       ...containerRoutes(
         engine,

@@ -2,6 +2,7 @@
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeService, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import type { Connection } from "../../client/connection.js";
+import type { Route } from "../route.js";
 
 /** How long the description is cached: the requests of one docker command share a lookup, and a change of role shows almost at once. */
 const CACHED_FOR_MS = 300;
@@ -24,6 +25,14 @@ export class NodeInfoCache {
     };
     info.then(() => setTimeout(forget, CACHED_FOR_MS).unref(), forget);
     return info;
+  }
+
+  /** Returns the route such that the requests after it see what it has done to the node's membership. */
+  changedBy(route: Route): Route {
+    const forget = () => {
+      this.#info = undefined;
+    };
+    return { ...route, handle: (call) => route.handle(call).finally(forget) };
   }
 
   /** Whether this node has a manager, which may be locked or starting. */

@@ -1,13 +1,13 @@
 /**
- * Caches responses that depend only on the cluster's state, for clients that poll. A response is valid while the state has the same version, which
- * one short call to the manager reveals.
+ * Caches responses that depend only on the cluster's state, for clients that poll. A response is valid while the cluster and the version of its state
+ * are the same, which one short call to the manager reveals.
  */
 import type { Connection } from "../../client/connection.js";
 import { currentCluster } from "../../client/objects.js";
 
 interface CachedResponse<Answer> {
   readonly connection: Connection;
-  /** The version of the cluster's state that was current before the response was made; undefined when none was known. */
+  /** The cluster's id and the version of its state before the response was made; undefined when the manager has named no version. */
   readonly state: string | undefined;
   readonly answer: Answer;
 }
@@ -31,13 +31,12 @@ export class ResponseCache<Answer> {
    * @throws what `make` throws, and as {@link Connection.call}
    */
   async get(connection: Connection, key: string, make: () => Promise<Answer>): Promise<Answer> {
+    // A connection outlives its node's membership, and the next cluster counts its versions from the start.
+    const { id } = await currentCluster(connection);
+    const state = connection.stateVersion && `${id} ${connection.stateVersion}`;
     const known = this.#responses.get(key);
-    if (known?.connection === connection) {
-      await currentCluster(connection);
-      if (known.state !== undefined && known.state === connection.stateVersion) return known.answer;
-    }
+    if (known?.connection === connection && state !== undefined && known.state === state) return known.answer;
     // The state may change while the response is made, so it is stored with the version from before. At worst it is then made once more.
-    const state = connection.stateVersion;
     const answer = await make();
     this.#responses.delete(key);
     if (key.length <= MAX_KEY && this.#isWorthKeeping(answer)) this.#responses.set(key, { connection, state, answer });
