@@ -27,6 +27,12 @@ export interface ApiServerOptions {
   readonly log: (line: string) => void;
 }
 
+/** Who may do what through one server. */
+interface Guard {
+  readonly checkAccess: AccessCheck;
+  readonly refusal: string;
+}
+
 /** The largest request head. Docker's own limit is a megabyte for the request line alone. */
 const MAX_HEAD_BYTES = 1024 * 1024 + 64 * 1024;
 /** The keep-alive timeout. It exceeds the 30 s for which Go's clients keep an idle connection, since a request that races with the close fails. */
@@ -42,6 +48,8 @@ const MAX_CONCURRENT_WRITES = 128;
 
 /** How long a connection stays open after a body was rejected: several round trips, so that the client reads the error before the reset. */
 const LINGER_MS = 1000;
+/** How long a response may take once its client has stopped sending. Over TCP, such a client cannot be told from one that is gone. */
+const HALF_CLOSED_MS = 10_000;
 
 const OPTIONS: ServerOptions = {
   maxHeaderSize: MAX_HEAD_BYTES,
@@ -73,9 +81,12 @@ export class ApiServer {
     return this.#connections.count;
   }
 
-  /** Returns a server for a unix socket, whose file permissions decide who may connect. The caller makes it listen. */
-  serve(checkAccess: AccessCheck): Server {
-    return this.#serve(createServer(OPTIONS), checkAccess, async () => {});
+  /**
+   * Returns a server for a unix socket, whose file permissions decide who may connect. The caller makes it listen.
+   * @param refusal the error for a request that read-only access does not permit
+   */
+  serve(checkAccess: AccessCheck, refusal = READ_ONLY): Server {
+    return this.#serve(createServer(OPTIONS), { checkAccess, refusal }, async () => {});
   }
 
   /** Returns a server for clients that authenticate by certificates. The caller makes it listen. */
@@ -85,7 +96,7 @@ export class ApiServer {
     const server = createTlsServer({ ...OPTIONS, ...clients.tls, ...more });
     return this.#serve(
       server,
-      (socket) => clients.authenticate(socket as TLSSocket),
+      { checkAccess: (socket) => clients.authenticate(socket as TLSSocket), refusal: READ_ONLY },
       () => clients.renewRoots(server),
     );
   }
@@ -95,7 +106,9 @@ export class ApiServer {
     this.#connections.destroyAll();
   }
 
-  #serve<S extends Server | TlsServer>(server: S, checkAccess: AccessCheck, prepare: () => Promise<void>): S {
+  #serve<S extends Server | TlsServer>(server: S, guard: Guard, prepare: () => Promise<void>): S {
+    // Without this, Node drops the request of a client that ends its half of the connection after sending it, as nc and socat do.
+    Object.assign(server, { httpAllowHalfOpen: true });
     // Node's own listener for HTTP or TLS is called only for connections that were admitted, since it starts to read at once.
     const [accept] = server.listeners("connection") as [(this: S, socket: Socket) => void];
     server.removeAllListeners("connection").on("connection", (socket: Socket) => {
@@ -105,8 +118,8 @@ export class ApiServer {
         () => socket.destroy(),
       );
     });
-    server.on("request", (request, response) => void this.#answer(request, response, checkAccess));
-    server.on("upgrade", (request, socket, head) => void this.#upgrade(request, socket as Socket, head, checkAccess));
+    server.on("request", (request, response) => void this.#answer(request, response, guard));
+    server.on("upgrade", (request, socket, head) => void this.#upgrade(request, socket as Socket, head, guard));
     server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
       if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
       else socket.end(rawError(...malformed(error)));
@@ -115,7 +128,7 @@ export class ApiServer {
     return server;
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse, checkAccess: AccessCheck): Promise<void> {
+  async #answer(request: IncomingMessage, response: ServerResponse, guard: Guard): Promise<void> {
     const socket = request.socket;
     this.#connections.requestBegan(socket);
     const client = new DisconnectSignal();
@@ -128,12 +141,13 @@ export class ApiServer {
         this.#connections.requestEnded(socket);
       });
     request.on("error", () => response.destroy());
+    endWithClient(socket, response);
     try {
       for (const [name, value] of Object.entries(this.#options.ping.common)) response.setHeader(name, value);
       refuseLoop(request.headers);
-      const access = await checkAccess(socket);
+      const access = await guard.checkAccess(socket);
       const target = parseTarget(request.url ?? "/");
-      if (access === "read" && !mayRead(request.method, target.path)) throw new ApiError(403, READ_ONLY);
+      if (access === "read" && !mayRead(request.method, target.path)) throw new ApiError(403, guard.refusal);
       await this.#route(request, response, target, body, client);
     } catch (error) {
       if (!(error instanceof ApiError) && !client.isDisconnected) this.#options.log(`Engine API: ${describe(error)}`);
@@ -165,7 +179,7 @@ export class ApiServer {
   }
 
   /** Handles a request with an `Upgrade` header, after which the connection may carry another protocol. */
-  async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer, checkAccess: AccessCheck): Promise<void> {
+  async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer, guard: Guard): Promise<void> {
     this.#connections.requestBegan(socket);
     socket.on("error", () => socket.destroy());
     try {
@@ -177,15 +191,30 @@ export class ApiServer {
         response.shouldKeepAlive = false;
         response.assignSocket(socket);
         response.once("finish", () => socket.end());
-        return await this.#answer(request, response, checkAccess);
+        return await this.#answer(request, response, guard);
       }
-      if ((await checkAccess(socket)) === "read") throw new ApiError(403, READ_ONLY);
+      if ((await guard.checkAccess(socket)) === "read") throw new ApiError(403, guard.refusal);
       await this.#options.engine.upgrade(request, socket, head);
     } catch (error) {
       const status = error instanceof ApiError ? error.status : 500;
       socket.end(rawError(`${status} Error`, (error as Error).message));
     }
   }
+}
+
+/** Cancels a response when its client is gone, which also shows as no more than the end of its input. */
+function endWithClient(socket: Socket, response: ServerResponse): void {
+  let timer: NodeJS.Timeout | undefined;
+  const onEnd = () => {
+    // On a unix socket even an empty write fails if nobody will read it.
+    if (socket.writable) socket.write(Buffer.alloc(0));
+    timer = setTimeout(() => socket.destroy(), HALF_CLOSED_MS).unref();
+  };
+  socket.once("end", onEnd);
+  response.once("close", () => {
+    socket.off("end", onEnd);
+    clearTimeout(timer);
+  });
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { type IncomingHttpHeaders, type IncomingMessage, request as open, type ServerResponse } from "node:http";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as wait } from "node:timers/promises";
@@ -29,6 +29,8 @@ export interface EngineRequest {
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number;
 }
+
+type Headers = Readonly<Record<string, string | string[]>>;
 
 /** The default timeout of buffered requests. It tolerates a busy engine, and keeps a hung one from holding concurrency slots forever. */
 const TIMEOUT_MS = 60_000;
@@ -69,15 +71,19 @@ export class EngineProxy {
 
   /** Forwards a request, and streams the response back. @param body may have been read already @throws ApiError when the engine does not answer */
   async forward(request: IncomingMessage, response: ServerResponse, body: RequestBody): Promise<void> {
-    const { method, url = "/", headers } = request;
-    const call = this.#open({ method: method!, url, headers: endToEndHeaders(headers) });
+    const { method, url = "/" } = request;
+    const call = this.#open({ method: method!, url, headers: endToEndHeaders(request) });
     response.once("close", () => call.destroy());
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       call.on("response", resolve).on("error", (error) => reject(this.#reason(error)));
     });
     // The engine may respond before it has read the whole body, and then does not read the rest.
     if (body.isRead) call.end(await body.text());
-    else pipeline(request, call).catch(() => undefined);
+    else {
+      // A client may wait for the response before it sends a body, such as the input of an attached container.
+      if (request.headers["transfer-encoding"] !== undefined) call.flushHeaders();
+      pipeline(request, call).catch(() => undefined);
+    }
     const answer = await answered;
     response.writeHead(answer.statusCode!, answer.statusMessage, responseHeaders(answer));
     response.flushHeaders();
@@ -93,7 +99,7 @@ export class EngineProxy {
     }
     const body = await readExactly(client, head, bytes);
     const { connection = "Upgrade", upgrade = "tcp" } = headers;
-    const call = this.#open({ method: method!, url, headers: { ...endToEndHeaders(headers), connection, upgrade } });
+    const call = this.#open({ method: method!, url, headers: { ...endToEndHeaders(request), connection, upgrade } });
     client.once("close", () => call.destroy());
     await new Promise<void>((resolve, reject) => {
       call.on("error", (error) => reject(this.#reason(error)));
@@ -104,9 +110,10 @@ export class EngineProxy {
         resolve();
       });
       call.on("response", (answer) => {
-        client.write(
-          headOf(answer, [...Object.entries(responseHeaders(answer)).flat(), "connection", "close"].map(String)),
+        const headers = Object.entries(responseHeaders(answer)).flatMap(([name, values]) =>
+          [values].flat().flatMap((value) => [name, value]),
         );
+        client.write(headOf(answer, [...headers, "connection", "close"]));
         pipeline(answer, client).catch(() => undefined);
         resolve();
       });
@@ -117,7 +124,7 @@ export class EngineProxy {
   /** Sends a request with a short response. @throws ApiError when the engine does not respond; an HTTP error status is returned as a response */
   async request({ body, timeoutMs = TIMEOUT_MS, ...options }: EngineRequest): Promise<EngineResponse> {
     const length = String(Buffer.byteLength(body ?? ""));
-    const content = body === undefined ? {} : { "content-type": "application/json", "content-length": length };
+    const content: Headers = body === undefined ? {} : { "content-type": "application/json", "content-length": length };
     const call = this.#open({ ...options, headers: { ...options.headers, ...content } });
     const timer = setTimeout(() => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
     try {
@@ -147,16 +154,11 @@ export class EngineProxy {
     throw new ApiError(answer.statusCode!, message ?? `the Docker Engine answers with status ${answer.statusCode}`);
   }
 
-  #open({
-    method,
-    url,
-    headers = {},
-    signal,
-  }: Omit<EngineRequest, "headers"> & { readonly headers?: IncomingHttpHeaders }) {
+  #open({ method, url, headers = {}, signal }: Omit<EngineRequest, "headers"> & { readonly headers?: Headers }) {
     const socketPath = this.#socketPath;
     if (socketPath === undefined || this.isAbsent) throw new ApiError(501, NO_ENGINE);
     // Each request has its own connection: the engine may close an idle one at any time, and a request that changes something cannot be retried.
-    const createConnection = () => connect({ path: socketPath, allowHalfOpen: true });
+    const createConnection = () => readToTheEnd(connect({ path: socketPath, allowHalfOpen: true }));
     // With `Connection: close` the engine would close as soon as it has responded, even while the end of the request is still being written.
     const all = { host: "docker", connection: "keep-alive", ...headers, via: VIA };
     return open({ method, path: url, headers: all, createConnection, ...(signal ? { signal } : {}) });
@@ -182,14 +184,39 @@ export function refuseLoop({ via }: IncomingHttpHeaders): void {
 export const NO_ENGINE =
   "this node has no Docker Engine, which this request needs: install one, or say with --engine-socket where it is";
 
-function endToEndHeaders(headers: IncomingHttpHeaders): IncomingHttpHeaders {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !HOP_BY_HOP_HEADERS.has(name)));
+/** A repeated header stays repeated: BuildKit lists the services of a session in that way, and does not split a joined value. */
+function endToEndHeaders({ headersDistinct }: IncomingMessage): Headers {
+  const kept = Object.entries(headersDistinct).filter(([name]) => !HOP_BY_HOP_HEADERS.has(name));
+  // Node takes no list for `Host`.
+  const one = (name: string, values: string[]) => values.length === 1 || name === "host";
+  return Object.fromEntries(kept.map(([name, values = []]) => [name, one(name, values) ? values[0]! : values]));
 }
 
 /** Node chunks the response again, so the engine's transfer encoding is dropped. */
-function responseHeaders({ headers }: IncomingMessage): Record<string, string | string[]> {
-  const kept = Object.entries(endToEndHeaders(headers)).filter(([name]) => name !== "transfer-encoding");
-  return Object.fromEntries(kept) as Record<string, string | string[]>;
+function responseHeaders(answer: IncomingMessage): Headers {
+  const { "transfer-encoding": _, ...kept } = endToEndHeaders(answer);
+  return kept;
+}
+
+/**
+ * Lets a connection deliver all that the engine has sent, also when the engine has closed it without reading all its input, as after
+ * `yes | docker exec -i NAME head`. A failed write, or the reset that follows the last byte, would make Node drop what it has not passed on yet.
+ */
+function readToTheEnd(socket: Socket): Socket {
+  const { _write: write, _writev: writev, destroy } = socket;
+  type Done = (error?: NodeJS.ErrnoException | null) => void;
+  const lenient =
+    (done: Done): Done =>
+    (error) =>
+      done(error?.code === "EPIPE" || error?.code === "ECONNRESET" ? null : error);
+  socket._write = (chunk, encoding, done) => write.call(socket, chunk, encoding, lenient(done));
+  socket._writev = (chunks, done) => writev!.call(socket, chunks, lenient(done));
+  socket.destroy = (error?: NodeJS.ErrnoException) => {
+    if (error?.code !== "ECONNRESET" || error.syscall !== "read") return destroy.call(socket, error);
+    socket.push(null);
+    return socket;
+  };
+  return socket;
 }
 
 /** Formats the status line and headers of a response. @param headers alternating names and values */
@@ -225,7 +252,8 @@ function join(client: Duplex, engine: Duplex): void {
   };
   client.on("error", end).on("close", () => engine.destroy());
   engine.on("error", end).on("close", () => client.end());
-  engine.on("end", () => {
+  // The time counts from when the client has been sent everything, however slowly it reads.
+  client.on("finish", () => {
     const timer = setTimeout(end, HALF_CLOSED_MS);
     client.once("close", () => clearTimeout(timer));
   });
