@@ -35,6 +35,7 @@ forget() {
   rm -f "$home/build/src/cli/tsctl.code" "$home"/build/joined/*.code
   "$home/bin/node" "$home/build/src/daemon/remove.js" /var/lib/swarmd ||
     echo "tswarm: not all of the node's networks could be removed from the kernel; a reboot does it" >&2
+  rm -rf /run/tswarm/docker.sock /run/tswarm/task-api
   if command -v dockerd >/dev/null; then "$home/bin/tswarmd" engine-setup --remove >/dev/null || :; fi
 }
 

@@ -60,6 +60,7 @@ export function layOut({ project, modules, runtime, manual }: PackageParts, root
     copy(join(project, "packaging/systemd", unit), `lib/systemd/system/${unit}`);
   }
   copy(join(project, "packaging/debian/sysusers.txt"), "usr/lib/sysusers.d/tswarm.conf");
+  copy(join(project, "packaging/debian/tmpfiles.txt"), "usr/lib/tmpfiles.d/tswarm.conf");
   copy(join(project, "packaging/debian/default.txt"), "etc/default/tswarmd");
   copy(join(project, "packaging/debian/lintian-overrides.txt"), "usr/share/lintian/overrides/tswarm");
   layOutManual(manual, root, copy);

@@ -41,3 +41,14 @@ export function localSockets(control: string): LocalSockets {
     docker: join(above, DOCKER_SOCKET),
   };
 }
+
+/** The sockets of the Docker Engine API that tasks mount. They have the owner and mode of the engine's socket, in a folder that only root may enter. */
+export interface TaskSockets {
+  readonly full: string;
+  readonly readOnly: string;
+}
+
+export function taskSockets({ docker }: Pick<LocalSockets, "docker">): TaskSockets {
+  const folder = join(dirname(docker), "task-api");
+  return { full: join(folder, "full.sock"), readOnly: join(folder, "read.sock") };
+}

@@ -218,14 +218,14 @@ export class Agent {
     const volumes = this.#volumes;
     this.#processes = new ProcessExecutor({ stateDir, runDir, nodeId, volumes, log });
     if (containers.engineSocket !== undefined) {
-      const { engineSocket: socketPath, allowed } = containers;
+      const { engineSocket: socketPath, allowed, apiSockets } = containers;
       const onRemoved = (id: string) => this.attachments?.removed(id);
       const imageCleanUp = {
         thresholds: containers.imageThresholds ?? DEFAULT_IMAGE_THRESHOLDS,
         tasks: () => this.#worker.tasks(),
         listNamed: namedImagesCall(() => this.#managers.ofSession()),
       };
-      const node = { nodeId, stateDir, runDir, log, needsProof: true };
+      const node = { nodeId, stateDir, runDir, apiSockets, log, needsProof: true };
       this.#containers = new DockerExecutor({ ...node, socketPath, allowed, volumes, onRemoved, imageCleanUp });
       this.#containers.onChange(() => this.describeAnew());
       this.attachments = this.#attachmentsOf(this.#containers);

@@ -97,15 +97,20 @@ export async function removeStale(path: string): Promise<void> {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (!stat) return;
   if (!stat.isSocket()) throw new LocalServerError(`cannot make the socket ${path}: a file is in its place`);
-  const isServed = await new Promise<boolean>((resolve) => {
+  if (await isServed(path))
+    throw new LocalServerError(`cannot listen on the socket ${path}: another tswarmd listens there`);
+  unlinkSync(path);
+}
+
+/** Whether somebody listens on a unix socket. */
+export function isServed(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
     const socket = connect({ path }, () => {
       socket.destroy();
       resolve(true);
     });
     socket.once("error", () => resolve(false));
   });
-  if (isServed) throw new LocalServerError(`cannot listen on the socket ${path}: another tswarmd listens there`);
-  unlinkSync(path);
 }
 
 function close(server: Server): Promise<void> {

@@ -92,6 +92,9 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
     if (flags.engineApi.isOn) {
       const { serveEngineApi } = await import("./engine-api/serve.js");
       servers.push(await serveEngineApi(context));
+    } else {
+      const { removeUnserved } = await import("./engine-api/listening-socket.js");
+      await removeUnserved(sockets.docker);
     }
     await node.start();
   } catch (error) {

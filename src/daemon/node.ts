@@ -8,6 +8,7 @@ import { ManagerList } from "../agent/session/manager-picker.js";
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type WeightedPeer } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
+import { taskSockets } from "../api/local-sockets.js";
 import { failedPrecondition } from "../api/status-error.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import type { Encryption } from "../model/network-encryption.js";
@@ -340,15 +341,15 @@ export class ClusterNode {
   }
 
   get #agentSettings(): AgentSettings {
-    const { state, flags } = this.#context;
-    const { loadBalancer, packetFilter, containers } = flags;
+    const { state, flags, sockets } = this.#context;
+    const { loadBalancer, packetFilter, containers, engineApi } = flags;
     return {
       stateDir: state.path,
       hostname: this.hostname,
       dataPathPort: this.dataPathPort,
       loadBalancer,
       packetFilter,
-      containers,
+      containers: { ...containers, apiSockets: engineApi.isOn ? taskSockets(sockets) : undefined },
     };
   }
 

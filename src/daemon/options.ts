@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
 import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
-import { DEFAULT_CONTROL_SOCKET } from "../api/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET, type TaskSockets } from "../api/local-sockets.js";
 import type { Privilege } from "../api/spec-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import { DEFAULT_LISTEN, type RequestedAddresses } from "./addresses/choose.js";
@@ -36,6 +36,8 @@ export interface ContainerSettings {
   readonly allowed: readonly Privilege[];
   /** When unused images are removed; by default {@link DEFAULT_IMAGE_THRESHOLDS}. */
   readonly imageThresholds?: ImageThresholds;
+  /** The sockets of the Docker Engine API for containers; undefined on a node that does not serve it. */
+  readonly apiSockets?: TaskSockets | undefined;
 }
 
 /** The flags as given on the command line. What is not given comes from the state folder, or has a default. */

@@ -6,6 +6,7 @@
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../api/spec-labels.js";
+import { withoutSocketMark } from "./docker-socket.js";
 import { containerOf } from "./workload.js";
 
 /** A label of the stored service: a JSON object that maps each tag as it was written to the reference with its digest. */
@@ -75,8 +76,9 @@ export function recordsOf(spec: ServiceSpec | undefined): ImageRecords {
   return records;
 }
 
-/** Returns a stored specification as its client wrote it; the same object if it has no records. */
-export function asWritten(spec: ServiceSpec): ServiceSpec {
+/** Returns a stored specification as its client wrote it; the same object if the manager has added nothing. */
+export function asWritten(stored: ServiceSpec): ServiceSpec {
+  const spec = withoutSocketMark(stored);
   const container = containerOf(spec.task);
   if (!container) return spec;
   if (spec.annotations?.labels[RESOLVED_IMAGES_LABEL] === undefined && container.labels[IMAGE_IDS_LABEL] === undefined)

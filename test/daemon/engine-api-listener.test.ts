@@ -1,13 +1,14 @@
 /** Tests that the Engine API's thread starts with the first connection and ends without any, and that clients do not notice. */
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
 import { until } from "../../scripts/fabric/poll.js";
+import { deadMountsIn } from "../../src/daemon/engine-api/dead-mounts.js";
 import { EngineApiListener } from "../../src/daemon/engine-api/engine-api-listener.js";
-import { listenUnix } from "../../src/daemon/engine-api/listening-socket.js";
+import { listenForTasks, listenUnix, removeUnserved } from "../../src/daemon/engine-api/listening-socket.js";
 
 const IDLE_MS = 60;
 
@@ -66,4 +67,38 @@ test("a file in the place of the socket is not removed", async (t) => {
   writeFileSync(path, "mine");
   await t.throwsAsync(listenUnix(path, undefined), { message: /a file is in its place/ });
   t.is(statSync(path).size, 4);
+});
+
+test("the socket replaces the package's empty file and the engine's empty folder, and may stay when it is closed", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-door-"));
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const path = join(folder, "docker.sock");
+  for (const make of [() => writeFileSync(path, ""), () => mkdirSync(path)]) {
+    make();
+    const socket = await listenUnix(path, undefined, () => true);
+    await removeUnserved(path);
+    socket.close();
+    t.true(statSync(path).isSocket());
+    await removeUnserved(path);
+    t.deepEqual(readdirSync(folder), []);
+  }
+  mkdirSync(join(folder, "open"), { mode: 0o755 });
+  const forTasks = await listenForTasks("task", join(folder, "open/full.sock"), () => false);
+  t.is(statSync(join(folder, "open")).mode & 0o777, 0o700);
+  forTasks.close();
+  t.deepEqual(readdirSync(folder), []);
+});
+
+test("only mounts of a replaced socket count as dead, not those of a live one or of a namesake", (t) => {
+  const sources = ["full", "read"].map((name) => ({ path: name, device: "0:25", root: `/a b/${name}.sock` }));
+  const mountinfo = [
+    "70 60 0:25 /a\\040b/read.sock//deleted /run/my\\040socket ro,relatime - tmpfs tmpfs rw",
+    "71 60 0:25 /a\\040b/full.sock//deleted /run/docker.sock rw - tmpfs tmpfs rw",
+    "72 60 0:25 /a\\040b/full.sock /live rw - tmpfs tmpfs rw",
+    "73 60 0:99 /a\\040b/full.sock//deleted /namesake rw - tmpfs tmpfs rw",
+  ];
+  t.deepEqual(deadMountsIn(mountinfo.join("\n"), sources), [
+    { source: "read", target: "/run/my socket", isReadOnly: true },
+    { source: "full", target: "/run/docker.sock", isReadOnly: false },
+  ]);
 });

@@ -25,6 +25,7 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     "lib/systemd/system/tswarm-manager.path",
     "lib/systemd/system/tswarm-shutdown.service",
     "usr/lib/sysusers.d/tswarm.conf",
+    "usr/lib/tmpfiles.d/tswarm.conf",
     "usr/lib/tswarm/package.json",
     "usr/lib/tswarm/build/src/manager/main.js",
     "usr/share/man/man1/tsctl.1.gz",

@@ -7,6 +7,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { peerUser } from "../../../native-bindings/socket-descriptors.js";
 import { ApiError } from "../../engine-api/route.js";
 import { openEngineApi } from "../../engine-api/server/engine-api.js";
+import { READ_ONLY_SOCKET_LABEL } from "../../model/docker-socket.js";
 import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
 import { LoadWatch } from "./load-watch.js";
 import {
@@ -20,6 +21,7 @@ import {
 
 /** How often connections are counted per idle timeout, so that the timeout is accurate to 5 % with few wake-ups. */
 const IDLE_CHECKS = 20;
+const READING_TASK = `this socket permits reading only: the container has the label ${READ_ONLY_SOCKET_LABEL}`;
 
 const { listeners, managerUid, tls, idleMs, ...sockets } = workerData as ApiThreadData;
 const port = parentPort!;
@@ -35,13 +37,18 @@ function checkLocalAccess(socket: Socket): "all" {
   return "all";
 }
 
+/** A container's user may have the id of the manager's by chance. The manager itself cannot enter the folder of the sockets for tasks. */
+const SERVERS: Readonly<Record<Listener["kind"], () => Server>> = {
+  unix: () => api.server.serve(checkLocalAccess),
+  tcp: () => api.server.serveClients(api.clients({ server: tls!, units: CLIENT_UNIT })),
+  task: () => api.server.serve(() => "all"),
+  "reading task": () => api.server.serve(() => "read", READING_TASK),
+};
+
 const load = new LoadWatch();
 const servers = new Map<Listener["kind"], Server>();
 for (const { kind, fd } of listeners) {
-  const server =
-    kind === "unix"
-      ? api.server.serve(checkLocalAccess)
-      : api.server.serveClients(api.clients({ server: tls!, units: CLIENT_UNIT }));
+  const server = SERVERS[kind]();
   server.on("request", () => load.request());
   server.listen({ fd }, BACKLOG);
   servers.set(kind, server);

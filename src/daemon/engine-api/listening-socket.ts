@@ -1,39 +1,103 @@
 /** Opens the listening sockets of the Engine API as plain file descriptors, which stay open when the thread that accepts connections is replaced. */
-import { chmodSync, closeSync, lchownSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  lchownSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  type Stats,
+  utimesSync,
+} from "node:fs";
 import { createServer, type ListenOptions } from "node:net";
 import { dirname } from "node:path";
 import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors.js";
-import { removeStale } from "../local-server.js";
-import { descriptorOf } from "./protocol.js";
+import { isServed } from "../local-server.js";
+import { descriptorOf, type Listener } from "./protocol.js";
 
 /** Creates the socket with mode 0600, so that nobody else connects before its group is set. */
 const PRIVATE_UMASK = 0o177;
 /** The mode of a socket that a group may use; connecting needs write permission. */
 const GROUP_MODE = 0o660;
+const PRIVATE_FOLDER_MODE = 0o700;
 
-export interface ListeningSocket {
-  readonly kind: "unix" | "tcp";
-  readonly fd: number;
+export interface ListeningSocket extends Listener {
   close(): void;
 }
+
+/** Says whether a socket's file stays when it is closed. A container can then start while no daemon runs, and gets the next daemon's socket. */
+export type IsKept = () => boolean;
 
 /**
  * Opens a listening unix socket, and replaces a stale one at its path.
  * @param gid the group that may open the socket; undefined for the owner alone
  * @throws Error with a message of one line
  */
-export async function listenUnix(path: string, gid: number | undefined): Promise<ListeningSocket> {
+export async function listenUnix(
+  path: string,
+  gid: number | undefined,
+  isKept: IsKept = () => false,
+): Promise<ListeningSocket> {
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-  await removeStale(path);
+  return listenAt("unix", path, isKept, (socket) => {
+    if (gid === undefined) return;
+    lchownSync(socket, process.getuid!(), gid);
+    chmodSync(socket, GROUP_MODE);
+  });
+}
+
+/** Opens a socket for tasks, with the owner, mode and modification time of the one that it replaces. @throws Error with a message of one line */
+export async function listenForTasks(
+  kind: "task" | "reading task",
+  path: string,
+  isKept: IsKept,
+): Promise<ListeningSocket> {
+  const folder = dirname(path);
+  mkdirSync(folder, { recursive: true, mode: PRIVATE_FOLDER_MODE });
+  const found = lstatSync(folder);
+  if (!found.isDirectory() || found.uid !== process.getuid!()) {
+    throw new Error(`cannot make the socket ${path}: ${folder} is not a folder of this user: remove it`);
+  }
+  chmodSync(folder, PRIVATE_FOLDER_MODE);
+  const listening = await listenAt(kind, path, isKept, (socket) => {
+    const before = lstatSync(path, { throwIfNoEntry: false });
+    if (!before?.isSocket()) return;
+    lchownSync(socket, before.uid, before.gid);
+    chmodSync(socket, before.mode & 0o777);
+    utimesSync(socket, before.mtimeMs / 1000, before.mtimeMs / 1000);
+  });
+  const close = () => {
+    listening.close();
+    if (existsSync(folder) && readdirSync(folder).length === 0) rmdirSync(folder);
+  };
+  return { ...listening, close };
+}
+
+/** Removes what an earlier daemon or the host's start has left at the path of a socket that is no longer served. */
+export async function removeUnserved(path: string): Promise<void> {
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (found && (isPlaceholder(found) || (found.isSocket() && !(await isServed(path))))) rmSync(path);
+}
+
+async function listenAt(
+  kind: Listener["kind"],
+  path: string,
+  isKept: IsKept,
+  setRights: (socket: string) => void,
+): Promise<ListeningSocket> {
+  await checkReplaceable(path);
   // libuv unlinks a socket's path when it closes the socket, although another thread serves it by then. So the socket is bound under a temporary name
-  // and renamed.
+  // and renamed, which also means that the path is never missing.
   const temporary = `${path}.new`;
   rmSync(temporary, { force: true });
   const open = () => {
-    if (gid !== undefined) {
-      lchownSync(temporary, process.getuid!(), gid);
-      chmodSync(temporary, GROUP_MODE);
-    }
+    setRights(temporary);
+    // The engine creates a folder for `docker run --volume` when the source is missing.
+    if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) rmdirSync(path);
     renameSync(temporary, path);
   };
   const fd = await listen({ path: temporary }, open).catch((error: Error) => {
@@ -41,9 +105,21 @@ export async function listenUnix(path: string, gid: number | undefined): Promise
   });
   const close = () => {
     closeSync(fd);
-    rmSync(path, { force: true });
+    if (!isKept()) rmSync(path, { force: true });
   };
-  return { kind: "unix", fd, close };
+  return { kind, fd, close };
+}
+
+async function checkReplaceable(path: string): Promise<void> {
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (!found || isPlaceholder(found) || (found.isDirectory() && readdirSync(path).length === 0)) return;
+  if (!found.isSocket()) throw new Error(`cannot make the socket ${path}: a file is in its place`);
+  if (await isServed(path)) throw new Error(`cannot listen on the socket ${path}: another tswarmd listens there`);
+}
+
+/** The package puts an empty file in the socket's place when the host starts. */
+function isPlaceholder(file: Stats): boolean {
+  return file.isFile() && file.size === 0;
 }
 
 /** Opens a listening TCP socket. @throws Error with a message of one line */

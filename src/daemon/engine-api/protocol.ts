@@ -20,7 +20,8 @@ export interface ApiThreadData {
 }
 
 export interface Listener {
-  readonly kind: "unix" | "tcp";
+  /** Who connects: users of this host, clients with certificates, or containers that have a socket for tasks. */
+  readonly kind: "unix" | "tcp" | "task" | "reading task";
   readonly fd: number;
 }
 

@@ -1,9 +1,12 @@
-/** Serves the Docker Engine API on a unix socket and, where that is wanted, by TCP. */
+/** Serves the Docker Engine API on unix sockets, for users and for tasks, and, where that is wanted, by TCP. */
+import { hasRuntime } from "../../agent/runtime/docker/oci-runtime.js";
+import { taskSockets } from "../../api/local-sockets.js";
 import { formatHostPort } from "../addresses/choose.js";
 import type { LocalServer } from "../local-server.js";
 import type { NodeContext } from "../node-manager.js";
 import { EngineApiListener } from "./engine-api-listener.js";
-import { type ListeningSocket, listenTcp, listenUnix } from "./listening-socket.js";
+import { type ListeningSocket, listenForTasks, listenTcp, listenUnix } from "./listening-socket.js";
+import { renewMounts } from "./renew-mounts.js";
 import { serverKey } from "./server-key.js";
 
 /**
@@ -17,20 +20,35 @@ const IDLE_MS = 600_000;
  */
 export async function serveEngineApi({ flags, sockets, state, managerUser, log }: NodeContext): Promise<LocalServer> {
   const { address } = flags.engineApi;
+  const { engineSocket } = flags.containers;
+  const { full, readOnly } = taskSockets(sockets);
+  const hasEngine = () => engineSocket !== undefined && hasRuntime(state.path);
   const listening: ListeningSocket[] = [];
   try {
-    listening.push(await listenUnix(sockets.docker, managerUser?.gid));
+    listening.push(await listenUnix(sockets.docker, managerUser?.gid, hasEngine));
+    if (engineSocket !== undefined) {
+      listening.push(await listenForTasks("task", full, hasEngine));
+      listening.push(await listenForTasks("reading task", readOnly, hasEngine));
+    }
     if (address) listening.push(await tcpSocket(address));
-    return new EngineApiListener({
+    const listener = new EngineApiListener({
       sockets: listening,
       controlSocket: sockets.control,
       nodeSocket: sockets.node,
-      engineSocket: flags.containers.engineSocket,
+      engineSocket,
       managerUid: managerUser?.uid,
       tls: address && serverKey(state.path, address.host),
       idleMs: IDLE_MS,
       log,
     });
+    const stopped = new AbortController();
+    void renewMounts([sockets.docker, ...(engineSocket === undefined ? [] : [full, readOnly])], log, stopped.signal);
+    return {
+      close: () => {
+        stopped.abort();
+        return listener.close();
+      },
+    };
   } catch (error) {
     for (const socket of listening) socket.close();
     throw error;

@@ -16,6 +16,7 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../api/status-error.js";
+import { withSocketMark } from "../../model/docker-socket.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten, withRecords } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
@@ -93,7 +94,7 @@ export async function createService(
   const { records, report } = await resolveImages(context, { written: asked, stored: undefined, options });
   const id = newObjectId(random);
   await store.update((tx) => {
-    const spec = checkReferences(id, withRecords(asked, records), tx);
+    const spec = checkReferences(id, withSocketMark(withRecords(asked, records), undefined), tx);
     const nowMs = store.clock.now();
     tx.create("service", holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs));
   });
@@ -142,7 +143,9 @@ export async function updateService(
     if (!service) throw notFound(`service ${serviceId} not found`);
     const name = service.spec?.annotations?.name;
     const isRollback = rollback === Rollback.PREVIOUS;
-    const asked = isRollback ? service.previousSpec : written && withRecords(written, images.records);
+    const asked = isRollback
+      ? service.previousSpec
+      : written && withSocketMark(withRecords(written, images.records), service.spec);
     if (!asked) throw failedPrecondition(`service ${name} does not have a previous spec`);
     if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
     if (asked.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");

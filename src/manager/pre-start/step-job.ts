@@ -17,6 +17,7 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
+import { hasSocketMark, SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
 import { parseImage } from "../../model/image-reference.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
@@ -70,6 +71,7 @@ export function stepJobName(read: StoreReader, service: Service): string {
 export function stepJobSpec(read: StoreReader, service: Service, step: PreStartStep): ServiceSpec {
   const labels: Record<string, string> = { [PRE_START_OF_LABEL]: service.id };
   if (!followsVolumes(read, service)) labels[VOLUME_SCOPE_LABEL] = PER_NODE;
+  if (hasSocketMark(service.spec?.annotations?.labels)) labels[SOCKET_MARK_LABEL] = "tswarm";
   return {
     ...ServiceSpec.fromPartial({
       annotations: { name: stepJobName(read, service), labels },

@@ -57,9 +57,12 @@ function cachedAdvice(state: ClusterState): CachedAdvice["advice"] {
 /** Explains why none of the nodes has a plugin. @returns undefined when one of them has it, or nothing is known of the plugin */
 export function pluginAdvice(plugin: NeededPlugin, nodes: readonly Node[]): string | undefined {
   const isRuntime = plugin.type === "Runtime" && plugin.name === "container";
-  if (!isRuntime && plugin.type !== PRIVILEGE_PLUGIN && plugin.type !== "Feature") return undefined;
+  if (!isRuntime && ![PRIVILEGE_PLUGIN, "Feature", "Socket"].includes(plugin.type)) return undefined;
   if (nodes.some(({ description }) => hasPlugin(plugin, description))) return undefined;
   if (plugin.type === "Feature") return `no node's release of tswarm has ${plugin.name}: upgrade one`;
+  if (plugin.type === "Socket") {
+    return "no node gives containers tswarm's socket: upgrade one, or start its tswarmd without --no-docker-api";
+  }
   const descriptions = nodes.flatMap(({ description }) => description ?? []);
   return isRuntime ? runtimeAdvice(descriptions) : privilegeAdvice(plugin.name);
 }

@@ -9,12 +9,13 @@ import {
 import { type Feature, hasFeature, IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
 import { predefinedNetwork } from "../../api/node-local-networks.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
+import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {
-  readonly type: "Volume" | "Network" | "Log" | "Runtime" | "Feature" | typeof PRIVILEGE_PLUGIN;
+  readonly type: "Volume" | "Network" | "Log" | "Runtime" | "Feature" | "Socket" | typeof PRIVILEGE_PLUGIN;
   readonly name: string;
 }
 
@@ -49,6 +50,7 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
     const privileges = readHostPrivileges(workload.spec.labels);
     for (const name of wantedPrivileges(privileges)) needed.push({ type: PRIVILEGE_PLUGIN, name });
     if (privileges.cdiDevices) needed.push({ type: PRIVILEGE_PLUGIN, name: CDI_DEVICES });
+    if (needsTswarmSocket(workload.spec.labels, settings.mounts)) needed.push(SOCKET_PLUGIN);
   }
   // An agent of an earlier release would write the word itself into the hosts file.
   if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });

@@ -1,6 +1,6 @@
 /** Tests real Docker clients against a node with an engine, all at one address. Needs root. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -52,7 +52,7 @@ function docker(...args: readonly string[]): string {
 }
 
 function dockerWith({ input = "" }: { readonly input?: string }, ...args: readonly string[]): string {
-  const env = { PATH: process.env.PATH, DOCKER_HOST: `unix://${socket}`, DOCKER_CONFIG: folder, DOCKER_BUILDKIT: "0" };
+  const env = { PATH: process.env.PATH, DOCKER_HOST: `unix://${socket}`, DOCKER_CONFIG: folder };
   const { stdout, stderr } = spawnSync("docker", args, { env, input, encoding: "utf8", timeout: 60_000 });
   return `${stdout}${stderr}`.trim();
 }
@@ -76,6 +76,16 @@ check("docker runs containers, commands in them and builds, as with the engine i
   t.is(docker("run", "--rm", "made:1", "cat", "/made"), "made");
   t.is(docker("ps", "--format", "{{.Names}}"), "one");
   t.is(docker("rm", "--force", "one"), "one");
+});
+
+check("BuildKit builds from a folder of the client", (t) => {
+  const context = join(folder, "context");
+  mkdirSync(context);
+  writeFileSync(join(context, "Dockerfile"), `FROM ${IMAGE}\nCOPY Dockerfile /sent\n`);
+  // Debian 12's own client has BuildKit built in; later ones need buildx.
+  const env = { DOCKER_HOST: `unix://${socket}`, DOCKER_CONFIG: folder, DOCKER_BUILDKIT: "1" };
+  execFileSync("/usr/bin/docker", ["build", "--quiet", "--tag", "sent:1", context], { env });
+  t.regex(docker("run", "--rm", "sent:1", "cat", "/sent"), /^COPY Dockerfile/m);
 });
 
 check("docker steers the swarm at the same address, and shows its tasks as containers", async (t) => {
@@ -373,3 +383,38 @@ check(
     t.regex(remote(anna, "ps"), /was taken back/);
   },
 );
+
+check("tasks get tswarm's socket for Docker's, and mounted sockets work after a restart of the daemon", async (t) => {
+  const engineSocket = cluster.engines.of("host1").socket;
+  chownSync(engineSocket, 0, 4242);
+  const create = ["service", "create", "--detach", "--no-resolve-image", "--name"];
+  const mount = ["--mount", "type=bind,source=/var/run/docker.sock,target=/socket"];
+  docker(...create, "full", ...mount, IMAGE);
+  docker(...create, "reader", ...mount, "--container-label", "com.tswarm.docker-socket.read-only=true", IMAGE);
+  docker("run", "--detach", "--name", "plain", "--read-only", "--volume", `${socket}:/socket`, IMAGE);
+  const socketIn = async (name: string) => {
+    const id = () => docker("ps", "--quiet", "--filter", `name=^${name}`);
+    await until(`${name} runs`, () => id() !== "", { intervalMs: 100 });
+    return `/proc/${docker("inspect", "--format", "{{.State.Pid}}", id())}/root/socket`;
+  };
+  const [full, reader, plain] = [await socketIn("full"), await socketIn("reader"), await socketIn("plain")];
+  const ask = (path: string, request: string) =>
+    spawnSync("curl", ["--silent", "--unix-socket", path, `http://docker${request}`], { encoding: "utf8" }).stdout;
+  const checkAccess = async () => {
+    for (const path of [full, reader, plain]) {
+      await until(`${path} answers`, () => ask(path, "/services").includes('"Name":"reader"'), { intervalMs: 100 });
+    }
+    for (const path of [full, reader]) t.like(statSync(path), { uid: 0, gid: 4242, mode: statSync(engineSocket).mode });
+    t.regex(ask(full, "/swarm"), /SWMTKN/);
+    t.regex(ask(reader, "/swarm"), /permits reading only/);
+    t.notRegex(ask(reader, "/info"), /SWMTKN/);
+    t.throws(() => chownSync(reader, 1, 1), { code: "EROFS" });
+  };
+  await checkAccess();
+  await cluster.stopDaemon("host1");
+  t.true(statSync(socket).isSocket(), "a container that starts now can mount it");
+  await cluster.startDaemon("host1");
+  await checkAccess();
+  docker("rm", "--force", "plain");
+  docker("service", "rm", "full", "reader");
+});

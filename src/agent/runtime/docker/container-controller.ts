@@ -43,6 +43,7 @@ import { withImageNames } from "./image-names.js";
 import type { ImageStore } from "./image-store.js";
 import type { LogLimits } from "./log-limit.js";
 import { earlierBuilds } from "./recorded-images.js";
+import { type NodeSockets, withSocket } from "./socket-mounts.js";
 
 export interface ContainerDependencies {
   readonly client: EngineClient;
@@ -59,6 +60,8 @@ export interface ContainerDependencies {
   /** Privileges beyond Docker's defaults that this node allows containers to have. */
   readonly allowed: readonly Privilege[];
   readonly volumes: NodeVolumes;
+  /** Without them, a mount of Docker's socket stays as it is. */
+  readonly sockets?: NodeSockets;
 }
 
 export class ContainerController implements TaskController {
@@ -244,7 +247,8 @@ export class ContainerController implements TaskController {
     if (unfit !== undefined) throw new TaskError(`${label}: ${unfit}`, false);
     const user = { taskId: task.id, name };
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
-    const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, spec.mounts));
+    const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
+    const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
     await this.#makeFiles();
     const files = this.#files.mounts(this.#task.payloads, network === "sandbox");
     const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts) : undefined;

@@ -2,6 +2,7 @@
 
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { TaskSockets } from "../../../api/local-sockets.js";
 import type { Log } from "../../../api/log/log.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../../api/node-labels.js";
 import {
@@ -11,6 +12,7 @@ import {
   PRIVILEGE_PLUGIN,
   type Privilege,
 } from "../../../api/spec-labels.js";
+import { SOCKET_PLUGIN } from "../../../model/docker-socket.js";
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../access/call-handler.js";
 import { Semaphore } from "../../concurrency.js";
@@ -47,6 +49,8 @@ export interface DockerExecutorOptions {
   /** Privileges beyond Docker's defaults that the node allows containers to have. */
   readonly allowed: readonly Privilege[];
   readonly volumes: NodeVolumes;
+  /** The sockets of the Docker Engine API for containers; undefined on a node that does not serve it. */
+  readonly apiSockets?: TaskSockets | undefined;
   /** Called with the id of each container that is removed from the engine. */
   readonly onRemoved?: (containerId: string) => void;
   /** The timeout after which an engine that does not answer counts as hung. Default: 10,000. */
@@ -144,6 +148,7 @@ export class DockerExecutor implements Executor {
       clock,
       allowed,
       volumes,
+      sockets: { engine: socketPath, api: options.apiSockets },
     };
     this.logs = new ContainerLogs(this.#client, this.#deps.containers);
     const proof = new EngineProof(this.#deps, nodeId, runDir);
@@ -250,6 +255,7 @@ export class DockerExecutor implements Executor {
         ...named("Log", plugins?.Log),
         ...named(PRIVILEGE_PLUGIN, allowed),
         ...(allowed.includes("devices") && cdiFolders?.length ? named(PRIVILEGE_PLUGIN, [CDI_DEVICES]) : []),
+        ...(this.#options.apiSockets ? [SOCKET_PLUGIN] : []),
       ],
       labels: { [ENGINE_LABEL]: `docker ${version}`, ...(problem && { [ENGINE_PROBLEM_LABEL]: problem }) },
     };

@@ -8,6 +8,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { predefinedNetwork } from "../../../api/node-local-networks.js";
 import { invalidArgument } from "../../../api/status-error.js";
+import { socketProblems } from "../../../model/docker-socket.js";
 import { containerOf } from "../../../model/workload.js";
 import { nameKey, type StoreReader } from "../../../store/tables.js";
 import { spreadLabels } from "../../scheduler/label-tree.js";
@@ -26,7 +27,7 @@ export function checkEffect(spec: ServiceSpec, stored: Service | undefined, read
 }
 
 function problemsOf(spec: ServiceSpec, read: StoreReader): readonly string[] {
-  return [...ofNetworks(spec, read), ...ofTask(spec)];
+  return [...ofNetworks(spec, read), ...ofTask(spec), ...socketProblems(spec)];
 }
 
 function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: StoreReader): Iterable<string> {
