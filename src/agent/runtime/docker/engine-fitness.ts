@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { Log } from "../../../api/log/log.js";
 import { ENGINE_UNPROVEN } from "../../../api/node-labels.js";
 import type { Clock } from "../../worker/clock.js";
-import { engineFingerprint, evidentProblem, explainFailure } from "./engine-problems.js";
+import { engineFingerprint, evidentProblem, explainFailure, isSameFailure } from "./engine-problems.js";
 import type { EngineProof } from "./engine-proof.js";
 import type { EngineInfo } from "./engine-types.js";
 import { runtimePath } from "./oci-runtime.js";
@@ -104,7 +104,8 @@ export class EngineFitness {
 
   #conclude(problem: string | undefined): void {
     const before = this.#problem;
-    if (problem === before) return;
+    // Each new text makes the node register again.
+    if (problem === before || (problem && before && isSameFailure(problem, before))) return;
     this.#problem = problem;
     const { log, onChange } = this.#options;
     if (problem !== undefined) log(`containers: ${problem}`, "warning");

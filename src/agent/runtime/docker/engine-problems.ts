@@ -28,7 +28,15 @@ export function explainFailure(failure: string, info: EngineInfo, stateDir: stri
   if (line.includes(ownPath)) return `${line}: run "tswarmd engine-setup"`;
   const runtime = defaultRuntime(info);
   const program = "command" in runtime ? runtime.command[0] : "runc";
-  return `${line}: check that ${program} works, and is new enough for Docker Engine ${info.ServerVersion}`;
+  // The engine asks the runtime tswarm for its features only when it loads its configuration, which was before the agent could follow it.
+  const reload = program === "runc" ? "" : ', or run "systemctl reload docker" if it is new as the default';
+  return `${line}: check that ${program} works and is new enough for Docker Engine ${info.ServerVersion}${reload}`;
+}
+
+/** Whether two failures differ only in the ids of containers and processes. */
+export function isSameFailure(one: string, other: string): boolean {
+  const withoutIds = (text: string) => text.replaceAll(/\b[\da-f]{64}\b|(?<=\/|pid )\d+\b/g, "");
+  return withoutIds(one) === withoutIds(other);
 }
 
 /** Returns a text that changes with everything in the description that decides whether containers start. */

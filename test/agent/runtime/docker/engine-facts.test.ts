@@ -3,6 +3,7 @@ import test from "ava";
 import { bindMount } from "../../../../src/agent/runtime/docker/container-mounts.js";
 import { defaultRuntime } from "../../../../src/agent/runtime/docker/default-runtime.js";
 import { containerRoot, labelledMounts } from "../../../../src/agent/runtime/docker/engine-confinement.js";
+import { isSameFailure } from "../../../../src/agent/runtime/docker/engine-problems.js";
 import { Mount, Mount_Type as MountType } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 
 const Runtimes = {
@@ -26,6 +27,12 @@ for (const [DefaultRuntime, command] of [
     t.deepEqual("command" in found ? found.command : undefined, command);
   });
 }
+
+test("a failure that names other processes and containers is no news", (t) => {
+  const failure = (pid: number, id: string, cause: string) => `/proc/${pid}/ns/net of ${id.repeat(64)}: ${cause}`;
+  t.true(isSameFailure(failure(7, "a", "denied"), failure(812, "b", "denied")));
+  t.false(isSameFailure(failure(7, "a", "denied"), failure(7, "a", "no space")));
+});
 
 test("the engine's folder tells the ids of a container's root, but only with user namespaces", (t) => {
   const info = { ServerVersion: "29.0.0", DockerRootDir: "/var/lib/docker/231072.165536" };

@@ -151,7 +151,7 @@ check("the node names the cause while containers cannot run, and its tasks run o
   await reload({ "default-runtime": "old", runtimes: { old: { path: runtime("old", refuse) } } });
   await untilProblem(
     executor,
-    /^a test container does not start: no time namespace: check that .*old works, and is new/,
+    /^a test container does not start: no time namespace: check that .*old works and is new/,
   );
 
   const forget = `case "$*" in *" create "*) sed -i 's|\\("type":"network"\\),"path":"[^"]*"|\\1|' "\${4%/*}/config.json"; esac`;
