@@ -15,11 +15,16 @@ export function evidentProblem(info: EngineInfo): string | undefined {
   return "problem" in runtime ? runtime.problem : undefined;
 }
 
+/** Names, virtual IPs and published ports are made by the kernel in the task's namespace. */
+export const OWN_NETWORK_STACK =
+  'the default runtime has a network stack of its own, in which names and virtual IPs do not work: give gVisor "runtimeArgs": ["--network=host"]';
+
 /** The limit on an engine's message in a label of the node. */
 const MAX_FAILURE_LENGTH = 400;
 
 /** Adds the likely cause to a failed proof. @param ownPath the path of this node's runtime */
 export function explainFailure(failure: string, info: EngineInfo, stateDir: string, ownPath: string): string {
+  if (failure === OWN_NETWORK_STACK) return failure;
   const path = info.Runtimes?.[OCI_RUNTIME]?.path;
   if (path !== ownPath) {
     return `the Docker Engine's runtime ${OCI_RUNTIME} is ${path}, which belongs to another state folder: run "tswarmd engine-setup --state-dir ${stateDir}"`;

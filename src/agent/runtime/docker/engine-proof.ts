@@ -3,7 +3,8 @@
  * made for the purpose, its program is the host's, and both container and image are removed afterwards.
  */
 import { closeSync, existsSync, openSync, statSync } from "node:fs";
-import { inNewNetworkNamespace } from "../../../../native-bindings/thread-namespace.js";
+import { addAddress, addLink, RouteSocket } from "../../../../native-bindings/route/index.js";
+import { inNetworkNamespace, inNewNetworkNamespace } from "../../../../native-bindings/thread-namespace.js";
 import { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { NO_PAYLOADS, TaskError } from "../contract.js";
@@ -13,12 +14,15 @@ import { type ContainerTask, readContainerTask } from "./container-task.js";
 import { importEmptyImage, PROGRAM_FOLDERS } from "./empty-image.js";
 import { containerRoot, HOST_ROOT } from "./engine-confinement.js";
 import { EngineError, isStatus } from "./engine-error.js";
+import { OWN_NETWORK_STACK } from "./engine-problems.js";
 
 /** The task id under which the container has its files. */
 export const PROOF_TASK = "engine-proof";
 const LABEL = "a test container";
 /** The container ends by itself if the agent is killed before it can remove it. */
 const LIFETIME_SECONDS = 600;
+/** The container's address, on a link that leads nowhere. */
+const ADDRESS = "192.0.2.1";
 
 export class EngineProof {
   readonly #deps: ContainerDependencies;
@@ -63,10 +67,10 @@ export class EngineProof {
   async #start(signal: AbortSignal): Promise<string | undefined> {
     const controller = new ContainerController(this.#task, this.#files, this.#deps, NO_PAYLOADS);
     await controller.prepare(signal, () => {});
-    const { fd, identity } = inNewNetworkNamespace(() => ({
-      identity: networkOf("thread-self"),
-      fd: openSync("/proc/thread-self/ns/net", "r"),
-    }));
+    const { fd, identity } = inNewNetworkNamespace(() => {
+      addInterface();
+      return { identity: networkOf("thread-self"), fd: openSync("/proc/thread-self/ns/net", "r") };
+    });
     try {
       const namespacePath = `/proc/${process.pid}/fd/${fd}`;
       const { pid, containerId = "" } = await controller.start({
@@ -77,6 +81,7 @@ export class EngineProof {
       });
       const found = networkOf(pid);
       if (found === undefined) return `${LABEL} has ended at once`;
+      if (!inNetworkNamespace(fd, hasAddress)) return OWN_NETWORK_STACK;
       // In a user namespace, the runtime makes the network namespace.
       const engine = await this.#deps.engine?.();
       const isJoined = found === identity || (engine !== undefined && containerRoot(engine) !== HOST_ROOT);
@@ -87,6 +92,18 @@ export class EngineProof {
       closeSync(fd);
     }
   }
+}
+
+function addInterface(): void {
+  using socket = RouteSocket.open();
+  socket.execute(addLink({ kind: "bridge", name: "eth0", up: true }));
+  socket.execute(addAddress({ linkIndex: socket.linkIndex("eth0"), address: ADDRESS, prefixLength: 24 }));
+}
+
+/** A runtime with a network stack of its own takes the addresses away from the kernel. */
+function hasAddress(): boolean {
+  using socket = RouteSocket.open();
+  return socket.addresses().some(({ address }) => address === ADDRESS);
 }
 
 /** Identifies the network namespace of a process by a file that each namespace has of its own. The link in `ns` needs the right to trace the process. */

@@ -158,6 +158,11 @@ check("the node names the cause while containers cannot run, and its tasks run o
   await reload({ "default-runtime": "deaf", runtimes: { deaf: { path: runtime("deaf", forget) } } });
   await untilProblem(executor, /runs without the network that tswarm has prepared/);
 
+  // As gVisor does with its own network stack.
+  const take = `case "$*" in *" start "*) nsenter --net --target "$(cat "\${4%/*}/init.pid")" ip address flush eth0; esac`;
+  await reload({ "default-runtime": "stack", runtimes: { stack: { path: runtime("stack", take) } } });
+  await untilProblem(executor, /has a network stack of its own/);
+
   await reload({});
   await untilProblem(executor, undefined);
   t.true(await controller.isRunning());
