@@ -20,7 +20,7 @@ import { dirname, join, resolve } from "node:path";
 export interface ImageOptions {
   /** The names of the image, "name:tag". */
   readonly tags: readonly string[];
-  /** The additional files by their path in the image. Scripts are executable. */
+  /** The additional files by their path in the image. Scripts and programs are executable. */
   readonly files?: Readonly<Record<string, string | Buffer>>;
   /** The image's configuration, with the keys of the OCI image specification: Cmd, Env, Entrypoint, User, Healthcheck … */
   readonly config?: ImageConfig;
@@ -118,7 +118,8 @@ function librariesOf(program: string): readonly string[] {
 function write(root: string, path: string, content: string | Buffer): void {
   const file = join(root, path);
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, content, { mode: typeof content === "string" && content.startsWith("#!") ? 0o755 : 0o644 });
+  const isProgram = typeof content === "string" ? content.startsWith("#!") : content.toString("latin1", 1, 4) === "ELF";
+  writeFileSync(file, content, { mode: isProgram ? 0o755 : 0o644 });
 }
 
 /** Returns a reproducible tar archive of a temporary folder that `fill` fills. */

@@ -172,6 +172,46 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   );
 });
 
+test.serial("a socket that containers have mounted works after a restart, an upgrade and a late start", async (t) => {
+  const bed = await SystemdBed.boot();
+  t.teardown(() => bed.stop());
+  copyFileSync(built.path, join(bed.shared, basename(built.path)));
+  writeFileSync(join(bed.shared, "image.tar"), makeImage({ tags: ["bed:1"], config: { StopSignal: "SIGKILL" } }));
+  const engine = { ...WITHOUT_NETWORK, "data-root": "/tmp/docker" };
+  await bed.run(`mkdir -p /etc/docker; echo '${JSON.stringify(engine)}' >/etc/docker/daemon.json`);
+  await bed.run(`${install(built.path)}; systemctl start docker.service; docker load --input /bed/image.tar`);
+  await bed.until(UP);
+  await bed.run(`tsctl init --advertise-addr ${BED_ADDRESS}`);
+  const mount = "--mount type=bind,source=/var/run/docker.sock,target=/socket";
+  await bed.run(`tsctl service create --name task --image bed:1 --no-resolve-image --user 1000 ${mount} -- sleep 1000`);
+  const run = "docker run --detach --network none --volume /run/tswarm/docker.sock:/socket:ro";
+  await bed.run(`${run} --name plain bed:1 sleep 1000`);
+  const socketOf = async (name: string) =>
+    `/proc/${(await bed.run(`docker inspect --format {{.State.Pid}} $(docker ps -qf name=${name})`)).trim()}/root/socket`;
+  const sockets = [await socketOf("task"), await socketOf("plain")];
+  const rights = (path: string) => bed.run(`stat --format '%U %G %a' ${path}`);
+  const check = async () => {
+    for (const socket of sockets) {
+      t.regex(await bed.until(`curl -sSf --unix-socket ${socket} http://docker/services`), /"Name":"task"/);
+    }
+    t.is(await rights(sockets[0]!), await rights("/run/docker.sock"));
+  };
+  await check();
+  await bed.run("systemctl restart tswarmd.service");
+  await check();
+  await bed.run(install(revise("2", bed.shared)));
+  await check();
+
+  // At a start of the host, the engine may come first.
+  await bed.run(
+    "systemctl stop tswarmd.service; rm /run/tswarm/docker.sock; systemd-tmpfiles --create --boot tswarm.conf",
+  );
+  await bed.run(`${run} --name early bed:1 sleep 1000`);
+  sockets.push(await socketOf("early"));
+  await bed.run("systemctl start tswarmd.service");
+  await check();
+});
+
 /**
  * A task that needs 12 seconds to end, more than the default grace period. It says what reaches it and its child, and whether the agent still
  * resolves names by then.

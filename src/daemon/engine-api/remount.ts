@@ -32,7 +32,7 @@ function remount({ pid, source, target, isReadOnly }: ProcessMount, home: number
     const dead = lstatSync(name);
     // The process id may be another's by now, or a later mount may cover the socket.
     if (dead.dev !== dev || dead.nlink > 0) return;
-    if (dead.isDirectory()) throw new Error("a folder is mounted there, since the socket was missing");
+    if (dead.isDirectory()) throw new Error("the socket was missing, so it got a folder: create the container anew");
     // The kernel mounts nothing on top of a deleted file.
     umount2(name, MNT_DETACH | UMOUNT_NOFOLLOW);
     attachMount(fresh, name);
