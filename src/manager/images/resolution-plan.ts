@@ -13,6 +13,7 @@ import {
   recordsOf,
   withRecords,
 } from "../../model/service-images.js";
+import { containerMeaning } from "../../model/task-meaning.js";
 import { containerOf } from "../../model/workload.js";
 
 export type ResolveOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion">;
@@ -99,7 +100,8 @@ export function withKnownImages(spec: ServiceSpec, stored: Service): ServiceSpec
 }
 
 function isChanged(before: ContainerSpec, after: ContainerSpec): boolean {
-  return !isDeepStrictEqual({ ...before, pullOptions: undefined }, { ...after, pullOptions: undefined });
+  const compared = (container: ContainerSpec) => containerMeaning({ ...container, pullOptions: undefined });
+  return !isDeepStrictEqual(compared(before), compared(after));
 }
 
 function pinnedImage(tag: string, stored: ServiceSpec | undefined): string {

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { stateOf } from "../task-life.js";
 import { specOf } from "./new-task.js";
@@ -42,7 +43,7 @@ export class DirtyCheck {
   #compare(spec: TaskSpec | undefined): Difference {
     let known = this.#specs.get(spec);
     if (known === undefined) {
-      known = compareSpecs(spec, this.#spec);
+      known = compareSpecs(spec && meaningOf(spec), meaningOf(this.#spec));
       this.#specs.set(spec, known);
     }
     return known;
@@ -51,7 +52,7 @@ export class DirtyCheck {
   #sameEndpoint(spec: EndpointSpec | undefined): boolean {
     let known = this.#endpoints.get(spec);
     if (known === undefined) {
-      known = isDeepStrictEqual(spec, this.#service.spec?.endpoint);
+      known = isSameEndpoint(spec, this.#service.spec?.endpoint);
       this.#endpoints.set(spec, known);
     }
     return known;
@@ -77,15 +78,15 @@ export function withoutPull(spec: TaskSpec): TaskSpec {
 /** Whether both tasks were created from the same specification. */
 export function haveSameSpec(a: Task, b: Task): boolean {
   if (a.specVersion !== undefined && a.specVersion.index === b.specVersion?.index) return true;
-  return isDeepStrictEqual(a.spec, b.spec) && isDeepStrictEqual(a.endpoint?.spec, b.endpoint?.spec);
+  return isSameTask(a.spec, b.spec) && isSameEndpoint(a.endpoint?.spec, b.endpoint?.spec);
 }
 
 /** Whether both versions of a service ask for the same tasks, whatever else of the service differs. */
 export function sameTasks(a: Service, b: Service): boolean {
   if (a.specVersion?.index === b.specVersion?.index && a.spec === b.spec) return true;
   return (
-    isDeepStrictEqual(specOf(a), specOf(b)) &&
-    isDeepStrictEqual(a.spec?.endpoint, b.spec?.endpoint) &&
+    isSameTask(specOf(a), specOf(b)) &&
+    isSameEndpoint(a.spec?.endpoint, b.spec?.endpoint) &&
     a.spec?.mode?.$case === b.spec?.mode?.$case
   );
 }

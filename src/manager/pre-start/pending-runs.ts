@@ -8,6 +8,7 @@ import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
 import { PRE_START_MESSAGE, type PreStartStep, stepsOf } from "../../model/pre-start.js";
+import { meaningOf } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withoutPull } from "../orchestrator/dirty.js";
 import { specOf } from "../orchestrator/new-task.js";
@@ -81,7 +82,7 @@ function previousOf(service: Service): readonly Service[] {
 
 /** Returns what the steps run once for: themselves, and the tasks wherever they are placed and however their image is pulled. */
 function subjectOf(service: Service): readonly [readonly PreStartStep[], TaskSpec] {
-  return [stepsOf(service.spec), withoutPull({ ...specOf(service), placement: undefined })];
+  return [stepsOf(service.spec), withoutPull({ ...meaningOf(specOf(service)), placement: undefined })];
 }
 
 /** Stores the runs of the present and the previous specification; the service cannot return to any other. */
