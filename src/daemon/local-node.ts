@@ -23,6 +23,7 @@ import { interfacesAfter } from "./addresses/follow.js";
 import { hostInterfaces } from "./addresses/interfaces.js";
 import { checkAddressPools, checkDataPathPort, freePool } from "./addresses/pools.js";
 import { managerAddress } from "./flag-values.js";
+import { applySettings, checkFixedSettings } from "./forced-settings.js";
 import { joinCluster } from "./identity/join-cluster.js";
 import { leaveCluster, removeClusterState } from "./leave.js";
 import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
@@ -167,16 +168,14 @@ export class LocalNode implements LocalNodeHost {
     return this.#initAnswer(notes);
   }
 
-  async #forceNewCluster({
-    listenAddr,
-    advertiseAddr,
-    dataPathAddr,
-  }: InitClusterRequest): Promise<InitClusterResponse> {
+  async #forceNewCluster(request: InitClusterRequest): Promise<InitClusterResponse> {
+    const { listenAddr, advertiseAddr, dataPathAddr } = request;
     const node = this.#node;
     if (!node) throw failedPrecondition(NOT_MEMBER);
     if (node.membership.role !== "manager") {
       throw failedPrecondition("This node is not a swarm manager: a cluster is begun anew from a manager's log");
     }
+    checkFixedSettings(request, await node.manager.client.cluster().catch(() => undefined));
     const requested = { listen: listenAddr, advertise: advertiseAddr, dataPath: dataPathAddr };
     const plan = forceNewCluster(node.membership, this.#settingsOf(requested, node.membership.settings));
     await node.stopForGood();
@@ -189,6 +188,7 @@ export class LocalNode implements LocalNodeHost {
       await this.#resume({ ...plan, membership: node.membership, manager });
       throw error;
     }
+    await applySettings(this.#node!.manager.client, node.membership.nodeId, request);
     return this.#initAnswer();
   }
 

@@ -4,6 +4,7 @@ import { callUnary, openChannel, type UnaryMethod } from "../api/client-call.js"
 import { CAService } from "../api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { Cluster } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { NodeSpec_Availability as Availability, ClusterSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import {
   LocalManagerService,
   ManagerState,
@@ -70,6 +71,20 @@ export class ManagerClient {
     const [cluster] = clusters;
     if (!cluster) throw new Error("the manager knows no cluster yet");
     return cluster;
+  }
+
+  /** Changes the specification of the cluster. @throws ServiceError */
+  async changeCluster(change: (spec: ClusterSpec) => ClusterSpec): Promise<void> {
+    const { id: clusterId, meta, spec } = await this.cluster();
+    const request = { clusterId, clusterVersion: meta?.version, spec: change(spec!), rotation: undefined };
+    await this.#call(ControlService.updateCluster, request, CALL_TIMEOUT_MS);
+  }
+
+  /** @throws ServiceError */
+  async setAvailability(nodeId: string, availability: Availability): Promise<void> {
+    const { node } = await this.#call(ControlService.getNode, { nodeId }, CALL_TIMEOUT_MS);
+    const request = { nodeId, nodeVersion: node?.meta?.version, spec: { ...node!.spec!, availability } };
+    await this.#call(ControlService.updateNode, request, CALL_TIMEOUT_MS);
   }
 
   /** Returns the unlock key in the form that people type; "" when none is needed. @throws ServiceError */

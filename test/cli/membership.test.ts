@@ -95,6 +95,10 @@ test("every flag of init reaches the daemon", async (t) => {
   t.regex(stdout, /run the `tsctl unlock`\ncommand/);
   const [request] = daemon.requests("init");
   t.like(request, {
+    givenSettings: [
+      "caConfig.nodeCertExpiry,caConfig.externalCas,dispatcher.heartbeatPeriod,raft.keepOldSnapshots",
+      "raft.snapshotInterval,orchestration.taskHistoryRetentionLimit,encryptionConfig.autoLockManagers,availability",
+    ].join(),
     listenAddr: "eth1:2377",
     dataPathAddr: "eth2",
     dataPathPort: 4790,

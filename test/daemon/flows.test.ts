@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { nodeStates, removeNode } from "../../scripts/fabric/control-client.js";
+import { ClusterSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { type InitClusterResponse, LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
 import { IS_SOAK } from "../soak.js";
@@ -280,7 +281,15 @@ asRoot("a manager that outlived the others begins the cluster anew, with its nod
   const at = { remoteAddrs: [one.host.address] };
   await two.node.join({ ...at, joinToken: begun.managerJoinToken });
   await two.leave();
-  const anew = await one.node.init({ forceNewCluster: true });
+  await refused(
+    t,
+    one.node.init({ forceNewCluster: true, dataPathPort: 4790 }),
+    status.FAILED_PRECONDITION,
+    "--force-new-cluster cannot change --data-path-port, which stays 4789: leave it out",
+  );
+  const spec = ClusterSpec.fromPartial({ encryptionConfig: { autoLockManagers: true } });
+  const anew = await one.node.init({ forceNewCluster: true, spec, givenSettings: "encryptionConfig.autoLockManagers" });
+  t.regex(anew.unlockKey, /^SWMKEY-1-/);
   t.like(anew, { nodeId: begun.nodeId, managerAddr: begun.managerAddr, workerJoinToken: begun.workerJoinToken });
   await two.start();
   t.is((await two.node.join({ ...at, joinToken: anew.managerJoinToken })).role, NodeRole.MANAGER);

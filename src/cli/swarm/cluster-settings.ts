@@ -97,6 +97,22 @@ export function withSettings(spec: ClusterSpec, settings: ClusterSettings): Clus
   };
 }
 
+const FIELDS: Readonly<Record<keyof ClusterSettings, string>> = {
+  autolock: "encryptionConfig.autoLockManagers",
+  certExpiry: "caConfig.nodeCertExpiry",
+  externalCas: "caConfig.externalCas",
+  heartbeatPeriod: "dispatcher.heartbeatPeriod",
+  keepOldSnapshots: "raft.keepOldSnapshots",
+  snapshotInterval: "raft.snapshotInterval",
+  logEntriesForSlowFollowers: "raft.logEntriesForSlowFollowers",
+  taskHistoryLimit: "orchestration.taskHistoryRetentionLimit",
+};
+
+/** Returns the paths of the fields that these settings have in a specification. */
+export function fieldsOf(settings: ClusterSettings): readonly string[] {
+  return Object.keys(settings).map((name) => FIELDS[name as keyof ClusterSettings]);
+}
+
 /** Reads the lifetime of certificates, which is at least an hour. @throws UsageError */
 export function parseCertExpiry(text: string, flag: string): Duration {
   const expiry = parseDuration(text, flag);

@@ -12,6 +12,7 @@ import { parseWhole } from "../values/amount.js";
 import {
   addInitNodeSettingFlags,
   addInitRetentionFlags,
+  fieldsOf,
   isEmpty,
   readClusterSettings,
   withSettings,
@@ -64,14 +65,17 @@ export const INIT_COMMAND: CommandDefinition = {
 function readRequest(values: Readonly<Record<string, unknown>>): InitClusterRequest {
   const flags = new FlagReader(values);
   const settings = { ...readClusterSettings(flags), ...(flags.isSet("--autolock") ? { autolock: true } : {}) };
+  const availability = flags.value("--availability", parseAvailability);
+  const given = [...fieldsOf(settings), ...(availability === undefined ? [] : ["availability"])];
   return InitClusterRequest.fromPartial({
     ...readAddressFlags(flags),
     dataPathPort: flags.value("--data-path-port", parseDataPathPort) ?? 0,
     defaultAddrPool: flags.texts("--default-addr-pool").flatMap((text) => text.split(",").map(parsePool)),
     defaultAddrPoolMaskLength:
       flags.value("--default-addr-pool-mask-length", (text, flag) => parseWhole(text, flag, 1, 32)) ?? 0,
-    availability: flags.value("--availability", parseAvailability) ?? Availability.ACTIVE,
+    availability: availability ?? Availability.ACTIVE,
     forceNewCluster: flags.isSet("--force-new-cluster"),
+    ...(flags.isSet("--force-new-cluster") ? { givenSettings: given.join() } : {}),
     ...(isEmpty(settings) ? {} : { spec: withSettings(ClusterSpec.fromPartial({}), settings) }),
   });
 }
