@@ -44,3 +44,9 @@ export function hasFeature(description: NodeDescription | undefined, feature: Fe
 export function isTswarmAgent(description: NodeDescription | undefined): boolean {
   return description?.engine?.labels[LOAD_BALANCER_LABEL] !== undefined;
 }
+
+/** Returns the version of the node's container engine; without one that of its agent, which the description has in the engine's place. */
+export function engineVersionOf(description: NodeDescription | undefined): string {
+  const { labels = {}, engineVersion = "" } = description?.engine ?? {};
+  return labels[ENGINE_LABEL]?.split(" ")[1] ?? engineVersion;
+}

@@ -18,6 +18,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../api/generated/docker/swarmkit/v1/types.js";
+import { engineVersionOf } from "../api/node-labels.js";
 import type { Struct, Value } from "../model/template/values.js";
 import { containerOf, runtimeName } from "../model/workload.js";
 import { networkDriver } from "./network/columns.js";
@@ -162,7 +163,7 @@ export function nodeShape({ id, meta, spec, description, status, managerStatus, 
       Platform: { Architecture: description?.platform?.architecture ?? "", OS: description?.platform?.os ?? "" },
       Resources: resources(description?.resources),
       Engine: {
-        EngineVersion: description?.engine?.engineVersion ?? "",
+        EngineVersion: engineVersionOf(description),
         Labels: mapOf(description?.engine?.labels),
         Plugins: (description?.engine?.plugins ?? []).map(({ type, name }) => ({ Type: type, Name: name })),
       },

@@ -1,4 +1,5 @@
 /** The two backends of the API, the cluster and the node's engine, for routes that merge the responses of both. */
+import { parseJson } from "../json.js";
 import { ApiError, type ApiReply, type Route } from "../route.js";
 import type { EngineProxy, EngineResponse } from "./engine-proxy.js";
 import type { NodeInfoCache } from "./node-info-cache.js";
@@ -42,5 +43,5 @@ export async function fallsBackToEngine({ facts }: Backends, error: unknown): Pr
 /** The JSON of a reply. @throws ApiError for a stream, which no merged route returns */
 export function jsonOf<T>(reply: ApiReply): T {
   if ("stream" in reply) throw new ApiError(500, "a list was expected, not a stream");
-  return ("json" in reply ? JSON.parse(reply.json.toString()) : reply.body) as T;
+  return ("json" in reply ? parseJson(reply.json.toString()) : reply.body) as T;
 }

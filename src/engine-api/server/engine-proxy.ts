@@ -8,6 +8,7 @@ import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as wait } from "node:timers/promises";
+import { parseJson } from "../json.js";
 import { ApiError } from "../route.js";
 import type { RequestBody } from "./request-body.js";
 
@@ -279,5 +280,5 @@ export async function readJsonResponse(answer: IncomingMessage): Promise<unknown
   }
   const text = Buffer.concat(parts).toString("utf8").trim();
   const isJson = answer.headers["content-type"]?.startsWith("application/json") === true;
-  return isJson && text !== "" ? JSON.parse(text) : undefined;
+  return isJson && text !== "" ? parseJson(text) : undefined;
 }

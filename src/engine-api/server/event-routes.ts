@@ -1,5 +1,6 @@
 /** `/events`: merges the events of the cluster and of the node's engine into one stream, line by line. */
 import type { ApiReply } from "../route.js";
+import { inType } from "../swarm/event-format.js";
 import { type Backends, fallsBackToEngine, routeOf } from "./backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "./server-call.js";
 
@@ -27,7 +28,9 @@ export function eventRoutes(backends: Backends): readonly ServerRoute[] {
         }
         if (engine.isAbsent || !("stream" in own)) return own;
         const local = await engine.stream({ method: "GET", url: call.url, signal: call.signal });
-        return { ...own, stream: merged([own.stream, wholeLines(local)], isEndless(call)) };
+        // The engine is not told what the client accepts, so it writes plain lines in every version.
+        const ofEngine = inType(own.contentType, wholeLines(local));
+        return { ...own, stream: merged([own.stream, ofEngine], isEndless(call)) };
       },
     },
   ];

@@ -2,6 +2,7 @@
 import type { ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as wait } from "node:timers/promises";
+import { jsonText } from "../json.js";
 import { ApiError, type ApiReply } from "../route.js";
 import type { ByteBudget } from "./byte-budget.js";
 
@@ -17,7 +18,7 @@ export async function writeReply(response: ServerResponse, reply: ApiReply, budg
     response.writeHead(reply.status, reply.status === 204 ? {} : { "content-length": 0 }).end();
     return;
   }
-  const body = "json" in reply ? reply.json : Buffer.from(`${JSON.stringify(reply.body)}\n`);
+  const body = "json" in reply ? reply.json : Buffer.from(`${jsonText(reply.body)}\n`);
   budget.take(body.length);
   const timer = setTimeout(() => response.destroy(), WRITE_TIMEOUT_MS);
   response.once("close", () => {

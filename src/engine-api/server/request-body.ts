@@ -1,5 +1,6 @@
 /** Reads the body of a request into memory, within limits of size and time. */
 import type { IncomingMessage } from "node:http";
+import { parseJson } from "../json.js";
 import { ApiError } from "../route.js";
 import type { ByteBudget } from "./byte-budget.js";
 
@@ -32,7 +33,7 @@ export class RequestBody {
     const text = await this.text();
     if (text.trim() === "") return undefined;
     try {
-      return JSON.parse(text);
+      return parseJson(text);
     } catch (error) {
       throw new ApiError(400, `invalid JSON: ${(error as Error).message}`);
     }

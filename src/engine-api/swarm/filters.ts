@@ -1,4 +1,6 @@
 /** Reads the parameter `filters`: `{"name":{"web":true}}`, or the older `{"name":["web"]}`. */
+import type { Config, Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { parseJson } from "../json.js";
 import { type ApiCall, ApiError } from "../route.js";
 
 /** The values of each filter that is given. */
@@ -19,6 +21,12 @@ export class Filters {
     return values.length === 0 || values.includes(value);
   }
 
+  /** Returns whether a name passes the filter `name`, which has prefixes. The managers ignore their case, but Docker does not. */
+  allowsName(name: string): boolean {
+    const prefixes = this.get("name");
+    return prefixes.length === 0 || prefixes.some((prefix) => name.startsWith(prefix));
+  }
+
   /** Returns `{zone: "a"}` for the filter `label=zone=a`. */
   labels(key = "label"): { [name: string]: string } {
     return Object.fromEntries(
@@ -31,11 +39,13 @@ export class Filters {
 
   /** Turns the words of a filter into values. @throws ApiError for an unknown word */
   words<T>(key: string, words: Readonly<Record<string, T>>): T[] {
-    return this.get(key).map((word) => {
-      const found = words[word.toLowerCase()];
-      if (found === undefined) throw new ApiError(400, `Invalid ${key} filter: '${word}'`);
-      return found;
-    });
+    return this.get(key)
+      .filter((word) => word !== "")
+      .map((word) => {
+        const found = Object.hasOwn(words, word.toLowerCase()) ? words[word.toLowerCase()] : undefined;
+        if (found === undefined) throw new ApiError(400, `Invalid ${key} filter: '${word}'`);
+        return found;
+      });
   }
 }
 
@@ -50,10 +60,28 @@ export function filtersOf(call: ApiCall, known: readonly string[]): Filters {
   return new Filters(values);
 }
 
+/** Returns whether a secret or a config passes the filters `names`, `name` and `id`. For these objects one of them is enough, and names have no case. */
+export function allowsPayload(filters: Filters, { id, spec }: Secret | Config): boolean {
+  const name = spec?.annotations?.name.toLowerCase() ?? "";
+  const passes = [
+    ...filters.get("names").map((whole) => name === whole.toLowerCase()),
+    ...filters.get("name").map((prefix) => name.startsWith(prefix.toLowerCase())),
+    ...filters.get("id").map((prefix) => id.startsWith(prefix)),
+  ];
+  return passes.length === 0 || passes.includes(true);
+}
+
+/** Returns what the managers can apply of the filters of secrets and configs: they require each filter to match. */
+export function payloadFilters(filters: Filters) {
+  const given = { names: filters.get("names"), namePrefixes: filters.get("name"), idPrefixes: filters.get("id") };
+  const isSingle = Object.values(given).filter(({ length }) => length > 0).length === 1;
+  return { ...(isSingle ? given : {}), labels: filters.labels() };
+}
+
 function parse(given: string): object {
   try {
-    const parsed: unknown = JSON.parse(given);
-    if (typeof parsed === "object" && parsed !== null && !Array.isArray(parsed)) return parsed;
+    const parsed = parseJson(given) ?? {};
+    if (typeof parsed === "object" && !Array.isArray(parsed)) return parsed;
   } catch {
     // The error below names what is wrong.
   }
@@ -61,7 +89,8 @@ function parse(given: string): object {
 }
 
 function valuesOf(wanted: unknown): readonly string[] {
-  if (Array.isArray(wanted)) return wanted.map(String);
-  if (typeof wanted !== "object" || wanted === null) throw new ApiError(400, "invalid filter");
+  if (Array.isArray(wanted) && wanted.every((value) => typeof value === "string")) return wanted;
+  if (wanted === null) return [];
+  if (typeof wanted !== "object" || Array.isArray(wanted)) throw new ApiError(400, "invalid filter");
   return Object.keys(wanted);
 }

@@ -20,10 +20,9 @@ interface Kind<T> {
   readonly word: string;
   get(connection: Connection, id: string): Promise<T | undefined>;
   list(connection: Connection, filters: { names?: string[]; idPrefixes?: string[] }): Promise<readonly T[]>;
-  nameOf(object: T): string;
+  /** Returns the name that has to match in its case too. Without this function, any case matches. */
+  nameOf?(object: T): string;
 }
-
-const payloadName = ({ spec }: Secret | Config): string => spec?.annotations?.name ?? "";
 
 const NODE: Kind<Node> = {
   word: "node",
@@ -50,14 +49,12 @@ const SECRET: Kind<Secret> = {
   word: "secret",
   get: async (connection, secretId) => (await connection.call(ControlService.getSecret, { secretId })).secret,
   list: listSecrets,
-  nameOf: payloadName,
 };
 
 const CONFIG: Kind<Config> = {
   word: "config",
   get: async (connection, configId) => (await connection.call(ControlService.getConfig, { configId })).config,
   list: listConfigs,
-  nameOf: payloadName,
 };
 
 const NETWORK: Kind<Network> = {
@@ -102,7 +99,9 @@ async function find<T extends { readonly id: string }>(
     const found = await unlessMissing(kind.get(connection, given));
     if (found !== undefined) return found;
   }
-  const named = (await kind.list(connection, { names: [given] })).filter((one) => kind.nameOf(one) === given);
+  const named = (await kind.list(connection, { names: [given] })).filter(
+    (one) => (kind.nameOf?.(one) ?? given) === given,
+  );
   const found = named.length > 0 ? named : await kind.list(connection, { idPrefixes: [given] });
   if (found.length > 1) throw new ApiError(400, `${kind.word} ${given} is ambiguous (${found.length} matches found)`);
   if (found[0] === undefined) throw new ApiError(404, `${kind.word} ${given} not found`);

@@ -16,7 +16,7 @@ export function booleanOf(call: ApiCall, name: string): boolean {
   const given = call.query.get(name) || "false";
   if (GO_TRUE.has(given)) return true;
   if (GO_FALSE.has(given)) return false;
-  throw new ApiError(400, `invalid value for ${name}: strconv.ParseBool: parsing "${given}": invalid syntax`);
+  throw new ApiError(400, `invalid value for ${name}: ${given}: strconv.ParseBool: parsing "${given}": invalid syntax`);
 }
 
 /** Reads the version that a change is based on. @param kind the word for the object in the message @throws ApiError */
@@ -28,7 +28,14 @@ export function versionOf(call: ApiCall, kind: string): { readonly index: number
       `invalid ${kind} version '${given}': strconv.ParseUint: parsing "${given}": invalid syntax`,
     );
   }
-  return { index: Number(given) };
+  if (BigInt(given) >= 2n ** 64n) {
+    throw new ApiError(
+      400,
+      `invalid ${kind} version '${given}': strconv.ParseUint: parsing "${given}": value out of range`,
+    );
+  }
+  // No object reaches such a version, so the nearest that a message holds is just as wrong.
+  return { index: Math.min(Number(given), Number.MAX_SAFE_INTEGER) };
 }
 
 /** Reads a time in seconds since 1970, `1700000000.000000001`; undefined when it is missing or zero. @throws ApiError */

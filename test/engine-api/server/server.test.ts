@@ -25,9 +25,9 @@ test("paths have a version that the server knows, or none", async (t) => {
   const { status, text, headers } = await ask("POST", `/v1.24${path}`, '{"Name":"web"}');
   t.deepEqual([status, JSON.parse(text)], [200, { id: "web/1", version: 24, query: "7", body: { Name: "web" } }]);
   t.is(headers["content-type"], "application/json");
-  t.like(JSON.parse((await ask("POST", path)).text), { version: 51 });
+  t.like(JSON.parse((await ask("POST", path)).text), { version: 55 });
   for (const [version, words] of [
-    ["1.52", "client version 1.52 is too new. Maximum supported API version is 1.51"],
+    ["1.56", "client version 1.56 is too new. Maximum supported API version is 1.55"],
     ["1.23", /^client version 1\.23 is too old\. Minimum supported API version is 1\.24/],
   ] as const) {
     const refused = await ask("POST", `/v${version}${path}`);
@@ -36,6 +36,11 @@ test("paths have a version that the server knows, or none", async (t) => {
     if (typeof words === "string") t.is(message, words);
     else t.regex(message, words);
   }
+});
+
+test("64-bit integers pass through the server exactly", async (t) => {
+  const { ask } = await serve(t, [echo]);
+  t.regex((await ask("POST", "/services/web/update", "[18446744073709551615]")).text, /\[18446744073709551615\]/);
 });
 
 test("errors are JSON with a message, of exactly the type that clients compare", async (t) => {
@@ -47,6 +52,7 @@ test("errors are JSON with a message, of exactly the type that clients compare",
     ["GET", "/nodes", undefined, 409, "name conflicts"],
     ["GET", "/services/web/nothing", undefined, 404, "page not found"],
     ["POST", "/services/web/update", "{", 400, /^invalid JSON: /],
+    ["POST", "/services/web/update", `${"[".repeat(1e5)}${"]".repeat(1e5)}`, 400, /^invalid JSON: it is nested/],
     ["POST", "/services/%E0%A4%A/update", "{}", 400, /^invalid escape/],
     ["GET", "/containers/json", undefined, 501, /^this node has no Docker Engine/],
   ] as const;
@@ -67,7 +73,7 @@ test("HEAD and GET of /_ping say the version, with and without one in the path",
   ] as const) {
     const { status, headers, text } = await ask(method, path, undefined, { connection: "keep-alive" });
     t.deepEqual([status, text], [200, method === "GET" ? "OK" : ""]);
-    t.like(headers, { "api-version": "1.51", ostype: "linux", swarm: "inactive" });
+    t.like(headers, { "api-version": "1.55", ostype: "linux", swarm: "inactive" });
     t.regex(String(headers["keep-alive"]), /timeout=(9\d|[1-9]\d\d)/, "Go's clients keep connections for 30 s");
   }
 });

@@ -2,8 +2,9 @@
 import type { ExecutionContext } from "ava";
 import { localSockets } from "../../../src/api/local-sockets.js";
 import { openConnection } from "../../../src/client/connection.js";
+import { jsonText, parseJson } from "../../../src/engine-api/json.js";
 import { ApiError, type Route } from "../../../src/engine-api/route.js";
-import { Router } from "../../../src/engine-api/server/router.js";
+import { NEWEST_VERSION, Router } from "../../../src/engine-api/server/router.js";
 import { swarmRoutes } from "../../../src/engine-api/swarm/routes.js";
 import { NodePeer } from "../../cli/node-peer.js";
 import { TestCluster } from "../../manager/test-cluster.js";
@@ -32,7 +33,10 @@ export class ApiUser {
   }
 
   /** @returns the answer, also when it is an error */
-  async ask(call: string, { query = {}, body, version = 51, headers = {}, signal }: Asked = {}): Promise<Answer> {
+  async ask(
+    call: string,
+    { query = {}, body, version = NEWEST_VERSION, headers = {}, signal }: Asked = {},
+  ): Promise<Answer> {
     const [method, path] = call.split(" ") as [string, string];
     const match = this.#router.find(method, path);
     if (!match) throw new Error(`there is no route for ${call}`);
@@ -45,7 +49,7 @@ export class ApiUser {
         json: async () => body,
         signal: signal ?? AbortSignal.timeout(TIMEOUT_MS),
       });
-      if ("json" in reply) return { status: reply.status, body: JSON.parse(reply.json.toString()) as never };
+      if ("json" in reply) return { status: reply.status, body: parseJson(reply.json.toString()) as never };
       if (!("stream" in reply)) return { status: reply.status, body: json(reply.body) };
       const parts: Uint8Array[] = [];
       for await (const part of reply.stream) parts.push(part);
@@ -59,7 +63,7 @@ export class ApiUser {
 
 /** Returns the body after a round trip through JSON, as a client would see it. */
 function json(body: unknown): never {
-  return (body === undefined ? undefined : JSON.parse(JSON.stringify(body))) as never;
+  return (body === undefined ? undefined : parseJson(jsonText(body))) as never;
 }
 
 /** Starts an in-process cluster, its node's daemon, and a client of its API. */

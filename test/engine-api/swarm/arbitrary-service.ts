@@ -55,6 +55,7 @@ const file = all({ Name: word, UID: word, GID: word, Mode: fc.integer({ min: 0, 
 const credentialSource = oneOf("Config", "File", "Registry");
 const privileges = fc
   .tuple(
+    fc.constant({ CredentialSpec: null, SELinuxContext: null }),
     some({
       CredentialSpec: fc
         .tuple(credentialSource, word)

@@ -1,7 +1,11 @@
 /** Tests how `/events` filters the cluster's events, and when its stream ends. */
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import test from "ava";
 import type { ClusterEvent } from "../../../src/client/events/describe.js";
+import type { ApiCall } from "../../../src/engine-api/route.js";
 import { Backlog } from "../../../src/engine-api/swarm/backlog.js";
+import { eventType, inType } from "../../../src/engine-api/swarm/event-format.js";
 import { EVENT_FILTERS, eventToJson, isWantedEvent } from "../../../src/engine-api/swarm/events.js";
 import { Filters } from "../../../src/engine-api/swarm/filters.js";
 import { processService } from "../../manager/test-cluster.js";
@@ -42,6 +46,22 @@ test("an event has Docker's shape", (t) => {
     '{"Type":"service","Action":"update","Actor":{"ID":"8j7wyn1kq4vxld0gojciva52w","Attributes":{"name":"web","replicas.new":"3","replicas.old":"1"}},"scope":"swarm","time":1700000000,"timeNano":1700000000123000000}',
   );
 });
+
+const TYPES: readonly (readonly [version: number, accept: string, type: string])[] = [
+  [51, "*/*", "application/json"],
+  [52, "application/json", "application/jsonl"],
+  [52, "application/json-seq, application/x-ndjson", "application/x-ndjson"],
+  [55, "application/jsonl;q=0.5, application/json-seq", "application/json-seq"],
+  [41, "application/json-seq; q=0", "application/json"],
+];
+
+for (const [version, accept, type] of TYPES) {
+  test(`a client of 1.${version} that accepts ${accept} gets ${type}`, async (t) => {
+    t.is(eventType({ version, headers: { accept } } as ApiCall), type);
+    const written = await text(inType(type, Readable.from([Buffer.from("{}\n[]\n")])));
+    t.is(written, type.endsWith("seq") ? "\x1e{}\n\x1e[]\n" : "{}\n[]\n");
+  });
+}
 
 test("the stream reports a new service, and ends at its until time", async (t) => {
   const { cluster, user } = await startApi(t);

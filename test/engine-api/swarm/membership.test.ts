@@ -26,6 +26,28 @@ test("init uses the client's settings, and defaults for the rest", async (t) => 
   });
 });
 
+test("a forced init names the settings that were given, and is a plain one on a node without a swarm", async (t) => {
+  const { node, user } = await startApi(t);
+  node.answers.set("init", () => InitClusterResponse.fromPartial({ nodeId: "n1" }));
+  const Spec = {
+    Raft: { ElectionTick: 0, KeepOldSnapshots: 0 },
+    CAConfig: { NodeCertExpiry: 36e11 },
+    EncryptionConfig: { AutoLockManagers: false },
+  };
+  const body = { ForceNewCluster: true, AutoLockManagers: true, Availability: "active", Spec };
+  await user.ask("POST /swarm/init", { body });
+  node.info = MEMBER;
+  await user.ask("POST /swarm/init", { body });
+  t.like(node.requests("init"), [
+    { forceNewCluster: false, spec: { encryptionConfig: { autoLockManagers: true } } },
+    {
+      forceNewCluster: true,
+      givenSettings: "raft.keepOldSnapshots,caConfig.nodeCertExpiry,encryptionConfig.autoLockManagers,availability",
+    },
+  ]);
+  t.like(await user.ask("POST /swarm/init", { body: { Spec: { Name: "mine" } } }), { status: 400 });
+});
+
 test("a member of a swarm cannot enter another", async (t) => {
   const { node, user } = await startApi(t);
   const refuse = () => {

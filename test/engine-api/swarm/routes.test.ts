@@ -1,6 +1,8 @@
 /** Tests the routes of swarm mode on a real manager. Errors have the text of Docker's daemon. */
 import test from "ava";
+import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { nodeToJson } from "../../../src/engine-api/swarm/convert/node.js";
 import { processService } from "../../manager/test-cluster.js";
 import { startApi } from "./api-user.js";
 
@@ -123,6 +125,7 @@ test("filters of services", async (t) => {
     );
   t.deepEqual(await names({ name: { web: true } }), ["web-1"]);
   t.deepEqual(await names({ name: ["web", "to"], mode: ["global"] }), ["tool"]);
+  t.deepEqual(await names({ name: ["WEB"] }), []);
   t.deepEqual(await names({ label: { "tier=front": true } }), ["web-1"]);
   t.deepEqual(await names({ label: ["tier"] }), ["web-1"]);
   t.deepEqual(await names({ label: ["tier=back"] }), []);
@@ -182,7 +185,8 @@ test("the data of configs is returned, and that of secrets is not", async (t) =>
     const query = { version: String((found.body as { Version: { Index: number } }).Version.Index) };
     t.is((await user.ask(`POST /${kind}/${ID}/update`, { query, body: { Name: "greeting", Data } })).status, 200);
     t.like((await user.ask(`GET /${kind}/greeting`)).body, { Spec: { Labels: {} } });
-    t.deepEqual(await user.ask(`DELETE /${kind}/greeting`), { status: 204, body: undefined as never });
+    t.like((await user.ask(`GET /${kind}`, filters({ name: ["none"], id: [ID] }))).body, [{ ID }]);
+    t.deepEqual(await user.ask(`DELETE /${kind}/GREETING`), { status: 204, body: undefined as never });
     t.deepEqual(await user.ask(`GET /${kind}`), { status: 200, body: [] as never });
   }
   t.deepEqual((await user.ask("GET /secrets", { query: { name: "x" } })).body, [], "an unknown parameter is ignored");
@@ -229,6 +233,10 @@ test("a node update applies availability and labels, and keeps the node accepted
   t.deepEqual(Spec, { Labels: {}, Role: "worker", Availability: "active" });
   const wanted = { Role: "worker", Availability: "drain", Labels: { zone: "a" } };
   const query = { version: String(Version.Index) };
+  t.deepEqual(await user.ask("POST /nodes/host2/update", { query, body: { Labels: {} } }), {
+    status: 400,
+    body: 'invalid Role: ""' as never,
+  });
   t.is((await user.ask("POST /nodes/host2/update", { query, body: wanted })).status, 200);
   t.deepEqual((await read()).Spec, wanted);
   t.is(cluster.manager.store.view((store) => store.get("node", ID))?.spec?.membership, 1, "it is still accepted");
@@ -237,4 +245,14 @@ test("a node update applies availability and labels, and keeps the node accepted
     status: 400,
     body: `rpc error: code = FailedPrecondition desc = node ${ID} is not down and can't be removed` as never,
   });
+});
+
+test("a node has the version of its engine, or without one that of tswarm", (t) => {
+  for (const [labels, EngineVersion] of [
+    [{ "tswarm.engine": "docker 28.5.2" }, "28.5.2"],
+    [{}, "0.1.0"],
+  ] as const) {
+    const node = Node.fromPartial({ description: { engine: { engineVersion: "0.1.0", labels } } });
+    t.like(nodeToJson(node, 55), { Description: { Engine: { EngineVersion } } });
+  }
 });

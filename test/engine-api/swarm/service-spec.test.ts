@@ -77,12 +77,13 @@ test("empty options stay, but a bind mount gets no propagation that nobody has a
   ]);
 });
 
-test("a field is only there in the versions that have it", (t) => {
-  const sent = task({}, { OomScoreAdj: 5, Privileges: { NoNewPrivileges: true } });
-  const containerAt = (version: number) => (shown(sent, version) as { TaskTemplate: Json }).TaskTemplate.ContainerSpec;
-  t.like(containerAt(46), { OomScoreAdj: 5, Privileges: { NoNewPrivileges: true } });
-  t.is((containerAt(45) as Json).OomScoreAdj, undefined);
-  t.deepEqual((containerAt(43) as Json).Privileges, {});
+test("a field that a version does not have is there only when it is set", (t) => {
+  const at = (version: number, container: Json) =>
+    (shown(task({}, container), version).TaskTemplate as Json).ContainerSpec as Json;
+  t.like(at(44, { Privileges: {} }), { Privileges: { NoNewPrivileges: false } });
+  t.deepEqual(at(43, { Privileges: {} }).Privileges, { CredentialSpec: null, SELinuxContext: null });
+  const set = { OomScoreAdj: 5, Init: false, Privileges: { NoNewPrivileges: true } };
+  t.like(at(43, set), set);
 });
 
 test("options of a tmpfs that are no JSON do not spoil the answer", (t) => {
@@ -116,7 +117,7 @@ const REFUSED: readonly (readonly [string, unknown, number, string])[] = [
     "half a replica",
     { ...task(), Mode: { Replicated: { Replicas: 0.5 } } },
     400,
-    "invalid JSON: Mode.Replicated.Replicas is not a whole number from 0 to 9007199254740991",
+    "invalid JSON: Mode.Replicated.Replicas is not a whole number from 0 to 18446744073709551615",
   ],
   [
     "a port on one address",

@@ -1,4 +1,5 @@
 /** Passes a client's request about a container on to the engine, with the OCI runtime's errors in their own words. */
+import { jsonText } from "../../json.js";
 import { ApiError } from "../../route.js";
 import type { EngineProxy, EngineResponse } from "../engine-proxy.js";
 import type { ServerCall } from "../server-call.js";
@@ -12,7 +13,7 @@ const REASON = /: tswarm: (.+?)(?:: unknown)?$/s;
 /** Sends the request, with another body if one is given. */
 export async function passOn(engine: EngineProxy, call: ServerCall, changed?: object): Promise<EngineResponse> {
   const { method, url } = call;
-  const body = changed ? JSON.stringify(changed) : await call.text();
+  const body = changed ? jsonText(changed) : await call.text();
   return engine.request({ method, url, ...(body && { body }), timeoutMs: TIMEOUT_MS });
 }
 

@@ -2,6 +2,7 @@
  * Converts messages of the cluster to the JSON of the Engine API and back. One table for each object says what its fields are called on either side, so
  * that both directions always agree.
  */
+import { isDeepStrictEqual } from "node:util";
 import { ApiError } from "../../route.js";
 
 /** Converts one kind of value. Neither direction sees a value that is not set. */
@@ -10,14 +11,17 @@ export interface Codec<T> {
   /**
    * Converts the API's JSON to the value in a message.
    * @param where the path of the value in the body, for messages
+   * @param stored the value that an update replaces. It keeps the fields that the client leaves out because its version does not have them
    * @throws ApiError when the value has the wrong form
    */
-  decode(json: unknown, version: number, where: string): T;
+  decode(json: unknown, version: number, where: string, stored?: T): T;
+  /** Whether the value is an object that only groups settings, so that a client omits it when it sets none of those that it knows. */
+  readonly isGroup?: boolean;
   /** Tells whether a value means the same as none. Docker leaves such a value out, for example an empty list. */
   isNone?(value: T): boolean;
 }
 
-/** The name of a field in the message, its codec, and the first API version that has it. */
+/** The name of a field in the message, its codec, and the first API version that has it. A field that is set is read and written in every version. */
 export type FieldOf<M> = {
   [K in keyof M]-?: readonly [name: K, codec: Codec<Exclude<M[K], undefined>>, since?: number];
 }[keyof M];
@@ -58,11 +62,12 @@ export function objectCodec<M extends object>(make: () => M, fields: Fields<M>):
       const json: Record<string, unknown> = {};
       for (const [key, [name, codec, since = 0]] of entries) {
         const value = message[name];
-        if (value !== undefined && version >= since && !codec.isNone?.(value)) json[key] = codec.encode(value, version);
+        if (value === undefined || codec.isNone?.(value) || (version < since && value === false)) continue;
+        json[key] = codec.encode(value, version);
       }
       return json;
     },
-    decode(json, version, where) {
+    decode(json, version, where, stored) {
       const given = asObject(json, where);
       const message = make();
       // Clients send few of the fields that there are.
@@ -71,25 +76,46 @@ export function objectCodec<M extends object>(make: () => M, fields: Fields<M>):
         if (value === null || value === "") continue;
         const entry = byLowerCase.get(sent.toLowerCase());
         if (entry === undefined) continue;
-        const [key, [name, codec, since = 0]] = entry;
+        const [key, [name, codec]] = entry;
         // A key in the exact case takes precedence.
-        if (version < since || (sent !== key && Object.hasOwn(given, key))) continue;
-        const decoded = codec.decode(value, version, pathOf(where, key));
+        if (sent !== key && Object.hasOwn(given, key)) continue;
+        const decoded = codec.decode(value, version, pathOf(where, key), stored?.[name]);
         if (!codec.isNone?.(decoded)) message[name] = decoded as M[keyof M];
+      }
+      for (const [key, [name, codec, since = 0]] of stored ? entries : []) {
+        if (valueAt(given, key) !== undefined) continue;
+        const kept = version < since ? stored![name] : unknownPart(codec, version, stored![name]);
+        if (kept !== undefined) message[name] = kept as M[keyof M];
       }
       return message;
     },
   };
 }
 
-/** Returns the codec of a list, which is omitted when it is empty. */
-export function listOf<T>(codec: Codec<T>): Codec<readonly T[]> {
+/** Marks the codec of an object as {@link Codec.isGroup}. */
+export function group<T>(codec: Codec<T>): Codec<T> {
+  return { ...codec, isGroup: true };
+}
+
+/** Returns what stays of a value that a client has left out: the settings of a group that its version does not have. */
+export function unknownPart<T>(codec: Codec<T>, version: number, stored: T | undefined): T | undefined {
+  if (!codec.isGroup || stored === undefined) return undefined;
+  const kept = codec.decode({}, version, "", stored);
+  return isDeepStrictEqual(kept, codec.decode({}, version, "")) ? undefined : kept;
+}
+
+/** Returns the codec of a list, which is omitted when it is empty. @param isSame tells which stored item an item of an update replaces */
+export function listOf<T>(codec: Codec<T>, isSame?: (item: T, stored: T) => boolean): Codec<readonly T[]> {
   return {
     encode: (values, version) => values.map((value) => codec.encode(value, version)),
-    decode(json, version, where) {
+    decode(json, version, where, stored) {
       if (!Array.isArray(json)) return throwWrongType(where, "a list");
       const given = json.filter((value) => value !== null);
-      return given.map((value, at) => codec.decode(value, version, pathOf(where, at)));
+      return given.map((value, at) => {
+        const item = codec.decode(value, version, pathOf(where, at));
+        const replaced = isSame && stored?.find((one) => isSame(item, one));
+        return replaced ? codec.decode(value, version, pathOf(where, at), replaced) : item;
+      });
     },
     isNone: (values) => values.length === 0,
   };

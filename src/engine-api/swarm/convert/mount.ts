@@ -8,7 +8,7 @@ import {
   Mount_TmpfsOptions as TmpfsOptions,
   Mount_VolumeOptions as VolumeOptions,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { asObject, type Codec, listOf, objectCodec, valueAt } from "./codec.js";
+import { asObject, type Codec, group, listOf, objectCodec, valueAt } from "./codec.js";
 import { bool, enumCodec, int64, text, textMap, uint32 } from "./values.js";
 
 export const driver = objectCodec<Driver>(() => Driver.fromPartial({}), {
@@ -31,7 +31,7 @@ const bindOptions = objectCodec<BindOptions>(() => BindOptions.fromPartial({}), 
       (word) => `invalid MountPropagation: "${word}"`,
     ),
   ],
-  NonRecursive: ["nonrecursive", bool],
+  NonRecursive: ["nonrecursive", bool, 40],
   CreateMountpoint: ["createmountpoint", bool, 42],
   ReadOnlyNonRecursive: ["readonlynonrecursive", bool, 44],
   ReadOnlyForceRecursive: ["readonlyforcerecursive", bool, 44],
@@ -98,18 +98,19 @@ const fields = objectCodec<Mount>(() => Mount.fromPartial({}), {
       isNone: (value: Consistency) => value === Consistency.DEFAULT,
     },
   ],
-  BindOptions: ["bindOptions", bindOptions],
-  VolumeOptions: ["volumeOptions", volumeOptions],
-  TmpfsOptions: ["tmpfsOptions", tmpfsOptions],
+  BindOptions: ["bindOptions", group(bindOptions)],
+  VolumeOptions: ["volumeOptions", group(volumeOptions)],
+  TmpfsOptions: ["tmpfsOptions", group(tmpfsOptions)],
 });
 
 export const mount: Codec<Mount> = {
   encode: fields.encode,
-  decode(json, version, where) {
-    const message = fields.decode(json, version, where);
+  decode(json, version, where, stored) {
+    const message = fields.decode(json, version, where, stored);
     // Empty options for a bind mount are none: otherwise they would come back with a propagation that nobody has asked for.
     const options = valueAt(asObject(json, where), "BindOptions") ?? {};
     const isEmpty = Object.values(options).every((value) => value === null || value === false || value === "");
-    return isEmpty ? { ...message, bindOptions: undefined } : message;
+    const hasSwitch = Object.values(message.bindOptions ?? {}).includes(true);
+    return isEmpty && !hasSwitch ? { ...message, bindOptions: undefined } : message;
   },
 };

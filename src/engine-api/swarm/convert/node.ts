@@ -16,7 +16,8 @@ import {
   PluginDescription,
   RaftMemberStatus_Reachability as Reachability,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { listOf, objectCodec } from "./codec.js";
+import { engineVersionOf } from "../../../api/node-labels.js";
+import { asObject, listOf, objectCodec, valueAt } from "./codec.js";
 import { metaToJson, withAnnotations } from "./object-meta.js";
 import { resources } from "./resources.js";
 import { base64Bytes, bool, enumCodec, text, textBytes, textMap } from "./values.js";
@@ -38,6 +39,13 @@ export const nodeSpec = withAnnotations(
     Availability: ["availability", availability],
   }),
 );
+
+/** Reads the specification of an update. The role and the availability have no defaults, which would demote or activate a node unasked. @throws ApiError */
+export function readNodeSpec(json: unknown, version: number): NodeSpec {
+  role.decode(valueAt(asObject(json, ""), "Role") ?? "", version, "Role");
+  availability.decode(valueAt(asObject(json, ""), "Availability") ?? "", version, "Availability");
+  return nodeSpec.decode(json, version, "");
+}
 
 export const platform = objectCodec<Platform>(() => Platform.fromPartial({}), {
   Architecture: ["architecture", text],
@@ -104,12 +112,17 @@ const managerStatus = objectCodec<ManagerStatus>(() => ManagerStatus.fromPartial
   Addr: ["addr", text],
 });
 
+function shownDescription({ description: given }: Node): NodeDescription {
+  if (!given?.engine) return given ?? NodeDescription.fromPartial({});
+  return { ...given, engine: { ...given.engine, engineVersion: engineVersionOf(given) } };
+}
+
 export function nodeToJson(node: Node, version: number): object {
   const { spec, managerStatus: manager } = node;
   return {
     ...metaToJson(node),
     Spec: nodeSpec.encode(spec ?? NodeSpec.fromPartial({}), version),
-    Description: description.encode(node.description ?? NodeDescription.fromPartial({}), version),
+    Description: description.encode(shownDescription(node), version),
     Status: status.encode(node.status ?? NodeStatus.fromPartial({}), version),
     ...(manager ? { ManagerStatus: managerStatus.encode(manager, version) } : {}),
   };

@@ -18,8 +18,8 @@ export function withAnnotations<M extends { readonly annotations: Annotations | 
       ...(annotations.encode(spec.annotations ?? Annotations.fromPartial({}), version) as object),
       ...(codec.encode(spec, version) as object),
     }),
-    decode: (json, version, where) => ({
-      ...codec.decode(json, version, where),
+    decode: (json, version, where, stored) => ({
+      ...codec.decode(json, version, where, stored),
       annotations: annotations.decode(json, version, where),
     }),
   };

@@ -69,10 +69,19 @@ const appArmor = objectCodec<AppArmorOpts>(() => AppArmorOpts.fromPartial({}), {
   ],
 });
 
-export const privileges = objectCodec<Privileges>(() => Privileges.fromPartial({}), {
+const fields = objectCodec<Privileges>(() => Privileges.fromPartial({}), {
   CredentialSpec: ["credentialSpec", credentialSpec],
   SELinuxContext: ["selinuxContext", seLinuxContext],
   Seccomp: ["seccomp", seccomp, 44],
   AppArmor: ["apparmor", appArmor, 44],
   NoNewPrivileges: ["noNewPrivileges", always(bool), 44],
 });
+
+export const privileges: Codec<Privileges> = {
+  encode: (value, version) => ({
+    CredentialSpec: null,
+    SELinuxContext: null,
+    ...(fields.encode(value, version) as object),
+  }),
+  decode: fields.decode,
+};

@@ -10,6 +10,7 @@ import { endpointSpec } from "./endpoint.js";
 import { withAnnotations } from "./object-meta.js";
 import { networkAttachment, taskTemplate } from "./task-template.js";
 import { duration, enumCodec, ratio, uint64 } from "./values.js";
+import { withWideIntegers } from "./wide-integers.js";
 
 const updateConfig = objectCodec<UpdateConfig>(() => UpdateConfig.fromPartial({}), {
   Parallelism: ["parallelism", always(uint64)],
@@ -25,14 +26,15 @@ const updateConfig = objectCodec<UpdateConfig>(() => UpdateConfig.fromPartial({}
       (word) => `unrecognized update failure action ${word}`,
     ),
   ],
-  Monitor: ["monitor", duration],
-  MaxFailureRatio: ["maxFailureRatio", ratio],
+  Monitor: ["monitor", duration, 25],
+  MaxFailureRatio: ["maxFailureRatio", ratio, 25],
   Order: [
     "order",
     enumCodec<UpdateOrder>(
       { [UpdateOrder.STOP_FIRST]: "stop-first", [UpdateOrder.START_FIRST]: "start-first" },
       (word) => `unrecognized update order ${word}`,
     ),
+    29,
   ],
 });
 
@@ -82,21 +84,23 @@ const fields = objectCodec<ServiceSpec>(() => ServiceSpec.fromPartial({ mode: ON
   TaskTemplate: ["task", taskTemplate],
   Mode: ["mode", mode],
   UpdateConfig: ["update", updateConfig],
-  RollbackConfig: ["rollback", updateConfig],
+  RollbackConfig: ["rollback", updateConfig, 28],
   Networks: ["networks", listOf(networkAttachment)],
   EndpointSpec: ["endpoint", endpointSpec],
 });
 
-export const serviceSpec = withAnnotations<ServiceSpec>({
-  encode(spec, version) {
-    const json = fields.encode({ ...spec, task: spec.task ?? TaskSpec.fromPartial({}) }, version) as {
-      readonly TaskTemplate: object;
-    };
-    return { ...json, TaskTemplate: { ...json.TaskTemplate, Runtime: "container" } };
-  },
-  decode(json, version, where) {
-    const spec = fields.decode(json, version, where);
-    if (spec.task === undefined) throw new ApiError(400, "mismatched Runtime and *Spec fields");
-    return spec;
-  },
-});
+export const serviceSpec = withWideIntegers(
+  withAnnotations<ServiceSpec>({
+    encode(spec, version) {
+      const json = fields.encode({ ...spec, task: spec.task ?? TaskSpec.fromPartial({}) }, version) as {
+        readonly TaskTemplate: object;
+      };
+      return { ...json, TaskTemplate: { ...json.TaskTemplate, Runtime: "container" } };
+    },
+    decode(json, version, where, stored) {
+      const spec = fields.decode(json, version, where, stored);
+      if (spec.task === undefined) throw new ApiError(400, "mismatched Runtime and *Spec fields");
+      return spec;
+    },
+  }),
+);

@@ -10,11 +10,13 @@ import {
   RaftConfig,
   TaskDefaults,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { always, listOf, objectCodec } from "./codec.js";
+import { ApiError } from "../../route.js";
+import { always, asObject, listOf, objectCodec, valueAt } from "./codec.js";
 import { issuerOf } from "./issuer.js";
 import { driver } from "./mount.js";
 import { metaToJson, withAnnotations } from "./object-meta.js";
-import { bool, duration, enumCodec, int64, text, textBytes, textMap, uint32, uint64 } from "./values.js";
+import { bool, counter, duration, enumCodec, int64, text, textBytes, textMap, uint32, uint64 } from "./values.js";
+import { withWideIntegers } from "./wide-integers.js";
 
 /** The defaults of fields that a client omits. An update replaces the whole specification, so previous values are not kept. */
 const DEFAULTS = {
@@ -58,7 +60,7 @@ const caConfig = objectCodec<CAConfig>(() => CAConfig.fromPartial(DEFAULTS.caCon
   ExternalCAs: ["externalCas", listOf(externalCa)],
   SigningCACert: ["signingCaCert", textBytes],
   SigningCAKey: ["signingCaKey", textBytes],
-  ForceRotate: ["forceRotate", uint64],
+  ForceRotate: ["forceRotate", counter],
 });
 
 const taskDefaults = objectCodec<TaskDefaults>(() => TaskDefaults.fromPartial({}), {
@@ -69,16 +71,44 @@ const encryption = objectCodec<EncryptionConfig>(() => EncryptionConfig.fromPart
   AutoLockManagers: ["autoLockManagers", always(bool)],
 });
 
-export const clusterSpec = withAnnotations(
-  objectCodec<ClusterSpec>(() => ClusterSpec.fromPartial(DEFAULTS), {
-    Orchestration: ["orchestration", orchestration],
-    Raft: ["raft", raft],
-    Dispatcher: ["dispatcher", dispatcher],
-    CAConfig: ["caConfig", caConfig],
-    TaskDefaults: ["taskDefaults", taskDefaults],
-    EncryptionConfig: ["encryptionConfig", encryption],
-  }),
+export const clusterSpec = withWideIntegers(
+  withAnnotations(
+    objectCodec<ClusterSpec>(() => ClusterSpec.fromPartial(DEFAULTS), {
+      Orchestration: ["orchestration", orchestration],
+      Raft: ["raft", raft],
+      Dispatcher: ["dispatcher", dispatcher],
+      CAConfig: ["caConfig", caConfig],
+      TaskDefaults: ["taskDefaults", taskDefaults],
+      EncryptionConfig: ["encryptionConfig", encryption],
+    }),
+  ),
 );
+
+/** A swarm has one name, by which SwarmKit's managers find it. */
+export const SWARM_NAME = "default";
+
+/** Reads the specification of an init or an update. @throws ApiError */
+export function readClusterSpec(json: unknown, version: number, where: string): ClusterSpec {
+  const spec = clusterSpec.decode(json, version, where);
+  const { name = "", labels = {} } = spec.annotations ?? {};
+  if (name !== "" && name !== SWARM_NAME) throw new ApiError(400, `swarm spec must be named "${SWARM_NAME}"`);
+  return { ...spec, annotations: { name: SWARM_NAME, labels, indices: [] } };
+}
+
+/** The settings for which a client means zero. Go's clients write zero for any other that they do not set. */
+const MAY_BE_ZERO = ["taskHistoryRetentionLimit", "keepOldSnapshots"];
+
+/** Returns the paths of the fields that a client has set, such as "raft.snapshotInterval". @param json JSON that {@link clusterSpec} accepts */
+export function givenFields(json: unknown): readonly string[] {
+  // The names in the messages differ from those of the API only in their case.
+  return Object.entries(clusterSpec.decode(json, 0, "")).flatMap(([section, fields]) => {
+    const given = section === "annotations" ? undefined : valueAt(asObject(json, ""), section);
+    return Object.keys((given && fields) ?? {}).flatMap((field) => {
+      const value = valueAt(asObject(given, section), field);
+      return value || (value === 0 && MAY_BE_ZERO.includes(field)) ? [`${section}.${field}`] : [];
+    });
+  });
+}
 
 /** Returns the part of `/info` that is about the cluster. `/swarm` has the same, and the join tokens. */
 export function clusterToJson(cluster: Cluster, version: number): object {

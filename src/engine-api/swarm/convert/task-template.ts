@@ -10,13 +10,13 @@ import {
   RestartPolicy,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { ApiError } from "../../route.js";
-import { always, asObject, type Codec, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
+import { always, asObject, type Codec, group, listOf, objectCodec, pathOf, unknownPart, valueAt } from "./codec.js";
 import { containerSpec } from "./container.js";
 import { driver } from "./mount.js";
 import { platform } from "./node.js";
 import { shownContainer } from "./process-container.js";
 import { resources } from "./resources.js";
-import { enumCodec, int64, optionalDuration, text, textMap, uint64 } from "./values.js";
+import { counter, enumCodec, int64, optionalDuration, text, textMap, uint64 } from "./values.js";
 
 export const networkAttachment = objectCodec<NetworkAttachmentConfig>(() => NetworkAttachmentConfig.fromPartial({}), {
   Target: ["target", text],
@@ -54,9 +54,9 @@ const preference: Codec<PlacementPreference> = {
 
 const placement = objectCodec<Placement>(() => Placement.fromPartial({}), {
   Constraints: ["constraints", listOf(text)],
-  Preferences: ["preferences", listOf(preference)],
-  MaxReplicas: ["maxReplicas", uint64],
-  Platforms: ["platforms", listOf(platform)],
+  Preferences: ["preferences", listOf(preference), 28],
+  MaxReplicas: ["maxReplicas", uint64, 40],
+  Platforms: ["platforms", listOf(platform), 30],
 });
 
 /** The resource limits of a task. The limit on processes belongs to the container in SwarmKit's messages. */
@@ -67,7 +67,7 @@ interface Limits extends Resources {
 const limits = objectCodec<Limits>(() => ({ ...Resources.fromPartial({}), pids: 0 }), {
   NanoCPUs: ["nanoCpus", int64],
   MemoryBytes: ["memoryBytes", int64],
-  Pids: ["pids", int64],
+  Pids: ["pids", int64, 41],
 });
 
 interface Requirements {
@@ -77,20 +77,21 @@ interface Requirements {
   readonly memorySwappiness?: number | undefined;
 }
 
-const requirements = objectCodec<Requirements>(() => ({ limits: undefined, reservations: undefined }), {
-  Limits: ["limits", limits],
-  Reservations: ["reservations", resources],
-  // These two came with version 1.52. A client that sends them in an earlier one means them all the same.
-  SwapBytes: ["swapBytes", always(int64)],
-  MemorySwappiness: ["memorySwappiness", always(int64)],
-});
+const requirements = group(
+  objectCodec<Requirements>(() => ({ limits: undefined, reservations: undefined }), {
+    Limits: ["limits", group(limits)],
+    Reservations: ["reservations", resources],
+    SwapBytes: ["swapBytes", always(int64), 52],
+    MemorySwappiness: ["memorySwappiness", always(int64), 52],
+  }),
+);
 
 const rest = objectCodec<TaskSpec>(() => TaskSpec.fromPartial({}), {
   RestartPolicy: ["restart", restartPolicy],
-  Placement: ["placement", placement],
+  Placement: ["placement", group(placement)],
   Networks: ["networks", listOf(networkAttachment)],
   LogDriver: ["logDriver", driver],
-  ForceUpdate: ["forceUpdate", always(uint64)],
+  ForceUpdate: ["forceUpdate", always(counter), 25],
 });
 
 function requirementsOf(given: ResourceRequirements | undefined, pids: number): Requirements | undefined {
@@ -99,6 +100,18 @@ function requirementsOf(given: ResourceRequirements | undefined, pids: number): 
   const hasLimits = most !== undefined || pids !== 0;
   const limits = hasLimits ? { ...(most ?? Resources.fromPartial({})), pids } : undefined;
   return { limits, reservations, swapBytes, memorySwappiness };
+}
+
+/** Reads `Resources`, which may be missing. */
+function readRequirements(json: unknown, version: number, where: string, stored?: TaskSpec): Requirements | undefined {
+  const before = stored && requirementsOf(stored.resources, shownContainer(stored)?.pidsLimit ?? 0);
+  if (before === undefined) return json === undefined ? undefined : requirements.decode(json, version, where);
+  // A swap limit needs a memory limit, so it ends with it: a client that does not know the first could not remove the second otherwise.
+  const hasMemoryLimit = Boolean(requirements.decode(json ?? {}, version, where).limits?.memoryBytes);
+  const kept = hasMemoryLimit || !before.limits?.memoryBytes ? before : { ...before, swapBytes: undefined };
+  return json === undefined
+    ? unknownPart(requirements, version, kept)
+    : requirements.decode(json, version, where, kept);
 }
 
 /** The API's names of runtimes; an empty one means containers. */
@@ -118,7 +131,7 @@ export const taskTemplate: Codec<TaskSpec> = {
       ...(rest.encode(task, version) as object),
     };
   },
-  decode(json, version, where) {
+  decode(json, version, where, stored) {
     const given = asObject(json, where);
     const at = (key: string) => [valueAt(given, key), pathOf(where, key)] as const;
     const [runtime, runtimePath] = at("Runtime");
@@ -129,11 +142,12 @@ export const taskTemplate: Codec<TaskSpec> = {
     const [container, containerPath] = at("ContainerSpec");
     if (container === undefined) throw new ApiError(400, "mismatched Runtime and *Spec fields");
     const [required, requiredPath] = at("Resources");
-    const needs = required === undefined ? undefined : requirements.decode(required, version, requiredPath);
+    const needs = readRequirements(required, version, requiredPath, stored);
     const { pids = 0, ...most } = needs?.limits ?? {};
-    const spec: ContainerSpec = { ...containerSpec.decode(container, version, containerPath), pidsLimit: pids };
+    const sent = containerSpec.decode(container, version, containerPath, stored && shownContainer(stored));
+    const spec: ContainerSpec = { ...sent, pidsLimit: pids };
     return {
-      ...rest.decode(json, version, where),
+      ...rest.decode(json, version, where, stored),
       runtime: { $case: "container", value: spec },
       resources: needs && {
         ...ResourceRequirements.fromPartial({ swapBytes: needs.swapBytes, memorySwappiness: needs.memorySwappiness }),

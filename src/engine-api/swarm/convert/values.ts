@@ -3,6 +3,7 @@ import type { Duration } from "../../../api/generated/google/protobuf/duration.j
 import type { Timestamp } from "../../../api/generated/google/protobuf/timestamp.js";
 import { ApiError } from "../../route.js";
 import { asObject, type Codec, throwWrongType } from "./codec.js";
+import { clamped, folded } from "./wide-integers.js";
 
 /** The codec of a string, which is omitted when it is empty. */
 export const text: Codec<string> = {
@@ -17,22 +18,30 @@ export const bool: Codec<boolean> = {
   isNone: (value) => !value,
 };
 
-function integer(min: number, max: number): Codec<number> {
+/** Reads a whole number, which a client may also have written as 1e9. @throws ApiError */
+function wholeNumber(json: unknown, min: bigint, max: bigint, where: string, unit = ""): bigint {
+  const value = typeof json === "number" && Number.isInteger(json) ? BigInt(json) : json;
+  if (typeof value === "bigint" && value >= min && value <= max) return value;
+  return throwWrongType(where, `a whole number${unit} from ${min} to ${max}`);
+}
+
+function integer(min: bigint, max: bigint, narrowed = clamped): Codec<number> {
   return {
     encode: (value) => value,
-    decode(json, _version, where) {
-      if (typeof json !== "number" || !Number.isInteger(json) || json < min || json > max)
-        return throwWrongType(where, `a whole number from ${min} to ${max}`);
-      return json;
-    },
+    decode: (json, _version, where) => narrowed(wholeNumber(json, min, max, where)),
     isNone: (value) => value === 0,
   };
 }
 
-export const int64 = integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-export const uint64 = integer(0, Number.MAX_SAFE_INTEGER);
-export const int32 = integer(-(2 ** 31), 2 ** 31 - 1);
-export const uint32 = integer(0, 2 ** 32 - 1);
+const MAX_INT64 = 2n ** 63n - 1n;
+const MAX_UINT64 = 2n ** 64n - 1n;
+
+export const int64 = integer(-MAX_INT64 - 1n, MAX_INT64);
+export const uint64 = integer(0n, MAX_UINT64);
+export const int32 = integer(-(2n ** 31n), 2n ** 31n - 1n);
+export const uint32 = integer(0n, 2n ** 32n - 1n);
+/** A number of which only a change matters, such as `ForceUpdate`. */
+export const counter = integer(0n, MAX_UINT64, folded);
 
 export const ratio: Codec<number> = {
   // The message has single precision, and Docker writes the shortest number that gives the same one.
@@ -73,18 +82,19 @@ export const base64Bytes: Codec<Buffer> = {
   isNone: (value) => value.length === 0,
 };
 
-const SECOND_NS = 1_000_000_000;
-/** The longest duration that fits into Go's int64 and is exact as a JavaScript number. */
-const MAX_NS = 2 ** 63 - 1024;
+const SECOND_NS = 1_000_000_000n;
 
 /** A duration in nanoseconds for fields where zero differs from unset, so zero is written too. */
 export const optionalDuration: Codec<Duration> = {
-  encode: ({ seconds, nanos }) =>
-    Math.max(-MAX_NS, Math.min(MAX_NS, Number(BigInt(seconds) * BigInt(SECOND_NS) + BigInt(nanos)))),
+  encode({ seconds, nanos }) {
+    const exact = BigInt(seconds) * SECOND_NS + BigInt(nanos);
+    // A longer one does not fit into Go's int64.
+    const ns = exact > MAX_INT64 ? MAX_INT64 : exact < -MAX_INT64 ? -MAX_INT64 : exact;
+    return String(Number(ns)) === String(ns) ? Number(ns) : ns;
+  },
   decode(json, _version, where) {
-    if (typeof json !== "number" || !Number.isInteger(json) || Math.abs(json) > 2 ** 63)
-      return throwWrongType(where, "a whole number of nanoseconds");
-    return { seconds: Math.trunc(json / SECOND_NS), nanos: json % SECOND_NS || 0 };
+    const ns = wholeNumber(json, -MAX_INT64 - 1n, MAX_INT64, where, " of nanoseconds");
+    return { seconds: Number(ns / SECOND_NS), nanos: Number(ns % SECOND_NS) };
   },
 };
 

@@ -1,7 +1,7 @@
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { listConfigs } from "../../../client/objects.js";
 import { configSpec, configToJson } from "../convert/payload.js";
-import { filtersOf } from "../filters.js";
+import { allowsPayload, filtersOf, payloadFilters } from "../filters.js";
 import { findConfig } from "../find.js";
 import type { Handlers } from "../handlers.js";
 import { versionOf } from "../query.js";
@@ -11,12 +11,9 @@ const FILTERS = ["name", "id", "label"];
 export const configHandlers: Handlers = {
   "GET /configs": async (cluster, call) => {
     const filters = filtersOf(call, FILTERS);
-    const configs = await listConfigs(cluster.manager(), {
-      namePrefixes: filters.get("name"),
-      idPrefixes: filters.get("id"),
-      labels: filters.labels(),
-    });
-    return { status: 200, body: configs.map((config) => configToJson(config, call.version)) };
+    const configs = await listConfigs(cluster.manager(), payloadFilters(filters));
+    const shown = configs.filter((one) => allowsPayload(filters, one));
+    return { status: 200, body: shown.map((config) => configToJson(config, call.version)) };
   },
 
   "POST /configs/create": async (cluster, call) => {

@@ -1,6 +1,7 @@
 import { timestampMs } from "../../../api/time.js";
 import type { ApiCall } from "../../route.js";
 import { eventsOf } from "../event-feed.js";
+import { eventType, inType } from "../event-format.js";
 import { EVENT_FILTERS, isWantedEvent } from "../events.js";
 import { type Filters, filtersOf } from "../filters.js";
 import type { Cluster, Handlers } from "../handlers.js";
@@ -14,7 +15,8 @@ export const eventHandlers: Handlers = {
     const filters = filtersOf(call, EVENT_FILTERS);
     const until = timeOf(call, "until");
     const endsInMs = until === undefined ? MAX_MS : timestampMs(until) - Date.now();
-    return { status: 200, contentType: "application/json", stream: linesOf(cluster, call, filters, endsInMs) };
+    const contentType = eventType(call);
+    return { status: 200, contentType, stream: inType(contentType, linesOf(cluster, call, filters, endsInMs)) };
   },
 };
 

@@ -33,6 +33,9 @@ export async function swarmInfo(cluster: Cluster, version: number): Promise<obje
   }
 }
 
+const TWO_MANAGERS =
+  "WARNING: This swarm has two managers, and needs both to make changes. Promote a third, or demote one.";
+
 const swarmCache = new ResponseCache<object>();
 
 /** Returns what the managers know of the swarm. */
@@ -43,7 +46,8 @@ function managedSwarm(manager: Connection, version: number): Promise<object> {
       shownNodes.list(manager, nodesRequest(), version),
     ]);
     const managers = nodes.filter(({ isManager }) => isManager).length;
-    return { Nodes: nodes.length, Managers: managers, Cluster: clusterToJson(swarm, version) };
+    const warnings = managers === 2 ? { Warnings: [TWO_MANAGERS] } : {};
+    return { Nodes: nodes.length, Managers: managers, Cluster: clusterToJson(swarm, version), ...warnings };
   });
 }
 

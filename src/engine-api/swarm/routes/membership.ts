@@ -15,10 +15,10 @@ import { type Connection, RpcError, TimeoutError } from "../../../client/connect
 import { readManagerStatus } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { ApiError } from "../../route.js";
-import { httpStatus } from "../api-errors.js";
-import { listOf, objectCodec } from "../convert/codec.js";
+import { httpStatus, noManagerText, WORKER } from "../api-errors.js";
+import { asObject, type Codec, listOf, objectCodec, valueAt } from "../convert/codec.js";
 import { availability } from "../convert/node.js";
-import { clusterSpec } from "../convert/swarm.js";
+import { givenFields, readClusterSpec } from "../convert/swarm.js";
 import { bool, text, uint32 } from "../convert/values.js";
 import type { Handlers } from "../handlers.js";
 import { isOn } from "../query.js";
@@ -34,27 +34,32 @@ const JOIN_TIMEOUT_MS = 20_000;
 /** The timeout of init, leave and unlock. It is generous, because they wait for a manager to start or for the node's tasks to stop. */
 const LIFECYCLE_TIMEOUT_MS = 120_000;
 
+/** The codec of a node's address, which may have the scheme of Docker's own addresses. */
+const address: Codec<string> = {
+  ...text,
+  decode: (json, version, where) => text.decode(json, version, where).replace(/^tcp:\/\//, ""),
+};
+
 const initRequest = objectCodec<InitClusterRequest & { readonly autolock: boolean }>(
   () => ({ ...InitClusterRequest.fromPartial({ availability: Availability.ACTIVE }), autolock: false }),
   {
-    ListenAddr: ["listenAddr", text],
+    ListenAddr: ["listenAddr", address],
     AdvertiseAddr: ["advertiseAddr", text],
     DataPathAddr: ["dataPathAddr", text],
     DataPathPort: ["dataPathPort", uint32],
     DefaultAddrPool: ["defaultAddrPool", listOf(text)],
     SubnetSize: ["defaultAddrPoolMaskLength", uint32],
     ForceNewCluster: ["forceNewCluster", bool],
-    Spec: ["spec", clusterSpec],
     AutoLockManagers: ["autolock", bool],
     Availability: ["availability", availability],
   },
 );
 
 const joinRequest = objectCodec<JoinRequest>(() => JoinRequest.fromPartial({ availability: Availability.ACTIVE }), {
-  ListenAddr: ["listenAddr", text],
+  ListenAddr: ["listenAddr", address],
   AdvertiseAddr: ["advertiseAddr", text],
   DataPathAddr: ["dataPathAddr", text],
-  RemoteAddrs: ["remoteAddrs", listOf(text)],
+  RemoteAddrs: ["remoteAddrs", listOf(address)],
   JoinToken: ["joinToken", text],
   Availability: ["availability", availability],
 });
@@ -79,13 +84,13 @@ const MEMBERS: readonly LocalNodeState[] = [
 ];
 
 /** Makes this node a member of a swarm. The daemon's error messages are meant for users, and are passed on unchanged. */
-async function becomeMember<T>(node: Connection, call: () => Promise<T>): Promise<T> {
+async function becomeMember<T>(node: Connection, call: () => Promise<T>, isForced = false): Promise<T> {
   try {
     return await call();
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
     const { state } = await node.call(LocalNodeService.info, {});
-    const isMember = error.code === Status.FAILED_PRECONDITION && MEMBERS.includes(state);
+    const isMember = !isForced && error.code === Status.FAILED_PRECONDITION && MEMBERS.includes(state);
     throw isMember ? new ApiError(503, ALREADY_MEMBER) : new ApiError(httpStatus(error.code), error.message);
   }
 }
@@ -101,14 +106,29 @@ function subnetsOf({ defaultAddrPool: pools, defaultAddrPoolMaskLength: size }: 
   return { defaultAddrPool: isDefault ? [] : [DEFAULT_POOL], defaultAddrPoolMaskLength: isDefault ? 0 : size };
 }
 
+function readInit(body: Readonly<Record<string, unknown>>, version: number): InitClusterRequest {
+  const { autolock, ...request } = initRequest.decode(body, version, "");
+  const json = valueAt(body, "Spec") ?? {};
+  const spec = readClusterSpec(json, version, "Spec");
+  const given = [
+    ...givenFields(json),
+    ...(autolock ? ["encryptionConfig.autoLockManagers"] : []),
+    ...(valueAt(body, "Availability") ? ["availability"] : []),
+  ];
+  const encryptionConfig = autolock ? { autoLockManagers: true } : spec.encryptionConfig;
+  return { ...request, ...subnetsOf(request), spec: { ...spec, encryptionConfig }, givenSettings: given.join() };
+}
+
 export const membershipHandlers: Handlers = {
   "POST /swarm/init": async (cluster, call) => {
-    const { autolock, ...request } = initRequest.decode((await call.json()) ?? {}, call.version, "");
-    const spec = request.spec ?? clusterSpec.decode({}, call.version, "Spec");
-    const encryptionConfig = autolock ? { autoLockManagers: true } : spec.encryptionConfig;
+    const request = readInit(asObject((await call.json()) ?? {}, ""), call.version);
     const node = cluster.node();
-    const wanted = { ...request, ...subnetsOf(request), spec: { ...spec, encryptionConfig } };
-    const { nodeId } = await becomeMember(node, () => node.call(LocalNodeService.init, wanted, LIFECYCLE_TIMEOUT_MS));
+    const info = request.forceNewCluster ? await node.call(LocalNodeService.info, {}) : undefined;
+    if (info && noManagerText(info) === WORKER) throw new ApiError(503, WORKER);
+    // As in Docker, a node without a swarm has nothing to take over, and creates one.
+    const forceNewCluster = info !== undefined && info.state !== LocalNodeState.NODE_INACTIVE;
+    const init = () => node.call(LocalNodeService.init, { ...request, forceNewCluster }, LIFECYCLE_TIMEOUT_MS);
+    const { nodeId } = await becomeMember(node, init, forceNewCluster);
     return { status: 200, body: nodeId };
   },
 

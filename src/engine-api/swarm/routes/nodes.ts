@@ -2,9 +2,9 @@ import { ControlService } from "../../../api/generated/docker/swarmkit/v1/contro
 import { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { nodesRequest } from "../../../client/objects.js";
+import { nodeName, nodesRequest } from "../../../client/objects.js";
 import { ConversionCache } from "../conversion-cache.js";
-import { nodeSpec, nodeToJson } from "../convert/node.js";
+import { nodeToJson, readNodeSpec } from "../convert/node.js";
 import { filtersOf } from "../filters.js";
 import { findNode } from "../find.js";
 import type { Handlers } from "../handlers.js";
@@ -16,6 +16,7 @@ const ROLES = { worker: NodeRole.WORKER, manager: NodeRole.MANAGER };
 const MEMBERSHIPS = { accepted: Membership.ACCEPTED, pending: Membership.PENDING };
 
 interface ShownNode {
+  readonly name: string;
   readonly isManager: boolean;
   readonly json: string;
 }
@@ -23,7 +24,11 @@ interface ShownNode {
 /** The cache of converted nodes. It is shared with `/info`, which counts the nodes and is mostly requested together with their list. */
 export const shownNodes = new ConversionCache(ControlService.listNodes, (bytes, version): ShownNode => {
   const node = Node.decode(bytes);
-  return { isManager: node.managerStatus !== undefined, json: JSON.stringify(nodeToJson(node, version)) };
+  return {
+    name: nodeName(node),
+    isManager: node.managerStatus !== undefined,
+    json: JSON.stringify(nodeToJson(node, version)),
+  };
 });
 
 export const nodeHandlers: Handlers = {
@@ -40,7 +45,7 @@ export const nodeHandlers: Handlers = {
     const connection = cluster.manager();
     const json = await listCache.get(connection, `nodes ${call.version} ${call.query}`, async () => {
       const nodes = await shownNodes.list(connection, request, call.version);
-      return listJson(nodes.map(({ json }) => json));
+      return listJson(nodes.filter(({ name }) => filters.allowsName(name)).map(({ json }) => json));
     });
     return { status: 200, json };
   },
@@ -52,7 +57,7 @@ export const nodeHandlers: Handlers = {
 
   "POST /nodes/{id}/update": async (cluster, call) => {
     const nodeVersion = versionOf(call, "node");
-    const spec = nodeSpec.decode((await call.json()) ?? {}, call.version, "");
+    const spec = readNodeSpec((await call.json()) ?? {}, call.version);
     const connection = cluster.manager();
     const { id: nodeId } = await findNode(connection, call.params.id!);
     await connection.call(ControlService.updateNode, { nodeId, nodeVersion, spec });

@@ -1,7 +1,7 @@
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { listSecrets } from "../../../client/objects.js";
 import { secretSpec, secretToJson } from "../convert/payload.js";
-import { filtersOf } from "../filters.js";
+import { allowsPayload, filtersOf, payloadFilters } from "../filters.js";
 import { findSecret } from "../find.js";
 import type { Handlers } from "../handlers.js";
 import { versionOf } from "../query.js";
@@ -11,13 +11,9 @@ const FILTERS = ["names", "name", "id", "label"];
 export const secretHandlers: Handlers = {
   "GET /secrets": async (cluster, call) => {
     const filters = filtersOf(call, FILTERS);
-    const secrets = await listSecrets(cluster.manager(), {
-      names: filters.get("names"),
-      namePrefixes: filters.get("name"),
-      idPrefixes: filters.get("id"),
-      labels: filters.labels(),
-    });
-    return { status: 200, body: secrets.map((secret) => secretToJson(secret, call.version)) };
+    const secrets = await listSecrets(cluster.manager(), payloadFilters(filters));
+    const shown = secrets.filter((one) => allowsPayload(filters, one));
+    return { status: 200, body: shown.map((secret) => secretToJson(secret, call.version)) };
   },
 
   "POST /secrets/create": async (cluster, call) => {

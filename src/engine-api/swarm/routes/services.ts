@@ -5,26 +5,23 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { ResolveImages } from "../../../api/generated/tswarm/v1/service_images.js";
 import { type Connection, RpcError } from "../../../client/connection.js";
 import { type Written, writeNewService, writeService } from "../../../client/image/service-writes.js";
-import { servicesRequest } from "../../../client/objects.js";
-import { randomName } from "../../../client/random-name.js";
+import { serviceName, servicesRequest } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
-import { containerOf, runtimeName } from "../../../model/workload.js";
-import { type ApiCall, ApiError } from "../../route.js";
+import { runtimeName } from "../../../model/workload.js";
+import { jsonText } from "../../json.js";
+import { ApiError } from "../../route.js";
 import { isDockerCli, resolveOf } from "../client-look-ups.js";
 import { ConversionCache } from "../conversion-cache.js";
-import { restoreRuntime } from "../convert/process-container.js";
-import { serviceToJson, statusToJson } from "../convert/service.js";
-import { serviceSpec } from "../convert/service-spec.js";
+import { serviceToJson, statusToJson, withDockersDefaults } from "../convert/service.js";
 import { filtersOf } from "../filters.js";
-import { findNetwork, findService, getService } from "../find.js";
+import { findService, getService } from "../find.js";
 import type { Handlers } from "../handlers.js";
 import { booleanOf, versionOf } from "../query.js";
-import { pullOptionsOf } from "../registry-auth.js";
 import { listCache, listJson } from "../response-cache.js";
+import { sentService } from "../sent-service.js";
 import { warningsOf } from "../volume-warnings.js";
 
 const FILTERS = ["name", "id", "label", "mode", "runtime"];
@@ -50,6 +47,7 @@ const ROLLBACKS: Readonly<Record<string, Rollback>> = {
 
 interface ShownService {
   readonly id: string;
+  readonly name: string;
   /** The service's mode as the filter `mode` names it. */
   readonly mode: string;
   readonly runtime: string;
@@ -60,7 +58,13 @@ const shownServices = new ConversionCache(ControlService.listServices, (bytes, v
   const service = Service.decode(bytes);
   const { id, spec } = service;
   const mode = MODES[spec?.mode?.$case ?? "replicated"];
-  return { id, mode, runtime: runtimeName(spec?.task), json: JSON.stringify(serviceToJson(service, version)) };
+  return {
+    id,
+    name: serviceName(service),
+    mode,
+    runtime: runtimeName(spec?.task),
+    json: jsonText(serviceToJson(service, version)),
+  };
 });
 
 export const serviceHandlers: Handlers = {
@@ -75,7 +79,8 @@ export const serviceHandlers: Handlers = {
     });
     const json = await listCache.get(connection, `services ${call.version} ${call.query}`, async () => {
       const services = (await shownServices.list(connection, request, call.version)).filter(
-        ({ mode, runtime }) => filters.allows("mode", mode) && hasRuntime(runtime, filters.get("runtime")),
+        ({ name, mode, runtime }) =>
+          filters.allowsName(name) && filters.allows("mode", mode) && hasRuntime(runtime, filters.get("runtime")),
       );
       return listJson(wantsStatus ? await withStatuses(connection, services) : services.map(({ json }) => json));
     });
@@ -84,7 +89,7 @@ export const serviceHandlers: Handlers = {
 
   "POST /services/create": async (cluster, call) => {
     const connection = cluster.manager();
-    const spec = await readSpec(call, connection);
+    const spec = await sentService(call, connection);
     const warnings = await warningsOf(cluster, call, { current: undefined, spec }).catch(asNameConflict);
     const resolve = resolveOf(call, spec);
     const written = await writeNewService(connection, spec, { resolve }).catch(asNameConflict);
@@ -99,8 +104,10 @@ export const serviceHandlers: Handlers = {
     const insertsDefaults = booleanOf(call, "insertDefaults");
     const connection = cluster.manager();
     const found = await findService(connection, call.params.id!);
-    const service = insertsDefaults ? ((await getService(connection, found.id, true)) ?? found) : found;
-    return { status: 200, body: serviceToJson(service, call.version) };
+    if (!insertsDefaults) return { status: 200, body: serviceToJson(found, call.version) };
+    const service = (await getService(connection, found.id, true)) ?? found;
+    const spec = service.spec && withDockersDefaults(service.spec);
+    return { status: 200, body: serviceToJson({ ...service, spec }, call.version) };
   },
 
   "POST /services/{id}/update": async (cluster, call) => {
@@ -108,10 +115,13 @@ export const serviceHandlers: Handlers = {
     const rollback = ROLLBACKS[call.query.get("rollback") ?? ""];
     if (typeof rollback !== "number")
       throw new ApiError(400, `unrecognized rollback option ${call.query.get("rollback")}`);
+    // The managers take the credentials from whichever specification has some for the registry.
+    const authFrom = call.query.get("registryAuthFrom") ?? "";
+    if (!["", "spec", "previous-spec"].includes(authFrom))
+      throw new ApiError(400, `invalid registryAuthFrom '${authFrom}'`);
     const connection = cluster.manager();
-    const given = await readSpec(call, connection);
     const current = await findService(connection, call.params.id!);
-    const spec = { ...given, task: given.task && restoreRuntime(given.task, current.spec?.task) };
+    const spec = await sentService(call, connection, current.spec);
     const isRollback = rollback === Rollback.PREVIOUS;
     const next = isRollback ? current.previousSpec : spec;
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
@@ -172,35 +182,4 @@ async function withStatuses(connection: Connection, services: readonly ShownServ
     const status = byId.get(id);
     return status ? `${json.slice(0, -1)},"ServiceStatus":${JSON.stringify(statusToJson(status))}}` : json;
   });
-}
-
-/** Reads the specification that a request brings, with what Docker's daemon adds to it: a name, ids of networks, credentials for the registry. */
-async function readSpec(call: ApiCall, connection: Connection): Promise<ServiceSpec> {
-  const spec = serviceSpec.decode((await call.json()) ?? {}, call.version, "");
-  const task = spec.task!;
-  const container = containerOf(task)!;
-  const pullOptions = pullOptionsOf(call.headers) ?? container.pullOptions;
-  // The deprecated `Networks` of the service applies only when the task template has none.
-  const isOld = task.networks.length === 0;
-  const networks = await withIds(connection, isOld ? spec.networks : task.networks);
-  return {
-    ...spec,
-    annotations: { ...spec.annotations!, name: spec.annotations?.name || randomName() },
-    networks: isOld ? networks : spec.networks,
-    task: {
-      ...task,
-      runtime: { $case: "container", value: { ...container, pullOptions } },
-      networks: isOld ? task.networks : networks,
-    },
-  };
-}
-
-/** Resolves the targets of network attachments to ids, and keeps their order. */
-function withIds(
-  connection: Connection,
-  networks: readonly NetworkAttachmentConfig[],
-): Promise<NetworkAttachmentConfig[]> {
-  return Promise.all(
-    networks.map(async (network) => ({ ...network, target: (await findNetwork(connection, network.target)).id })),
-  );
 }

@@ -1,14 +1,10 @@
 import { CAService } from "../../../api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { currentCluster } from "../../../client/objects.js";
-import { ApiError } from "../../route.js";
 import { asObject, valueAt } from "../convert/codec.js";
-import { clusterSpec, swarmToJson } from "../convert/swarm.js";
+import { readClusterSpec, swarmToJson } from "../convert/swarm.js";
 import type { Handlers } from "../handlers.js";
 import { booleanOf, versionOf } from "../query.js";
-
-/** A swarm has one name, by which SwarmKit's managers find it. */
-const NAME = "default";
 
 export const swarmHandlers: Handlers = {
   "GET /swarm": async (cluster, call) => ({
@@ -24,20 +20,16 @@ export const swarmHandlers: Handlers = {
       managerUnlockKey: booleanOf(call, "rotateManagerUnlockKey"),
     };
     const body = (await call.json()) ?? {};
-    const spec = clusterSpec.decode(body, call.version, "");
-    const { name = "", labels = {} } = spec.annotations ?? {};
-    if (name !== "" && name !== NAME) throw new ApiError(400, `swarm spec must be named "${NAME}"`);
+    const spec = readClusterSpec(body, call.version, "");
     const connection = cluster.manager();
     const { id: clusterId, spec: current } = await currentCluster(connection);
     // The valid client certificates are among the labels, so a request without `Labels` keeps the current ones.
     const omitsLabels = valueAt(asObject(body, ""), "Labels") === undefined;
+    const labels = { ...(omitsLabels ? current?.annotations?.labels : {}), ...spec.annotations!.labels };
     await connection.call(ControlService.updateCluster, {
       clusterId,
       clusterVersion,
-      spec: {
-        ...spec,
-        annotations: { name: NAME, labels: omitsLabels ? (current?.annotations?.labels ?? {}) : labels, indices: [] },
-      },
+      spec: { ...spec, annotations: { ...spec.annotations!, labels } },
       rotation,
     });
     return { status: 200 };

@@ -32,7 +32,10 @@ export const taskHandlers: Handlers = {
       desiredStates: filters.words("desired-state", STATES),
       upToDate: filters.get("_up-to-date").includes("true"),
     });
-    const shown = tasks.filter(({ spec }) => hasRuntime(runtimeName(spec), filters.get("runtime")));
+    const shown = tasks.filter(
+      ({ annotations, spec }) =>
+        filters.allowsName(annotations?.name ?? "") && hasRuntime(runtimeName(spec), filters.get("runtime")),
+    );
     return { status: 200, body: shown.map((task: Task) => taskToJson(task, call.version)) };
   },
 

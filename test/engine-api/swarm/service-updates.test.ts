@@ -1,0 +1,164 @@
+/** Tests that an update through the API changes what its client means to change, and nothing else. */
+import test, { type ExecutionContext } from "ava";
+import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { processService } from "../../manager/test-cluster.js";
+import { startApi } from "./api-user.js";
+
+type Json = Record<string, unknown>;
+type Spec = Json & { TaskTemplate: Json & { ContainerSpec: Json } };
+
+/** With a digest, the manager asks no node about the image. */
+const IMAGE = `web@sha256:${"0".repeat(64)}`;
+
+async function start(t: ExecutionContext) {
+  const { cluster, user } = await startApi(t);
+  const read = async (name: string, asked = {}) => {
+    await cluster.manager.idle();
+    return (await user.ask(`GET /services/${name}`, asked)).body as { Version: { Index: number }; Spec: Spec };
+  };
+  /** The ids of the tasks that match the service. */
+  const tasks = async (name: string) => {
+    await cluster.manager.idle();
+    const filters = JSON.stringify({ service: [name], "_up-to-date": ["true"] });
+    return (await user.ask("GET /tasks", { query: { filters } })).body as readonly { ID: string; Spec: Json }[];
+  };
+  return {
+    cluster,
+    read,
+    tasks,
+    async create(body: Json): Promise<void> {
+      const answer = await user.ask("POST /services/create", { body });
+      t.is(answer.status, 201, String(answer.body));
+    },
+    /** Writes a specification, and returns whether the task has stayed. */
+    async keepsTask(name: string, body: unknown, version = 55): Promise<boolean> {
+      const [before] = await tasks(name);
+      const query = { version: String((await read(name)).Version.Index) };
+      t.deepEqual(await user.ask(`POST /services/${name}/update`, { query, body, version }), {
+        status: 200,
+        body: { Warnings: null } as never,
+      });
+      return (await tasks(name)).some(({ ID }) => ID === before!.ID);
+    },
+  };
+}
+
+/** Removes keys at any depth, as a client does that has no fields for them. */
+function without(json: unknown, keys: readonly string[]): unknown {
+  return JSON.parse(JSON.stringify(json), (key, value) => (keys.includes(key) ? undefined : value));
+}
+
+const FULL = {
+  Name: "web",
+  TaskTemplate: {
+    ContainerSpec: {
+      Image: IMAGE,
+      OomScoreAdj: 5,
+      Sysctls: { "net.core.somaxconn": "99" },
+      CapabilityDrop: ["CAP_MKNOD"],
+      Ulimits: [{ Name: "nofile", Soft: 9, Hard: 9 }],
+      Privileges: { NoNewPrivileges: true, Seccomp: { Mode: "unconfined" } },
+      Healthcheck: { Test: ["CMD", "true"], StartInterval: 1e9 },
+      Mounts: [
+        {
+          Type: "volume",
+          Target: "/a",
+          Source: "data",
+          VolumeOptions: { Subpath: "a" },
+        },
+        { Type: "bind", Target: "/b", Source: "/b", BindOptions: { CreateMountpoint: true } },
+        { Type: "tmpfs", Target: "/c", TmpfsOptions: { Options: [["exec"]] } },
+      ],
+    },
+    Resources: { Limits: { MemoryBytes: 2 ** 25, Pids: 50 }, SwapBytes: 0, MemorySwappiness: 10 },
+    Placement: { MaxReplicas: 3 },
+  },
+};
+
+/** What a client of each version lacks beyond those of the row above. One that builds its request from scratch omits empty objects too. */
+const UNKNOWN: readonly (readonly [number, readonly string[]])[] = [
+  [51, ["SwapBytes", "MemorySwappiness"]],
+  [45, ["OomScoreAdj", "TmpfsOptions"]],
+  [41, ["Subpath", "Privileges", "StartInterval", "BindOptions"]],
+  [39, ["Sysctls", "CapabilityDrop", "Ulimits", "Pids", "Placement"]],
+];
+
+test("a client keeps the fields that its version does not have", async (t) => {
+  const { create, read, keepsTask } = await start(t);
+  await create(FULL);
+  const { Spec } = await read("web");
+  const unknown: string[] = [];
+  for (const [version, keys] of UNKNOWN) {
+    unknown.push(...keys);
+    const Labels = { by: String(version) };
+    t.true(await keepsTask("web", without({ ...Spec, Labels }, unknown), version), `1.${version}`);
+    t.deepEqual((await read("web")).Spec, { ...Spec, Labels }, `1.${version}`);
+  }
+  t.false(await keepsTask("web", without(Spec, ["SwapBytes"]), 52), "a client that has the field removes it");
+  t.deepEqual((await read("web")).Spec, without(Spec, ["SwapBytes"]));
+});
+
+test("unknown fields go with what they belong to", async (t) => {
+  const { create, read, keepsTask } = await start(t);
+  await create(FULL);
+  const Mounts = [{ Type: "volume", Target: "/d", Source: "data" }];
+  await keepsTask("web", { Name: "web", TaskTemplate: { ContainerSpec: { Image: IMAGE, Mounts } } }, 41);
+  const { ContainerSpec, Resources } = (await read("web")).Spec.TaskTemplate;
+  t.like(ContainerSpec, { Healthcheck: undefined, OomScoreAdj: 5 });
+  t.deepEqual(ContainerSpec.Mounts, Mounts);
+  t.deepEqual(Resources, { MemorySwappiness: 10 }, "the swap limit ends with the memory limit");
+});
+
+test("a read and an unchanged write restart nothing, whoever has made the service", async (t) => {
+  const { cluster, read, keepsTask } = await start(t);
+  const zero = { seconds: 0, nanos: 0 };
+  const healthcheck = { test: ["CMD", "true"], interval: zero, timeout: zero, startPeriod: zero, startInterval: zero };
+  const mounts = [
+    { type: 2, target: "/b", tmpfsOptions: { options: "null" } },
+    { type: 2, target: "/a" },
+  ];
+  const container = (value: object) =>
+    ({ runtime: { $case: "container", value: { image: IMAGE, ...value } } }) as const;
+  const mode = { $case: "replicated", value: { replicas: 1 } } as const;
+  const networks = [{ target: (await cluster.createNetwork("shop")).id }];
+  const specs = [
+    processService("process", 1),
+    { annotations: { name: "least" }, mode, task: container({}) },
+    { annotations: { name: "dockerd" }, mode, task: container({ healthcheck, mounts, privileges: {} }) },
+    { annotations: { name: "old-networks" }, mode, task: container({}), networks },
+  ];
+  for (const spec of specs) {
+    const name = spec.annotations!.name;
+    await cluster.createService(ServiceSpec.fromPartial(spec));
+    for (const [version, insertDefaults] of [
+      [55, "0"],
+      [41, "0"],
+      [55, "1"],
+    ] as const) {
+      const { Spec } = await read(name, { version, query: { insertDefaults } });
+      t.true(await keepsTask(name, Spec, version), `${name} in 1.${version}, insertDefaults=${insertDefaults}`);
+    }
+  }
+  const { Spec } = await read("dockerd");
+  (Spec.TaskTemplate.ContainerSpec.Mounts as Json[]).reverse();
+  t.true(await keepsTask("dockerd", Spec), "docker service update sorts the mounts");
+  t.deepEqual((await read("old-networks")).Spec.TaskTemplate.Networks, [{ Target: networks[0]!.target }]);
+});
+
+test("integers are 64 bits wide, and each new ForceUpdate replaces the task", async (t) => {
+  const { cluster, create, read, tasks, keepsTask } = await start(t);
+  const most = 2n ** 63n - 1n;
+  const ContainerSpec = { Image: IMAGE, Ulimits: [{ Name: "core", Hard: most, Soft: most - 1n }] };
+  const TaskTemplate = { ContainerSpec, RestartPolicy: { Window: most, MaxAttempts: 2n ** 64n - 1n } };
+  await create({ Name: "web", TaskTemplate });
+  for (const ForceUpdate of [2n ** 53n, 2n ** 53n + 1n, 17_671_234_567_890_123n, 2n ** 63n, 2n ** 64n - 1n, 1]) {
+    t.false(await keepsTask("web", { Name: "web", TaskTemplate: { ...TaskTemplate, ForceUpdate } }), `${ForceUpdate}`);
+    const { Spec } = await read("web");
+    t.like(Spec, { TaskTemplate: { ...TaskTemplate, ForceUpdate } });
+    t.deepEqual(Spec.Labels, {});
+    t.like((await tasks("web"))[0]?.Spec, { ...TaskTemplate, ForceUpdate });
+    t.true(await keepsTask("web", Spec));
+  }
+  const [service] = cluster.manager.store.view((store) => store.all("service"));
+  t.notThrows(() => ServiceSpec.decode(ServiceSpec.encode(service!.spec!).finish()), "any release can read it");
+});
