@@ -2,7 +2,7 @@
 import type { Cluster } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
-import { failedPrecondition, StatusError } from "../api/status-error.js";
+import { invalidArgument, StatusError } from "../api/status-error.js";
 import type { ManagerClient } from "./manager-client.js";
 
 /** The limit on attempts, each of which fails only if the new leader has just changed the same object. */
@@ -11,7 +11,7 @@ const MAX_TRIES = 5;
 /**
  * Checks the settings that are fixed when a cluster is created. They may be repeated.
  * @param cluster undefined when the manager does not answer
- * @throws StatusError (FAILED_PRECONDITION)
+ * @throws StatusError (INVALID_ARGUMENT)
  */
 export function checkFixedSettings(request: InitClusterRequest, cluster: Cluster | undefined): void {
   const fixed = [
@@ -22,7 +22,7 @@ export function checkFixedSettings(request: InitClusterRequest, cluster: Cluster
   for (const [flag, given, present] of fixed) {
     if (!given || given === present) continue;
     const kept = present === undefined ? "" : `, which stays ${present}`;
-    throw failedPrecondition(`--force-new-cluster cannot change ${flag}${kept}: leave it out`);
+    throw invalidArgument(`--force-new-cluster cannot change ${flag}${kept}: leave it out`);
   }
 }
 
@@ -43,11 +43,14 @@ export async function applySettings(client: ManagerClient, nodeId: string, reque
 type Sections = Readonly<Record<string, Readonly<Record<string, unknown>> | undefined>>;
 
 /** Copies fields such as "raft.snapshotInterval" from one specification into another. */
-export function withFields(spec: ClusterSpec, source: ClusterSpec, paths: readonly string[]): ClusterSpec {
+function withFields(spec: ClusterSpec, source: ClusterSpec, paths: readonly string[]): ClusterSpec {
   const result = { ...spec } as Record<string, Sections[string]>;
   for (const [section = "", field = ""] of paths.map((path) => path.split("."))) {
     const from = (source as unknown as Sections)[section];
-    if (from) result[section] = { ...(result[section] ?? from), [field]: from[field] };
+    if (!from) continue;
+    // Labels are added, since the valid client certificates are among them.
+    const value = field === "labels" ? { ...spec.annotations?.labels, ...source.annotations?.labels } : from[field];
+    result[section] = { ...(result[section] ?? from), [field]: value };
   }
   return result as unknown as ClusterSpec;
 }

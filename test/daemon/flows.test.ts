@@ -284,7 +284,7 @@ asRoot("a manager that outlived the others begins the cluster anew, with its nod
   await refused(
     t,
     one.node.init({ forceNewCluster: true, dataPathPort: 4790 }),
-    status.FAILED_PRECONDITION,
+    status.INVALID_ARGUMENT,
     "--force-new-cluster cannot change --data-path-port, which stays 4789: leave it out",
   );
   const spec = ClusterSpec.fromPartial({ encryptionConfig: { autoLockManagers: true } });

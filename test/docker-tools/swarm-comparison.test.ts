@@ -78,7 +78,11 @@ const SELF = { ask: "GET /nodes/{node}", until: /"State":"ready"/, differs: /^bo
 test.serial("the settings of an init, with and without force", (t) => {
   const place = { ListenAddr: "tcp://0.0.0.0:2377", AdvertiseAddr: "{address}", ForceNewCluster: true };
   const pools = { DefaultAddrPool: ["10.20.0.0/16"], SubnetSize: 26, DataPathPort: 4790 };
-  const Spec = { Orchestration: { TaskHistoryRetentionLimit: 0 }, EncryptionConfig: { AutoLockManagers: true } };
+  const Spec = {
+    Labels: { a: "c" },
+    Orchestration: { TaskHistoryRetentionLimit: 0 },
+    EncryptionConfig: { AutoLockManagers: true },
+  };
   return both.check(t, [
     { ...INIT, body: { ...place, ...pools, Spec: SETTINGS, Availability: "drain" } },
     SELF,
@@ -368,7 +372,8 @@ test.serial("updates and removals", (t) => {
     ...update("idle", service("other", IDLE)),
     ...update("idle", service("idle", { Mode: { Global: {} } })),
     ...update("{idle}", wide),
-    ...update("idle", idle, "?rollback=previous"),
+    { ask: "POST /services/idle/update?rollback=previous", versionOf: "/services/idle", body: idle },
+    { ask: "GET /services/idle", until: /rollback_completed/ },
     { ask: "POST /services/none/update?version=1", body: idle },
     {
       ask: "POST /services/web/update",

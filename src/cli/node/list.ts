@@ -1,6 +1,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { engineVersionOf } from "../../api/node-labels.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
@@ -70,7 +71,7 @@ export const listNodesCommand: Action = async (invocation) => {
     fields: {
       ID: ({ id }) => id,
       Self: isSelf,
-      EngineVersion: (node) => node.description?.engine?.engineVersion ?? "",
+      EngineVersion: (node) => engineVersionOf(node.description),
       TLSStatus: (node) => TLS_STATUSES[certificate(node).state],
     },
     json: (node) => ({

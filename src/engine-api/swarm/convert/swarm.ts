@@ -102,7 +102,7 @@ const MAY_BE_ZERO = ["taskHistoryRetentionLimit", "keepOldSnapshots"];
 export function givenFields(json: unknown): readonly string[] {
   // The names in the messages differ from those of the API only in their case.
   return Object.entries(clusterSpec.decode(json, 0, "")).flatMap(([section, fields]) => {
-    const given = section === "annotations" ? undefined : valueAt(asObject(json, ""), section);
+    const given = section === "annotations" ? json : valueAt(asObject(json, ""), section);
     return Object.keys((given && fields) ?? {}).flatMap((field) => {
       const value = valueAt(asObject(given, section), field);
       return value || (value === 0 && MAY_BE_ZERO.includes(field)) ? [`${section}.${field}`] : [];
