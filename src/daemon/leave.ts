@@ -12,6 +12,7 @@ import type { StateDirectory } from "./state-directory.js";
 
 /** The parts of the state folder that belong to the membership in a cluster. Volumes do not: they are the users' data. */
 const PARTS = ["worker", "tasks", TASK_VOLUMES, "network", "manager", "certificates", PINNED_IMAGES];
+const REMOVAL_TRIES = 10;
 
 /**
  * Checks that a node whose daemon does not run may leave.
@@ -39,8 +40,18 @@ export async function leaveCluster(state: StateDirectory, { nodeId }: Membership
  * Removes everything in the state folder that belongs to a cluster. The node's id goes last, since it is part of the names in the kernel.
  */
 export function removeClusterState(state: StateDirectory): void {
-  for (const part of PARTS) rmSync(join(state.path, part), { recursive: true, force: true });
+  for (const part of PARTS) removeFolder(join(state.path, part));
   unlinkNode(state.path);
   removeMembership(state.path);
   unmarkJoining(state.path);
+}
+
+/** The manager of a daemon that was killed outlives it for a moment, and may add a file while its folder is removed. */
+function removeFolder(path: string, triesLeft = REMOVAL_TRIES): void {
+  try {
+    rmSync(path, { recursive: true, force: true });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOTEMPTY" || triesLeft === 1) throw error;
+    removeFolder(path, triesLeft - 1);
+  }
 }
