@@ -33,7 +33,14 @@ export const ROUTES_LABEL = "tswarm.routes";
 
 /** What the node's tswarm can do that earlier releases ignore, separated by commas; see {@link Feature}. */
 export const FEATURES_LABEL = "tswarm.features";
-export const FEATURES = ["volume-pins", "pre-start", "host-gateway", "image-look-up", "image-access"] as const;
+export const FEATURES = [
+  "volume-pins",
+  "pre-start",
+  "host-gateway",
+  "image-look-up",
+  "image-access",
+  "task-sockets",
+] as const;
 export type Feature = (typeof FEATURES)[number];
 
 export function hasFeature(description: NodeDescription | undefined, feature: Feature): boolean {

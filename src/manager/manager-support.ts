@@ -1,13 +1,17 @@
 /**
- * Guards the features that a leader of an earlier release would ignore unsafely: it would start a second writer, start tasks during a move, or
- * skip a migration.
+ * Guards the features that a leader of an earlier release would ignore unsafely: it would start a second writer, start tasks during a move,
+ * skip a migration, or give a container all rights on its engine.
  */
+
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Feature, hasFeature } from "../api/node-labels.js";
 import { failedPrecondition } from "../api/status-error.js";
+import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
+import { containerOf } from "../model/workload.js";
 import type { StoreReader } from "../store/tables.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";
@@ -36,12 +40,19 @@ export function checkManagers(read: StoreReader, selfId: string, feature: Featur
   );
 }
 
+/** Refuses a read-only socket, where it is newly asked for, while a leader of an earlier release could ignore it. @throws StatusError (FAILED_PRECONDITION) */
+export function checkReadOnlySocket(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
+  if (!readsSocketOnly(spec) || readsSocketOnly(read.get("service", serviceId)?.spec)) return;
+  checkManagers(read, selfId, "task-sockets", `the label ${READ_ONLY_SOCKET_LABEL}`);
+}
+
 /** Refuses to promote a node of an earlier release while such a feature is in use. @throws StatusError (FAILED_PRECONDITION) */
 export function checkPromotion(read: StoreReader, node: Node): void {
   if (!node.description) return;
   const what =
     (knowsPins(node) ? undefined : useOfPins(read)) ??
-    (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read));
+    (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
+    (hasFeature(node.description, "task-sockets") ? undefined : useOfReadOnlySocket(read));
   if (what === undefined) return;
   throw failedPrecondition(
     `node ${hostnameOf(node)} runs an older tswarm, which would ignore ${what}: upgrade it first`,
@@ -58,4 +69,13 @@ function useOfPins(read: StoreReader): string | undefined {
 function useOfSteps(read: StoreReader): string | undefined {
   const service = read.all("service").find(({ spec }) => stepsOf(spec).length > 0);
   return service && `the label ${PRE_START_LABEL} of service ${serviceName(service)}`;
+}
+
+function useOfReadOnlySocket(read: StoreReader): string | undefined {
+  const service = read.all("service").find(({ spec }) => readsSocketOnly(spec));
+  return service && `the label ${READ_ONLY_SOCKET_LABEL} of service ${serviceName(service)}`;
+}
+
+function readsSocketOnly(spec: ServiceSpec | undefined): boolean {
+  return chosenSocket(containerOf(spec?.task)?.labels ?? {}) === "read-only";
 }

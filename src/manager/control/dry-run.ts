@@ -1,4 +1,5 @@
 /** Validates a series of changes against a copy of the store, so that a deployment can fail before its first change. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   CheckChangesRequest,
@@ -8,6 +9,7 @@ import type {
 import { invalidArgument, StatusError } from "../../api/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { checkReadOnlySocket } from "../manager-support.js";
 import { checkSteps } from "../pre-start/step-checks.js";
 import type { ControlContext } from "./context.js";
 import { checkReferences } from "./services.js";
@@ -55,6 +57,7 @@ export function checkChanges(
 function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: CheckContext): void {
   checkServiceSpec(service.spec!, clusterPorts, read.get("service", service.id)?.spec);
   checkSteps(read, service.id, service.spec!, nodeId);
+  checkReadOnlySocket(read, service.id, service.spec!, nodeId);
   const spec = checkReferences(service.id, service.spec!, read);
   read.put("service", { ...service, spec, endpoint: undefined });
 }

@@ -27,6 +27,7 @@ import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import type { ImageWrite, Resolution } from "../images/image-resolver.js";
 import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
+import { checkReadOnlySocket } from "../manager-support.js";
 import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
 import { holdForSteps } from "../pre-start/pending-runs.js";
 import { checkSteps } from "../pre-start/step-checks.js";
@@ -90,6 +91,7 @@ export async function createService(
   const asked = asWritten(request.spec);
   checkServiceSpec(asked, context.clusterPorts);
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
+  store.view((read) => checkReadOnlySocket(read, "", asked, context.nodeId));
   await context.checkVolumes?.("", asked);
   const { records, report } = await resolveImages(context, { written: asked, stored: undefined, options });
   const id = newObjectId(random);
@@ -132,6 +134,7 @@ export async function updateService(
     if (!written) throw invalidArgument("invalid argument: the specification of the service is missing");
     checkServiceSpec(written, context.clusterPorts, stored?.spec);
     store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
+    store.view((read) => checkReadOnlySocket(read, serviceId, written, context.nodeId));
     await context.checkVolumes?.(serviceId, written);
     // A write with another version fails below.
     if (stored && stored.meta?.version?.index === serviceVersion?.index) {

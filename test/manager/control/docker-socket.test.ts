@@ -1,4 +1,5 @@
 /** Tests which socket the containers of a service get for `/var/run/docker.sock`, from the manager's decision to the node's mount. */
+
 import { chmodSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import test, { type ExecutionContext } from "ava";
 import { type NodeSockets, withSocket } from "../../../src/agent/runtime/docker/socket-mounts.js";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { stepJobSpec } from "../../../src/manager/pre-start/step-job.js";
 import { pluginAdvice } from "../../../src/manager/scheduler/advice.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
@@ -18,7 +19,8 @@ import {
   withSocketMark,
 } from "../../../src/model/docker-socket.js";
 import { containerOf } from "../../../src/model/workload.js";
-import { processService, TestCluster } from "../test-cluster.js";
+import { admit } from "../admitted-nodes.js";
+import { nodeId, processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -145,4 +147,14 @@ test("labels about the socket take effect or are refused", async (t) => {
   ] as const) {
     await refusedAs(t, cluster.createService(spec), status.INVALID_ARGUMENT, message);
   }
+});
+
+test("a read-only socket is refused while a manager of an earlier release could lead", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const { id } = await cluster.createService(service({ [READ_ONLY]: "true" }, WRITTEN, 0));
+  await admit(cluster.manager.store, nodeId(2), NodeRole.MANAGER);
+  await t.notThrowsAsync(cluster.updateService(id, () => service({ [READ_ONLY]: "true" }, WRITTEN, 1)));
+  await cluster.updateService(id, () => service());
+  const again = cluster.updateService(id, () => service({ [READ_ONLY]: "true" }));
+  await refusedAs(t, again, status.FAILED_PRECONDITION, /read-only needs this release of tswarm on all managers/);
 });
