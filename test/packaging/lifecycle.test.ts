@@ -172,7 +172,7 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   );
 });
 
-test.serial("a socket that containers have mounted works after a restart, an upgrade and a late start", async (t) => {
+test.serial("mounted sockets and attached containers work after a restart, an upgrade and a late start", async (t) => {
   const bed = await SystemdBed.boot();
   t.teardown(() => bed.stop());
   copyFileSync(built.path, join(bed.shared, basename(built.path)));
@@ -189,11 +189,19 @@ test.serial("a socket that containers have mounted works after a restart, an upg
   const socketOf = async (name: string) =>
     `/proc/${(await bed.run(`docker inspect --format {{.State.Pid}} $(docker ps -qf name=${name})`)).trim()}/root/socket`;
   const sockets = [await socketOf("task"), await socketOf("plain")];
+  const docker = "docker --host unix:///run/tswarm/docker.sock";
+  await bed.run(`${docker} network create --driver overlay --attachable shop; ${docker} network create --internal app`);
+  await bed.run(`${docker} run --detach --name desk --network shop bed:1 sleep 1000`);
+  await bed.run(
+    `${docker} run --detach --name till --network app bed:1 sleep 1000; ${docker} network connect shop till`,
+  );
   const rights = (path: string) => bed.run(`stat --format '%U %G %a' ${path}`);
   const check = async () => {
     for (const socket of sockets) {
       t.regex(await bed.until(`curl -sSf --unix-socket ${socket} http://docker/services`), /"Name":"task"/);
     }
+    t.regex(await bed.until("docker exec desk ping -c 1 till"), /1 packets received/);
+    t.regex(await bed.until("docker exec till ping -c 1 desk"), /1 packets received/);
     t.is(await rights(sockets[0]!), await rights("/run/docker.sock"));
   };
   await check();
