@@ -134,10 +134,10 @@ export class AgentNetwork implements TaskNetwork {
     this.#change({ kind: "network-keys", distributed });
   }
 
-  async connect(assigned: Task): Promise<TaskSandbox> {
+  async connect(assigned: Task, hostname = this.#tasks.get(assigned.id)?.task.hostname): Promise<TaskSandbox> {
     const { namespacePath, expand } = this.#options;
     const task = expand(assigned);
-    const { task: read, networks } = readTask(task);
+    const { task: read, networks } = readTask(task, hostname);
     const hostPorts = this.#options.containerPorts?.(assigned) ?? read.hostPorts;
     const local = { ...read, hostPorts };
     const known = this.#tasks.get(local.id);

@@ -75,9 +75,13 @@ export interface LocalTask {
 /**
  * Reads a task and its networks. Networks that the node itself provides are skipped, along with the ports of a task on one: the
  * runtime takes care of both.
+ * @param defaultHostname for a task whose service names none
  * @throws TaskError for a task that does not have all its addresses
  */
-export function readTask(task: Task): { readonly task: LocalTask; readonly networks: readonly NetworkFacts[] } {
+export function readTask(
+  task: Task,
+  defaultHostname = task.id.slice(0, 12),
+): { readonly task: LocalTask; readonly networks: readonly NetworkFacts[] } {
   const networks: NetworkFacts[] = [];
   const attachments: LocalAttachment[] = [];
   for (const attachment of task.networks) {
@@ -118,8 +122,7 @@ export function readTask(task: Task): { readonly task: LocalTask; readonly netwo
       slot: task.slot,
       serviceId: task.serviceId,
       serviceName: task.serviceAnnotations?.name ?? "",
-      // Docker's containers also use the first twelve characters of their id.
-      hostname: hostname || task.id.slice(0, 12),
+      hostname: hostname || defaultHostname,
       ...(dns.nameservers.length > 0 && { nameServers: dns.nameservers }),
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),

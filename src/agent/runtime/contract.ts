@@ -132,6 +132,8 @@ export interface TaskController {
    * @throws TaskError
    */
   prepare(signal: AbortSignal, progress: (text: string) => void): Promise<void>;
+  /** Returns the hostname of a prepared task, where the runtime chooses it. @throws TaskError */
+  hostname?(): Promise<string>;
   /** Starts the command in the sandbox, or adopts a task that is already running, as after a restart of the agent. @throws TaskError */
   start(sandbox: TaskSandbox): Promise<StartedTask>;
   /** Starts watching the running task's health; returns undefined when the task has no health check. */

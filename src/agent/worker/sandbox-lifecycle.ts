@@ -24,9 +24,11 @@ export interface DrainOptions {
 export interface TaskNetwork {
   /**
    * Creates (or adopts) the task's sandbox and publishes its endpoints as connected; resolves once the sandbox can be entered and
-   * other nodes can reach it (or a deadline passed). Idempotent. @throws TaskError
+   * other nodes can reach it (or a deadline passed). Idempotent.
+   * @param hostname for a task whose service names none. A sandbox that is adopted keeps the one that it has
+   * @throws TaskError
    */
-  connect(task: Task): Promise<TaskSandbox>;
+  connect(task: Task, hostname?: string): Promise<TaskSandbox>;
   /** Puts the running task into rotation, in DNS and in the load balancers, once it listens on its ports. Idempotent. */
   activate(task: Task, options?: ActivateOptions): Promise<void>;
   /** Takes the task out of rotation; resolves when every node has applied that and its connections have finished, or at the deadlines. */
@@ -87,11 +89,11 @@ export class SandboxLifecycle {
     return this.#released;
   }
 
-  async connect(task: Task): Promise<TaskSandbox> {
+  async connect(task: Task, hostname?: string): Promise<TaskSandbox> {
     this.#released = false;
     this.#hasEnded = false;
     this.#endedAtMs = undefined;
-    const sandbox = await this.#network.connect(task);
+    const sandbox = await this.#network.connect(task, hostname);
     this.#connected = true;
     return sandbox;
   }

@@ -290,7 +290,8 @@ export class TaskManager {
   }
 
   async #start(controller: TaskController): Promise<void> {
-    const sandbox = await this.#sandbox.connect(this.#task);
+    const hostname = controller.hostname && (await controller.hostname());
+    const sandbox = await this.#sandbox.connect(this.#task, hostname);
     this.#mayHaveStarted = true;
     try {
       this.#facts = { ...(await controller.start(sandbox)), exitCode: 0 };

@@ -32,7 +32,6 @@ export interface ContainerPlan {
   readonly spec: ContainerSpec;
   /** The container's name, such as "web.1.k3…". */
   readonly name: string;
-  readonly hostname: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly network: ContainerNetwork;
   /** Files that the agent provides: resolv.conf, hosts, secrets and configs. */
@@ -48,7 +47,7 @@ const NANOS = 1e9;
 /** The smallest memory reservation that Docker Engine accepts. */
 const MIN_RESERVATION_BYTES = 6 * 1024 * 1024;
 
-export function containerConfig({ task, spec, hostname, labels, network, files, binds = [] }: ContainerPlan): object {
+export function containerConfig({ task, spec, labels, network, files, binds = [] }: ContainerPlan): object {
   const { resources } = task.spec ?? {};
   // When the service names no log driver, the cluster's default applies.
   const logDriver = task.logDriver ?? task.spec?.logDriver;
@@ -60,8 +59,8 @@ export function containerConfig({ task, spec, hostname, labels, network, files, 
     Entrypoint: spec.command,
     Cmd: spec.args,
     Env: [...spec.env, ...genericResourceEnv(task.assignedGenericResources)],
-    // A container in the host's network has the host's name, unless the service gives it one.
-    Hostname: network === "host" ? spec.hostname : hostname,
+    // Without one, the engine takes the beginning of the container's id, or on the host's network the host's name.
+    Hostname: spec.hostname,
     User: spec.user,
     WorkingDir: spec.dir,
     Tty: spec.tty,
@@ -71,7 +70,7 @@ export function containerConfig({ task, spec, hostname, labels, network, files, 
     StopTimeout: Math.max(0, Math.ceil(stopGraceMs(task.spec) / 1000)),
     Healthcheck: healthConfig(spec.healthcheck),
     Labels: { ...spec.labels, ...labels },
-    ExposedPorts: Object.fromEntries((task.endpoint?.ports ?? []).map((port) => [portKey(port), {}])),
+    ExposedPorts: Object.fromEntries(portsInHostMode(task).map((port) => [portKey(port), {}])),
     HostConfig: withoutEmpty({
       ...networkConfig(task, spec, network),
       // The engine must not restart a task that has ended, because the orchestrator replaces it.

@@ -109,6 +109,11 @@ export class ContainerController implements TaskController {
     });
   }
 
+  async hostname(): Promise<string> {
+    if (this.#isNew) return this.#task.spec.hostname || this.#id!.slice(0, 12);
+    return this.#withTaskErrors(async () => (await this.#inspect()).Config.Hostname);
+  }
+
   async start(sandbox: TaskSandbox): Promise<StartedTask> {
     const { containers } = this.#deps;
     return this.#withTaskErrors(async () => {

@@ -22,7 +22,6 @@ export interface ContainerTask {
   /** The name by which messages refer to the task, such as "web.1". */
   readonly label: string;
   readonly name: string;
-  readonly hostname: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly network: ContainerNetwork;
   /** The container's own image, and those that it mounts. */
@@ -58,7 +57,6 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
     spec,
     label,
     name,
-    hostname: spec.hostname || task.id.slice(0, 12),
     labels: {
       "com.docker.swarm.task": "",
       [TASK_LABEL]: task.id,

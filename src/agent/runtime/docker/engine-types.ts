@@ -78,6 +78,7 @@ export interface ContainerDetails {
     readonly Ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>>;
   };
   readonly Config: {
+    readonly Hostname: string;
     readonly Tty: boolean;
     readonly StopSignal?: string;
     readonly ExposedPorts?: Readonly<Record<string, unknown>> | null;

@@ -16,7 +16,6 @@ for (const [memorySwappiness, init] of [
       task,
       spec,
       name: "web.1",
-      hostname: "web",
       labels: {},
       network: "sandbox",
       files: [],
@@ -33,7 +32,7 @@ for (const [stopGracePeriod, seconds] of [
   test(`a grace period of ${JSON.stringify(stopGracePeriod)} is a StopTimeout of ${seconds} s`, (t) => {
     const spec = ContainerSpec.fromPartial({ image: "web:1", stopGracePeriod });
     const task = Task.fromPartial({ spec: { runtime: { $case: "container", value: spec } } });
-    const plan = { task, spec, name: "web.1", hostname: "web", labels: {}, network: "sandbox", files: [] } as const;
+    const plan = { task, spec, name: "web.1", labels: {}, network: "sandbox", files: [] } as const;
     t.like(containerConfig(plan), { StopTimeout: seconds });
   });
 }
@@ -41,7 +40,7 @@ for (const [stopGracePeriod, seconds] of [
 test("CDI names are requests for the engine's driver cdi", (t) => {
   const spec = ContainerSpec.fromPartial({ labels: { "com.tswarm.devices": "/dev/fuse,nvidia.com/gpu=all" } });
   const task = Task.fromPartial({});
-  const plan = { task, spec, name: "web.1", hostname: "web", labels: {}, network: "sandbox", files: [] } as const;
+  const plan = { task, spec, name: "web.1", labels: {}, network: "sandbox", files: [] } as const;
   t.like(containerConfig(plan), {
     HostConfig: {
       Devices: [{ PathOnHost: "/dev/fuse" }],
