@@ -1,6 +1,6 @@
 /**
- * Measures containers on three nodes with a real Docker Engine each, compared with Docker Swarm on the same engines in the same run. Arguments select parts
- * (default: all): start, tasks, memory, logs, update.
+ * Measures containers on three nodes with a real Docker Engine each. Arguments select parts (default: all): start, memory, logs, update.
+ * beside-swarm.ts compares many containers with Docker Swarm.
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -13,7 +13,6 @@ import { makeImage } from "../scripts/fabric/image.js";
 import { Operator } from "../scripts/fabric/operator.js";
 import { EngineClient } from "../src/agent/runtime/docker/engine-client.js";
 import { TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
-import { SwarmPeer } from "./containers/swarm-peer.js";
 import { TaskWatch } from "./containers/task-watch.js";
 import { updateUnderLoad } from "./containers/update-load.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
@@ -23,9 +22,8 @@ const HOSTS = ["host1", "host2", "host3"];
 const CLIENTS = ["client1", "client2", "client3"];
 const CONTROL = resolve(import.meta.dirname, "../src/cli/main.js");
 const IMAGE = "bench:1";
-const ALL = ["start", "tasks", "memory", "logs", "update"] as const;
+const ALL = ["start", "memory", "logs", "update"] as const;
 const TASKS = 100;
-const RUNS = 1;
 const STARTS = 15;
 const LOG_LINES = 500_000;
 const LOOK_MS = 50;
@@ -45,7 +43,7 @@ try {
     makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } }),
   );
   const operator = Operator.of(cluster);
-  const measures = { start, tasks, memory, logs, update: updateUnderLoad };
+  const measures = { start, memory, logs, update: updateUnderLoad };
   for (const part of parts) figures.push(...(await measures[part](cluster, operator)));
   operator.close();
 } finally {
@@ -87,64 +85,6 @@ async function start(_: Cluster, operator: Operator): Promise<readonly Figure[]>
     { what: "floor: the engine's create + start, ms", value: spread(engineOnly, 0) },
     { what: "ASSIGNED → RUNNING, ms", value: spread(whole, 0) },
     { what: "beyond the engine's own, ms", value: (median(whole) - median(engineOnly)).toFixed(0), beside: "bar ≤ 60" },
-  ];
-}
-
-/** Measures the baseline: starts the same containers directly on the engines, all at once, a third on each. @returns seconds */
-async function enginesAlone(): Promise<number> {
-  const engines = HOSTS.map((name) => new EngineClient(cluster.engines.of(name).socket));
-  const body = { Image: IMAGE, HostConfig: { NetworkMode: "none" } };
-  const timeoutMs = PATIENCE_MS;
-  const began = performance.now();
-  const made = await Promise.all(
-    Array.from({ length: TASKS }, async (_, at) => {
-      const engine = engines[at % engines.length]!;
-      const { Id: id } = await engine.json<{ readonly Id: string }>({
-        ...{ method: "POST", path: "/containers/create", body, timeoutMs },
-      });
-      await engine.json({ method: "POST", path: `/containers/${id}/start`, timeoutMs });
-      return { engine, path: `/containers/${id}` };
-    }),
-  );
-  const seconds = (performance.now() - began) / 1000;
-  const query = { force: "1" };
-  await Promise.all(made.map(({ engine, path }) => engine.json({ method: "DELETE", path, query, timeoutMs })));
-  for (const engine of engines) engine.close();
-  return seconds;
-}
-
-/** Measures many tasks, alternating with Docker Swarm so that each has the engines to itself. */
-async function tasks(_: Cluster, operator: Operator): Promise<readonly Figure[]> {
-  const floor = await enginesAlone();
-  const peer = await SwarmPeer.begin(cluster, IMAGE);
-  const [created, removed, peerCreated, peerRemoved]: number[][] = [[], [], [], []] as never;
-  for (let run = 0; run <= RUNS; run++) {
-    const began = Date.now();
-    const { id } = await operator.create(`many${run}`, { image: IMAGE }, replicas(TASKS));
-    const ranAt = await when(async () => (await operator.counts(id)).runningTasks === TASKS);
-    const endedAt = Date.now();
-    await operator.remove(id);
-    const goneAt = await when(async () => (await operator.tasks(id)).length === 0);
-    const other = await peer.createAndRemove(TASKS);
-    if (run === 0) continue;
-    created!.push((ranAt - began) / 1000);
-    removed!.push((goneAt - endedAt) / 1000);
-    peerCreated!.push(other.createdMs / 1000);
-    peerRemoved!.push(other.removedMs / 1000);
-  }
-  await peer.end();
-  const ratio = (ours: readonly number[], theirs: readonly number[]) => (median(ours) / median(theirs)).toFixed(2);
-  const what = `${TASKS} containers on ${HOSTS.length} nodes`;
-  return [
-    { what: `floor: ${TASKS} containers by the engines alone, s`, value: floor.toFixed(2) },
-    {
-      what: `${what}: create → running, s`,
-      value: spread(created!, 2),
-      beside: `Docker Swarm ${spread(peerCreated!, 2)}`,
-    },
-    { what: "of Docker Swarm's time", value: ratio(created!, peerCreated!), beside: "bar ≤ 0.5" },
-    { what: `${what}: removed, s`, value: spread(removed!, 2), beside: `Docker Swarm ${spread(peerRemoved!, 2)}` },
-    { what: "of Docker Swarm's time", value: ratio(removed!, peerRemoved!), beside: "bar ≤ 0.5" },
   ];
 }
 

@@ -62,7 +62,7 @@ async function besidePeer(
   measure: (theirs: string, peerHost: string) => Promise<readonly Figure[]>,
 ): Promise<readonly Figure[]> {
   const places = cluster.hosts.filter(({ name }) => hosts.includes(name));
-  const peer = await SwarmPeer.begin(cluster, "bench:1", "Manager", places);
+  const peer = await SwarmPeer.begin(cluster, "Manager", places);
   const measured = await measure(cluster.engines.of(hosts[0]!).socket, hosts[0]!);
   await peer.end();
   return measured;

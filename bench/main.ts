@@ -23,6 +23,7 @@ const GROUPS = [
   "dispatcher",
   "process-tasks",
   "containers",
+  "beside-swarm",
   "slow-pull",
   "volume-move",
   "database-move",
