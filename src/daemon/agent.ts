@@ -263,6 +263,7 @@ export class Agent {
       assignments: this.#worker,
       onNode: (node) => {
         this.#network.onNode(node);
+        this.tasks.networks.onNode(node);
         ingress = nodeIngress(node);
         options.onNode(node);
       },
@@ -304,7 +305,7 @@ export class Agent {
     const containerLogs = this.#containers?.logs;
     const logsOf = (task: Task) => (isContainer(task) && containerLogs ? containerLogs : processLogs);
     this.tasks = new LocalTasks({
-      nodeId,
+      ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => this.#directory.view() },
       tasks: () => this.#worker.tasks(),
       controller: (taskId) => this.#worker.controller(taskId),
       logsOf,

@@ -1,17 +1,14 @@
 /** Serves the containers that users start with `docker run` on networks of the cluster, on the daemon's own socket. */
 
-import { isIpv6 } from "../../overlay/ipv6.js";
-import { macFromAddress } from "../../overlay/mac-address.js";
+import { attachedNetworks } from "../agent/access/local-networks.js";
 import { AttachmentRequestError } from "../agent/attachments/attached-container.js";
 import { AttachmentError } from "../agent/attachments/attachment-calls.js";
 import type { ContainerAttachments, ListedContainer } from "../agent/attachments/container-attachments.js";
 import { TaskError } from "../agent/runtime/contract.js";
 import { EngineError } from "../agent/runtime/docker/engine-error.js";
-import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkAttachmentConfig } from "../api/generated/docker/swarmkit/v1/types.js";
 import {
   AttachedContainer,
-  type AttachedNetwork,
   LocalContainersService,
   type SetNetworksRequest,
 } from "../api/generated/tswarm/v1/attachment.js";
@@ -19,7 +16,6 @@ import type { Log } from "../api/log/log.js";
 import { partialService } from "../api/partial-service.js";
 import { unary } from "../api/server-call.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../api/status-error.js";
-import { bareAddress } from "../model/address.js";
 import type { LocalService } from "./local-server.js";
 
 /**
@@ -61,14 +57,5 @@ function toMessage({ container, attachments }: ListedContainer): AttachedContain
     attached: attachments.flatMap(attachedNetworks),
     known: [...known],
     ports: [...ports],
-  });
-}
-
-function attachedNetworks({ id: attachmentId, networks }: Task): AttachedNetwork[] {
-  return networks.flatMap(({ network, addresses, aliases }) => {
-    const address = addresses.find((one) => !isIpv6(one));
-    if (!network || !address) return [];
-    const address6 = addresses.find(isIpv6) ?? "";
-    return { network, attachmentId, address, address6, mac: macFromAddress(bareAddress(address)), aliases };
   });
 }

@@ -2,6 +2,12 @@
 import type { LocalTasks } from "../agent/access/local-tasks.js";
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { SubscribeLogsMessage, SubscribeLogsRequest } from "../api/generated/docker/swarmkit/v1/logbroker.js";
+import {
+  type ListTaskNetworksRequest,
+  LocalNetworksService,
+  type NetworkMembersRequest,
+  NetworkMembersResponse,
+} from "../api/generated/tswarm/v1/local_networks.js";
 import type { Log } from "../api/log/log.js";
 import { LOG_SERVICES } from "../api/logs/log-codec.js";
 import { partialService } from "../api/partial-service.js";
@@ -11,7 +17,7 @@ import type { LocalService } from "./local-server.js";
 
 type Tasks = () => LocalTasks | undefined;
 
-/** Returns the gRPC services that list this node's tasks and stream their logs. @param tasks returns undefined while the node runs none */
+/** Returns the gRPC services that list this node's tasks and their networks, and stream their logs. @param tasks returns undefined while the node runs none */
 export function localTasksServices(tasks: Tasks, log: Log): readonly LocalService[] {
   const list = () => tasks()?.list() ?? [];
   const control = {
@@ -26,7 +32,19 @@ export function localTasksServices(tasks: Tasks, log: Log): readonly LocalServic
     (request: SubscribeLogsRequest, stream: ResponseStream<SubscribeLogsMessage>) => sendLogs(tasks(), request, stream),
     log,
   );
+  const networks = {
+    list: unary(() => ({ networks: tasks()?.networks.list() ?? [] }), log),
+    listTasks: unary(
+      ({ idPrefix }: ListTaskNetworksRequest) => ({ tasks: tasks()?.networks.tasks(idPrefix) ?? [] }),
+      log,
+    ),
+    members: unary(
+      (request: NetworkMembersRequest) => tasks()?.networks.members(request) ?? NetworkMembersResponse.fromPartial({}),
+      log,
+    ),
+  };
   return [
+    { definition: LocalNetworksService, implementation: partialService(LocalNetworksService, networks, log) },
     { definition: ControlService, implementation: partialService(ControlService, control, log) },
     { definition: LOG_SERVICES.reader, implementation: partialService(LOG_SERVICES.reader, { subscribeLogs }, log) },
   ];

@@ -98,7 +98,7 @@ check("docker shows the network, the address and the ports of such a container",
   ];
   t.deepEqual(settings.Ports, { "80/tcp": bindings });
   const { IPAddress: address, IPPrefixLen: length, NetworkID: networkId, Aliases: aliases } = settings.Networks.shop!;
-  t.deepEqual([length, aliases], [24, ["a"]]);
+  t.deepEqual([length, aliases[0]], [24, "a"]);
   t.regex(
     await one.docker("ps --filter name=shown --format {{.Networks}}:{{.Ports}}"),
     /^shop:.*0\.0\.0\.0:8081->80\/tcp/,

@@ -5,10 +5,9 @@ import { notFound } from "../../api/status-error.js";
 import { LogSubscription } from "../logs/log-subscription.js";
 import type { TaskLogs } from "../logs/task-logs.js";
 import type { TaskController } from "../runtime/contract.js";
+import { LocalNetworks, type LocalNetworksOptions } from "./local-networks.js";
 
-export interface LocalTasksOptions {
-  readonly nodeId: string;
-  readonly tasks: () => readonly Task[];
+export interface LocalTasksOptions extends LocalNetworksOptions {
   readonly controller: (taskId: string) => TaskController | undefined;
   /** Returns the logs of the runtime that runs the task. */
   readonly logsOf: (task: Task) => TaskLogs;
@@ -23,11 +22,13 @@ export interface LocalLogRequest {
 }
 
 export class LocalTasks {
+  readonly networks: LocalNetworks;
   readonly #options: LocalTasksOptions;
   readonly #subscriptions = new Set<LogSubscription>();
 
   constructor(options: LocalTasksOptions) {
     this.#options = options;
+    this.networks = new LocalNetworks(options);
   }
 
   list(): readonly Task[] {

@@ -105,8 +105,13 @@ export function gatewayAddressesFile(stateDir: string): string {
 
 /** Returns the bare address of a sandbox that exists, for threads other than the data plane's; undefined when it has none. */
 export function savedGatewayAddress(stateDir: string, sandboxId: string): string | undefined {
-  const prefix = readStored(gatewayAddressesFile(stateDir))?.addresses[sandboxId];
+  const prefix = savedGatewayAddresses(stateDir)[sandboxId];
   return prefix && bareAddress(prefix);
+}
+
+/** Returns the addresses of all sandboxes by their ids, with prefix length. */
+export function savedGatewayAddresses(stateDir: string): Readonly<Record<string, string>> {
+  return readStored(gatewayAddressesFile(stateDir))?.addresses ?? {};
 }
 
 function readStored(file: string): Stored | undefined {

@@ -290,14 +290,17 @@ export class TaskManager {
   }
 
   async #start(controller: TaskController): Promise<void> {
-    const hostname = controller.hostname && (await controller.hostname());
+    const fail = (error: unknown): never => {
+      this.#sandbox.ended();
+      throw error;
+    };
+    const hostname = controller.hostname && (await controller.hostname().catch(fail));
     const sandbox = await this.#sandbox.connect(this.#task, hostname);
     this.#mayHaveStarted = true;
     try {
       this.#facts = { ...(await controller.start(sandbox)), exitCode: 0 };
     } catch (error) {
-      this.#sandbox.ended();
-      throw error;
+      fail(error);
     }
   }
 

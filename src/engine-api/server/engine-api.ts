@@ -7,6 +7,7 @@ import { swarmRoutes } from "../swarm/routes.js";
 import { ApiServer } from "./api-server.js";
 import { AttachedNetworks } from "./attached/attached-networks.js";
 import { attachedRoutes } from "./attached/routes.js";
+import { viewRoutes } from "./attached/view-routes.js";
 import type { Backends } from "./backends.js";
 import { ClientAuthenticator, type ClientAuthenticatorOptions } from "./client-authenticator.js";
 import { EngineProxy } from "./engine-proxy.js";
@@ -17,6 +18,7 @@ import { Ping } from "./ping.js";
 import { type ServerRoute, TO_ENGINE } from "./server-call.js";
 import { systemRoutes } from "./system-routes.js";
 import { taskContainerRoutes } from "./task-container-routes.js";
+import { NodeNetworks } from "./views/node-networks.js";
 import { volumeRoutes } from "./volumes/routes.js";
 
 export interface EngineApiOptions {
@@ -58,11 +60,8 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
   const facts = new NodeInfoCache(() => node);
   const backends: Backends = { cluster, engine, facts };
   const networks = new AttachedNetworks(backends, () => node);
-  const merged = [
-    ...systemRoutes(backends),
-    ...networkRoutes(backends, () => networks.containers()),
-    ...eventRoutes(backends),
-  ];
+  const ofNode = new NodeNetworks(engine, () => node);
+  const merged = [...systemRoutes(backends), ...networkRoutes(backends, ofNode), ...eventRoutes(backends)];
   const isMerged = (route: Route) => merged.some(({ method, path }) => method === route.method && path === route.path);
   const server = new ApiServer({
     routes: [
@@ -73,8 +72,8 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
       ...volumeRoutes(engine, () => node, log),
       ...containerRoutes(
         engine,
-        attachedRoutes(backends, networks),
-        taskContainerRoutes(() => node),
+        [...attachedRoutes(backends, networks), ...viewRoutes(backends, ofNode)],
+        taskContainerRoutes(() => node, ofNode),
       ),
     ],
     engine,

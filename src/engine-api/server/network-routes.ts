@@ -1,60 +1,40 @@
 /** Routes below `/networks`, which merge the networks of the cluster and of the node's engine. */
-import type { AttachedContainer } from "../../api/generated/tswarm/v1/attachment.js";
+import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
+import { PREDEFINED_NETWORKS } from "../../api/node-local-networks.js";
+import { ApiError, type Route } from "../route.js";
 import { networkToJson } from "../swarm/convert/network.js";
-import { containersOn } from "./attached/container-json.js";
+import { listRule } from "../swarm/network-filters.js";
+import { booleanOf } from "../swarm/query.js";
 import { ENGINE_NETWORK, lowerCased } from "./attached/create-request.js";
 import { type Backends, engineBody, fallsBackToEngine, jsonOf, routeOf } from "./backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "./server-call.js";
+import { type NetworkSummary, networksNamed } from "./views/network-json.js";
+import type { NodeNetworks } from "./views/node-networks.js";
 
-interface NetworkSummary {
-  readonly Id: string;
-  readonly Name: string;
+interface PruneReport {
+  readonly NetworksDeleted: readonly string[] | null;
 }
 
-/**
- * Returns the routes that list, inspect, create and remove networks in the cluster or the engine.
- * @param containers returns the node's containers that people have started on networks of the cluster
- */
-export function networkRoutes(
-  backends: Backends,
-  containers: () => Promise<readonly AttachedContainer[]>,
-): readonly ServerRoute[] {
-  const list = routeOf(backends, "GET", "/networks");
-  const inspect = routeOf(backends, "GET", "/networks/{id}");
-  const create = routeOf(backends, "POST", "/networks/create");
-  const remove = routeOf(backends, "DELETE", "/networks/{id}");
-  if (!list || !inspect || !create || !remove) return [];
+/** The length of the ids of the cluster's networks. Those of the engine's are longer. */
+const ID_LENGTH = 25;
+/** How long a request that may concern the cluster waits for the engine's networks. */
+const ENGINE_TIMEOUT_MS = 10_000;
 
-  /** Tries the cluster first, and falls back to the engine when the network is not the cluster's. */
-  const first = (handle: ServerRoute["handle"]) => async (call: ServerCall) => {
-    try {
-      return await handle(call);
-    } catch (error) {
-      // Without an engine there is no fallback, so the client gets the cluster's error.
-      if (backends.engine.isAbsent || !(await fallsBackToEngine(backends, error))) throw error;
-      return TO_ENGINE;
-    }
-  };
-
-  /** A worker knows only those networks of the cluster to which containers of this node are attached. */
-  const attached = async (call: ServerCall): Promise<readonly NetworkSummary[]> => {
-    const found = (await containers()).flatMap(({ attached }) => attached.flatMap(({ network }) => network ?? []));
-    const shown = found.map((network) => networkToJson(network, call.version) as NetworkSummary);
-    return [...new Map(shown.map((network) => [network.Id, network])).values()];
-  };
+/** Returns the routes that list, inspect, create, remove and prune networks in the cluster or the engine. */
+export function networkRoutes(backends: Backends, node: NodeNetworks): readonly ServerRoute[] {
+  const { engine, facts } = backends;
+  const route = (method: Route["method"], path: string) => routeOf(backends, method, `/networks${path}`)!;
+  const [list, inspect, remove] = [route("GET", ""), route("GET", "/{id}"), route("DELETE", "/{id}")];
+  const [create, prune] = [route("POST", "/create"), route("POST", "/prune")];
 
   return [
     {
       method: "GET",
       path: "/networks",
       async handle(call) {
-        const own = list.handle(call).then(jsonOf<readonly NetworkSummary[]>, async (error: unknown) => {
-          if (backends.engine.isAbsent || !(await fallsBackToEngine(backends, error))) throw error;
-          return call.query.get("filters") ? [] : attached(call);
-        });
         const [networks, local] = await Promise.all([
-          own,
-          engineBody<readonly NetworkSummary[]>(backends.engine, call),
+          ofCluster(call),
+          engineBody<readonly NetworkSummary[]>(engine, call),
         ]);
         const ids = new Set(networks.map(({ Id }) => Id));
         return { status: 200, body: [...networks, ...(local ?? []).filter(({ Id }) => !ids.has(Id))] };
@@ -63,28 +43,114 @@ export function networkRoutes(
     {
       method: "GET",
       path: "/networks/{id}",
-      handle: first(async (call) => {
-        // The cluster has predefined networks of the same names for services. They are returned only with `scope=swarm`, which clients set when they
-        // create a service.
-        const isLocal = ENGINE_NETWORK.test(call.params.id!) && call.query.get("scope") !== "swarm";
-        if (isLocal && !backends.engine.isAbsent) return TO_ENGINE;
-        const network = await inspect.handle(call).then(jsonOf<NetworkSummary>, async (error: unknown) => {
-          const known = (await attached(call)).find(({ Id, Name }) => [Id, Name].includes(call.params.id!));
-          if (!known) throw error;
-          return known;
-        });
-        return { status: 200, body: { ...network, Containers: containersOn(network.Id, await containers()) } };
-      }),
+      async handle(call) {
+        const isVerbose = booleanOf(call, "verbose");
+        const network = await find(call, (count, by) => `${count} matches found based on ${by}: ${ambiguous(call)}`);
+        if (!network) return TO_ENGINE;
+        return { status: 200, body: { ...network, ...(await node.members(network, isVerbose)) } };
+      },
     },
-    { method: "DELETE", path: "/networks/{id}", handle: first((call) => remove.handle(call)) },
+    {
+      method: "DELETE",
+      path: "/networks/{id}",
+      async handle(call) {
+        const network = await find(call, (count, by) => `${ambiguous(call)} (${count} matches found based on ${by})`);
+        return network ? remove.handle({ ...call, params: { id: network.Id } }) : TO_ENGINE;
+      },
+    },
     {
       method: "POST",
       path: "/networks/create",
       async handle(call) {
-        const requested = lowerCased(await call.json());
-        const isOfCluster = requested.driver === "overlay" || requested.scope === "swarm" || requested.ingress === true;
+        const { name, driver, scope, ingress, configonly } = lowerCased(await call.json());
+        const isOfCluster = configonly !== true && (driver === "overlay" || scope === "swarm" || ingress === true);
+        const taken = new ApiError(409, `network with name ${name} already exists`);
+        if (PREDEFINED_NETWORKS.some((one) => one === name) && (await facts.isManager())) throw taken;
+        // The engine has its own words for the names that are reserved.
+        if (name && ENGINE_NETWORK.test(String(name)) && !engine.isAbsent) return TO_ENGINE;
+        // Each side knows only its own names.
+        const others = await (isOfCluster ? ofEngine(call) : ofCluster(unfiltered(call)).catch(() => []));
+        if (others.some(({ Name }) => Name === name)) throw taken;
         return isOfCluster ? create.handle(call) : TO_ENGINE;
       },
     },
+    {
+      method: "POST",
+      path: "/networks/prune",
+      async handle(call) {
+        const own = await prune.handle(call).then(jsonOf<PruneReport>, (error) => unlessManaging(error));
+        const local = await engineBody<PruneReport>(engine, call);
+        const deleted = [own, local].flatMap((report) => report?.NetworksDeleted ?? []);
+        return { status: 200, body: { NetworksDeleted: deleted.length > 0 ? deleted : null } };
+      },
+    },
   ];
+
+  /** Lists the cluster's networks. A node without a manager knows those that it takes part in. */
+  async function ofCluster(call: ServerCall): Promise<readonly NetworkSummary[]> {
+    const all = await list.handle(call).then(jsonOf<readonly NetworkSummary[]>, (error) => unlessManaging(error));
+    // As in Docker, a manager counts every network as dangling, and as in use too while its own node is on it.
+    const isEnough = all !== undefined && (all.length > 0 || !call.query.get("filters")?.includes('"dangling"'));
+    return isEnough ? all : ofNode(call);
+  }
+
+  async function ofNode(call: ServerCall): Promise<readonly NetworkSummary[]> {
+    return listRule(call, true)(await node.list()).map((one) => networkToJson(one, call.version) as NetworkSummary);
+  }
+
+  /** Lists the engine's networks; none while it does not answer. */
+  async function ofEngine(call: ServerCall): Promise<readonly NetworkSummary[]> {
+    const request = { method: "GET", url: "/networks", signal: call.signal, timeoutMs: ENGINE_TIMEOUT_MS };
+    const answer = await engine.request(request).catch(() => undefined);
+    return answer?.status === 200 ? ((answer.body as readonly NetworkSummary[] | null) ?? []) : [];
+  }
+
+  /** Passes over the error of a node that has no manager, or a locked one. @throws any other error */
+  async function unlessManaging(error: unknown): Promise<undefined> {
+    if (await fallsBackToEngine(backends, error)) return;
+    const isUnavailable = error instanceof ApiError && error.status === 503;
+    if (!isUnavailable || (await facts.info().catch(() => undefined))?.state !== LocalNodeState.NODE_LOCKED)
+      throw error;
+  }
+
+  /**
+   * Finds the network of a path among those of both sides.
+   * @returns undefined when the engine is to answer
+   * @throws ApiError when several fit, or when only a manager that does not answer could tell
+   */
+  async function find(
+    call: ServerCall,
+    ambiguity: (count: number, by: string) => string,
+  ): Promise<NetworkSummary | undefined> {
+    const given = call.params.id!;
+    const scope = call.query.get("scope") ?? "";
+    // The cluster has networks named `host` and `bridge` for services, which no list shows. Clients ask for them by id or with `scope=swarm`.
+    if (scope === "swarm" || given.length === ID_LENGTH) {
+      const found = await inspect.handle(call).then(jsonOf<NetworkSummary>, () => undefined);
+      if (found && [found.Id, found.Name].includes(given) && (scope === "swarm" || found.Id === given)) return found;
+    }
+    let failure: unknown;
+    const known = ofCluster(unfiltered(call)).catch((error: unknown) => {
+      failure = error;
+      return ofNode(unfiltered(call));
+    });
+    const [own, local] = await Promise.all([known, ofEngine(call)]);
+    const candidates = [
+      ...own.filter(({ Id }) => ["", "swarm"].includes(scope) || Id.startsWith(given)),
+      ...local.filter(({ Scope }) => ["", Scope].includes(scope)),
+    ];
+    const { networks, by } = networksNamed(candidates, given);
+    if (networks.length > 1) throw new ApiError(400, ambiguity(networks.length, by));
+    if (failure && by === "ID prefix") throw failure;
+    if (!networks[0] && engine.isAbsent) throw new ApiError(404, `network ${given} not found`);
+    return own.find((one) => one === networks[0]);
+  }
+}
+
+function unfiltered(call: ServerCall): ServerCall {
+  return { ...call, query: new URLSearchParams() };
+}
+
+function ambiguous({ params }: ServerCall): string {
+  return `network ${params.id} is ambiguous`;
 }

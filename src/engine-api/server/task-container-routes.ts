@@ -8,7 +8,10 @@ import { filtersOf } from "../swarm/filters.js";
 import { routesOf } from "../swarm/handlers.js";
 import { isOn } from "../swarm/query.js";
 import { logHandlers } from "../swarm/routes/logs.js";
+import { containerToJson, networkingOfTask, summaryToJson } from "./attached/container-json.js";
 import { containerName, detailsOf, labelsOf, stateOf, summaryOf } from "./task-containers.js";
+import { containerRule, OWN_FILTERS } from "./views/container-filters.js";
+import type { NodeNetworks } from "./views/node-networks.js";
 
 const FILTERS = [
   "id",
@@ -17,7 +20,7 @@ const FILTERS = [
   "status",
   "ancestor",
   "health",
-  "network",
+  ...OWN_FILTERS,
   "volume",
   "before",
   "since",
@@ -26,7 +29,10 @@ const FILTERS = [
 /** The timeout of a stop. It is very long, because the service's own grace period decides how long a task may take. */
 const STOP_TIMEOUT_MS = 3_600_000;
 
-export function taskContainerRoutes(node: () => Connection): readonly Route[] {
+export function taskContainerRoutes(node: () => Connection, networks: NodeNetworks): readonly Route[] {
+  /** Returns the networks of the tasks whose ids begin with this text. There is no engine whose bridge would have an id. */
+  const networkingOf = async (idPrefix: string) =>
+    new Map((await networks.tasks(idPrefix)).map((task) => [task.taskId, networkingOfTask(task, "")]));
   return routesOf(
     // The daemon answers for its own tasks as a manager does for those of the cluster.
     { manager: node, node },
@@ -44,12 +50,19 @@ export function taskContainerRoutes(node: () => Connection): readonly Route[] {
             wanted.every(([key, value]) => key in labels && (value === "" || labels[key] === value))
           );
         });
-        return { status: 200, body: shown.map(summaryOf) };
+        const known = await networkingOf("");
+        const summaries = shown.map((task) => {
+          const networking = known.get(task.id);
+          return networking ? summaryToJson(summaryOf(task), networking, []) : summaryOf(task);
+        });
+        return { status: 200, body: summaries.filter(containerRule(filters)) };
       },
-      "GET /containers/{id}/json": async (_cluster, call) => ({
-        status: 200,
-        body: detailsOf(await find(node(), call.params.id!)),
-      }),
+      "GET /containers/{id}/json": async (_cluster, call) => {
+        const task = await find(node(), call.params.id!);
+        const networking = (await networkingOf(task.id)).get(task.id);
+        const details = detailsOf(task);
+        return { status: 200, body: networking ? containerToJson(details, networking, call.version) : details };
+      },
       "GET /containers/{id}/logs": async (cluster, call) => {
         const { id } = await find(node(), call.params.id!);
         return logHandlers["GET /tasks/{id}/logs"]!(cluster, { ...call, params: { id } });

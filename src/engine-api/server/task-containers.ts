@@ -1,6 +1,7 @@
 /** Describes tasks that are processes as the containers that clients of Docker expect, on nodes without an engine. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NODE_LABEL } from "../../api/spec-labels.js";
 import { taskName } from "../../api/task-label.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { readWorkload } from "../../model/workload.js";
@@ -26,11 +27,12 @@ export function labelsOf(task: Task): Readonly<Record<string, string>> {
     "com.docker.swarm.node.id": task.nodeId,
     "com.docker.swarm.service.id": task.serviceId,
     "com.docker.swarm.service.name": task.serviceAnnotations?.name ?? "",
+    [NODE_LABEL]: task.nodeId,
   };
 }
 
-/** Returns a task as an entry of `GET /containers/json`. */
-export function summaryOf(task: Task): object {
+/** Returns a task as an entry of `GET /containers/json`, without its networks. */
+export function summaryOf(task: Task) {
   const command = commandOf(task);
   const state = stateOf(task);
   return {
@@ -51,8 +53,8 @@ export function summaryOf(task: Task): object {
   };
 }
 
-/** Returns a task as the response of `GET /containers/{id}/json`. */
-export function detailsOf(task: Task): object {
+/** Returns a task as the response of `GET /containers/{id}/json`, without its networks. */
+export function detailsOf(task: Task) {
   const [path = "", ...args] = commandOf(task);
   const { settings } = readWorkload(task.spec);
   const state = stateOf(task);
@@ -84,7 +86,7 @@ export function detailsOf(task: Task): object {
     HostConfig: { NetworkMode: "none", LogConfig: { Type: "json-file", Config: {} }, RestartPolicy: { Name: "no" } },
     Mounts: [],
     Config: {
-      Hostname: settings.hostname,
+      Hostname: settings.hostname || task.id.slice(0, 12),
       User: settings.user,
       Env: settings.env,
       Cmd: [path, ...args],

@@ -51,12 +51,9 @@ export class Filters {
 
 /** Parses the parameter `filters` of a request. @param known the filters that the route has @throws ApiError for others, and for a malformed parameter */
 export function filtersOf(call: ApiCall, known: readonly string[]): Filters {
-  const given = call.query.get("filters") || "{}";
-  const values = new Map<string, readonly string[]>();
-  for (const [key, wanted] of Object.entries(parse(given))) {
-    if (!known.includes(key)) throw new ApiError(400, `invalid filter '${key}'`);
-    values.set(key, valuesOf(wanted));
-  }
+  const values = parseFilters(call);
+  const unknown = [...values.keys()].find((key) => !known.includes(key));
+  if (unknown !== undefined) throw new ApiError(400, `invalid filter '${unknown}'`);
   return new Filters(values);
 }
 
@@ -76,6 +73,12 @@ export function payloadFilters(filters: Filters) {
   const given = { names: filters.get("names"), namePrefixes: filters.get("name"), idPrefixes: filters.get("id") };
   const isSingle = Object.values(given).filter(({ length }) => length > 0).length === 1;
   return { ...(isSingle ? given : {}), labels: filters.labels() };
+}
+
+/** Parses the parameter `filters`, whatever its keys are. @throws ApiError when it is malformed */
+export function parseFilters(call: ApiCall): ReadonlyMap<string, readonly string[]> {
+  const given = Object.entries(parse(call.query.get("filters") || "{}"));
+  return new Map(given.map(([key, wanted]) => [key, valuesOf(wanted)]));
 }
 
 function parse(given: string): object {

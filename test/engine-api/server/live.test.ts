@@ -93,6 +93,7 @@ check("docker steers the swarm at the same address, and shows its tasks as conta
   t.regex(docker("network", "create", "--driver", "overlay", "--attachable", "shop"), /^\w{25}$/);
   const command = ["sh", "-c", "echo it runs; sleep 1000000"];
   const create = ["service", "create", "--detach", "--no-resolve-image", "--name", "web", "--network", "shop"];
+  create.push("--publish", "mode=host,published=8081,target=81");
   t.regex(docker(...create, IMAGE, ...command), /^\w{25}$/);
   const label = "label=com.docker.swarm.service.name=web";
   await until("the container runs", () => docker("ps", "--quiet", "--filter", label) !== "", { intervalMs: 100 });
@@ -106,6 +107,29 @@ check("docker steers the swarm at the same address, and shows its tasks as conta
   t.deepEqual(networks.sort(), ["bridge local", "host local", "ingress swarm", "none local", "shop swarm"]);
   t.is(docker("network", "inspect", "--format", "{{.Scope}}", "bridge", "shop"), "local\nswarm");
   t.is(docker("run", "--rm", "--network", "shop", IMAGE, "nslookup", "web").match(/^Name:\t(.*)$/m)?.[1], "web");
+
+  await until("the task serves", () => cluster.runningTasks("web") === 1, { intervalMs: 100 });
+  const id = docker(
+    "ps",
+    "--quiet",
+    "--filter",
+    "network=shop",
+    "--filter",
+    "publish=8081",
+    "--filter",
+    "is-task=true",
+  );
+  t.is(docker("exec", id, "hostname"), id);
+  t.is(docker("ps", "--format", "{{.Networks}} {{.Ports}}"), "shop 0.0.0.0:8081->81/tcp");
+  const address = docker("inspect", "--format", "{{.NetworkSettings.Networks.shop.IPAddress}}", id);
+  t.true(docker("exec", id, "nslookup", "-type=a", id).endsWith(`Address: ${address}`));
+  const members = "{{range .Containers}}{{.IPv4Address}}{{end}} {{len .Peers}} {{len .Services.web.Tasks}}";
+  t.is(docker("network", "inspect", "--verbose", "--format", members, "shop"), `${address}/24 1 1`);
+  const stats = ["--silent", "--unix-socket", socket, `http://docker/containers/${id}/stats?stream=0&one-shot=1`];
+  t.regex(execFileSync("curl", stats, { encoding: "utf8" }), /"networks":\{.*"eth0":\{"rx_bytes":\d+/);
+  docker("network", "create", "--driver", "overlay", "idle");
+  t.is(docker("network", "prune", "--force"), "Deleted Networks:\nidle");
+
   t.is(docker("service", "rm", "web"), "web");
   t.is(docker("network", "rm", "shop"), "shop");
 });

@@ -24,8 +24,9 @@ test("without an engine processes are listed as containers, inspected, read and 
         return `${stdout}${stderr}`.trim();
       };
     };
+    cluster.control(["network", "create", "time"]);
     cluster.control([
-      ...["service", "create", "--detach", "--name", "clock", "--mode", "global", "--"],
+      ...["service", "create", "--detach", "--name", "clock", "--mode", "global", "--network", "time", "--"],
       ...["sh", "-c", "echo it ticks; exec sleep 1000000"],
     ]);
     const docker = on("host2");
@@ -34,6 +35,10 @@ test("without an engine processes are listed as containers, inspected, read and 
     t.regex(name, new RegExp(`^clock\\.${cluster.nodeId("host2")}\\.\\w{25}$`));
     const form = '{{index .Config.Labels "com.docker.swarm.service.name"}} {{.State.Running}}';
     t.is(docker("inspect", "--type", "container", "--format", form, name), "clock true");
+    t.is(docker("ps", "--filter", "network=time", "--format", "{{.Networks}}"), "time");
+    t.is(docker("ps", "--filter", "network=ingress", "--quiet"), "");
+    t.is(docker("network", "ls", "--format", "{{.Name}}"), "ingress\ntime");
+    t.is(docker("network", "inspect", "--format", "{{range .Containers}}{{.Name}}{{end}}", "time"), name);
     await until("its output is logged", () => docker("logs", name).includes("it ticks"), { intervalMs: 100 });
     t.is(docker("stop", name), name);
     t.regex(docker("run", "any"), /this node has no Docker Engine/);

@@ -77,6 +77,8 @@ export class AttachedNetworks {
       const isOfCluster = (await this.#isMember()) && !(await this.#isOfEngine(call, name));
       return isOfCluster ? { target: name, id: "", name } : undefined;
     }
+    // The name of a network of the engine counts for more than the beginning of an id.
+    if (found && ![found.Id, found.Name].includes(name) && (await this.#isOfEngine(call, name))) return undefined;
     if (found && !found.Attachable) {
       const reason = `network ${found.Name} not manually attachable`;
       throw new ApiError(

@@ -1,109 +1,234 @@
 /**
- * Adds networks and published ports to the engine's JSON of containers that are attached to networks of the cluster. The engine itself knows them as
- * containers without a network. This module is pure.
+ * Adds the cluster's networks and the ports that tswarm publishes to the engine's JSON of containers, those of tasks and standalone ones. The engine
+ * knows only its own networks. This module is pure.
  */
-import type { AttachedContainer, AttachedNetwork } from "../../../api/generated/tswarm/v1/attachment.js";
+import { createHash } from "node:crypto";
+import type { AttachedContainer, AttachedNetwork, AttachedPort } from "../../../api/generated/tswarm/v1/attachment.js";
+import type { GatewayInterface, TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
+import { NODE_LABEL } from "../../../api/spec-labels.js";
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
+type Labels = Readonly<Record<string, string>> | null;
+type Networks = Readonly<Record<string, Fields>>;
+type Bindings = Readonly<Record<string, readonly object[] | null>>;
+
+/** The fields of an inspected container that are read here. */
+export interface InspectedContainer {
+  readonly Id: string;
+  readonly Name: string;
+  readonly State: { readonly Running: boolean; readonly Pid: number };
+  readonly Config: { readonly Hostname: string; readonly Labels: Labels; readonly ExposedPorts?: Fields | null };
+  readonly HostConfig: Mounted & { readonly NetworkMode: string; readonly Runtime?: string };
+  readonly Mounts: readonly Mount[] | null;
+  readonly NetworkSettings: { readonly Ports: Bindings | null; readonly Networks: Networks | null };
+}
+
+/** The fields of a listed container that are read here. */
+export interface ListedContainer {
+  readonly Id: string;
+  readonly Names: readonly string[];
+  readonly State: string;
+  readonly Labels: Labels;
+  readonly Ports: readonly ListedPort[] | null;
+  readonly HostConfig: { readonly NetworkMode: string };
+  readonly Mounts: readonly Mount[] | null;
+  readonly NetworkSettings: { readonly Networks: Networks | null } | null;
+}
+
+interface ListedPort {
+  readonly IP?: string;
+  readonly PrivatePort: number;
+  readonly PublicPort?: number;
+  readonly Type: string;
+}
+
+interface Mount {
+  readonly Source?: string;
+}
+
+interface Mounted {
+  readonly Mounts?: readonly Mount[] | null;
+  readonly Binds?: readonly string[] | null;
+}
+
+/** What tswarm has given a container. */
+export interface Networking {
+  readonly container: AttachedContainer;
+  readonly isTask?: boolean;
+  /** For a task without any overlay. Docker puts it on the engine's bridge, and clients expect that name with an id that they can inspect. */
+  readonly bridge?: { readonly networkId: string; readonly gateway: GatewayInterface | undefined };
+}
 
 const ANY_ADDRESS = "0.0.0.0";
+/** From this minor version of the API on, `Aliases` has only what was asked for. Before, it has the container's short id and its hostname too. */
+const PLAIN_ALIASES_SINCE = 45;
+/** From this minor version on, `NetworkSettings` does not repeat the settings of the network `bridge`. */
+const ONLY_NETWORKS_SINCE = 52;
+
+/** Returns the id of the task of tswarm that these labels name; "" for other containers. */
+export function taskIdOf(labels: Labels): string {
+  return (labels?.[NODE_LABEL] && labels["com.docker.swarm.task.id"]) || "";
+}
+
+/** Returns an id that looks like Docker's for the endpoint of a task, an attachment or a node. */
+export function endpointId(ownerId: string, networkId: string): string {
+  return createHash("sha256").update(`${ownerId}/${networkId}`).digest("hex");
+}
+
+/** As in Docker, a task on overlays has the network mode `bridge`. @param bridgeId the id of the engine's network `bridge` */
+export function networkingOfTask({ container, gateway }: TaskNetworks, bridgeId: string): Networking {
+  const { networkMode, networks } = container!;
+  return {
+    container: { ...container!, networkMode: networkMode || "bridge" },
+    isTask: true,
+    ...(networkMode === "" && networks.length === 0 && { bridge: { networkId: bridgeId, gateway } }),
+  };
+}
 
 /** Returns the inspection of a container with its networks and ports in it. */
-export function containerToJson(engine: Fields, container: AttachedContainer): Fields {
-  const { HostConfig: host, NetworkSettings: settings, Config: config } = engine as Readonly<Record<string, Fields>>;
-  const isAttached = container.attached.length > 0;
-  const exposed = Object.keys((config?.ExposedPorts as Fields | null) ?? {});
-  const bindings: Record<string, object[] | null> = Object.fromEntries(exposed.map((port) => [port, null]));
-  for (const { targetPort, protocol, publishedPort, hostAddress } of container.ports) {
-    const key = `${targetPort}/${protocol}`;
-    bindings[key] = [...(bindings[key] ?? []), { HostIp: hostAddress || ANY_ADDRESS, HostPort: String(publishedPort) }];
-  }
+export function containerToJson<T extends InspectedContainer>(engine: T, networking: Networking, version: number): T {
+  const { Id, Name, State, Config, HostConfig: host, NetworkSettings: settings } = engine;
+  const { container, isTask, bridge } = networking;
+  const [shortId, hostname] = [Id.slice(0, 12), Config.Hostname];
+  const own = networksOf(Id, networking, State.Running, (aliases) => {
+    const shown = version < PLAIN_ALIASES_SINCE ? [...new Set([...aliases, shortId, hostname])] : aliases;
+    const names = [...new Set([Name.slice(1), ...aliases, shortId, hostname])];
+    return { Aliases: shown.length > 0 ? shown : null, DNSNames: names };
+  });
+  const exposed = Object.keys(Config.ExposedPorts ?? {}).map((port) => [port, null]);
+  const ports = withBindings({ ...Object.fromEntries(exposed), ...settings.Ports }, container.ports, ANY_ADDRESS);
+  const repeatsBridge = version < ONLY_NETWORKS_SINCE || "IPAddress" in settings;
+  const { IPAddress, IPPrefixLen, Gateway, MacAddress, EndpointID } = own.bridge ?? {};
   return {
     ...engine,
-    HostConfig: { ...host, NetworkMode: container.networkMode, Runtime: "runc" },
+    HostConfig: {
+      ...host,
+      NetworkMode: container.networkMode || host.NetworkMode,
+      // A standalone container has its own.
+      ...(isTask && { PortBindings: withBindings({}, container.ports, "") }),
+    },
     NetworkSettings: {
       ...settings,
-      Ports: isAttached ? bindings : {},
-      Networks: networksOf(container),
+      ...(bridge && repeatsBridge && { IPAddress, IPPrefixLen, Gateway, MacAddress, EndpointID }),
+      Ports: State.Running ? ports : {},
+      Networks: { ...ofEngine(settings.Networks), ...own },
     },
   };
 }
 
-/** Returns an entry of the list of containers with its networks and ports in it. */
-export function summaryToJson(engine: Fields, container: AttachedContainer): Fields {
-  const ports = container.ports.map((port) => ({
-    IP: port.hostAddress || ANY_ADDRESS,
-    PrivatePort: port.targetPort,
-    PublicPort: port.publishedPort,
-    Type: port.protocol,
-  }));
+/**
+ * Returns an entry of the list of containers with its networks and ports in it.
+ * @param exposed the ports that the container exposes, such as "80/tcp". The engine lists none of a container without a network of its own
+ */
+export function summaryToJson<T extends ListedContainer>(
+  engine: T,
+  networking: Networking,
+  exposed: readonly string[],
+): T {
+  const { container } = networking;
+  const isRunning = isUp(engine);
+  const published: readonly ListedPort[] = [
+    ...(engine.Ports ?? []).filter(({ PublicPort }) => PublicPort),
+    ...container.ports.map(({ hostAddress, targetPort, publishedPort, protocol }) => ({
+      IP: hostAddress || ANY_ADDRESS,
+      PrivatePort: targetPort,
+      PublicPort: publishedPort,
+      Type: protocol,
+    })),
+  ];
+  const keyOf = ({ PrivatePort, Type }: ListedPort) => `${PrivatePort}/${Type}`;
+  const others = [...new Set([...exposed, ...(engine.Ports ?? []).map(keyOf)])]
+    .filter((key) => !published.some((port) => keyOf(port) === key))
+    .map((key) => ({ PrivatePort: Number.parseInt(key, 10), Type: key.split("/")[1] ?? "tcp" }));
+  const own = networksOf(engine.Id, networking, isRunning, () => ({}));
   return {
     ...engine,
-    Ports: container.attached.length > 0 ? ports : [],
-    HostConfig: { ...(engine.HostConfig as Fields), NetworkMode: container.networkMode },
-    NetworkSettings: { Networks: networksOf(container) },
+    Ports: isRunning ? [...published, ...others] : [],
+    HostConfig: { ...engine.HostConfig, NetworkMode: container.networkMode || engine.HostConfig.NetworkMode },
+    NetworkSettings: { Networks: { ...ofEngine(engine.NetworkSettings?.Networks), ...own } },
   };
 }
 
-/** Returns a network's containers on this node, as its inspection shows them. */
-export function containersOn(networkId: string, containers: readonly AttachedContainer[]): Fields {
-  return Object.fromEntries(
-    containers.flatMap(({ containerId, name, attached }) =>
-      attached
-        .filter(({ network }) => network?.id === networkId)
-        .map(({ attachmentId, mac, address, address6 }) => [
-          containerId,
-          { Name: name, EndpointID: attachmentId, MacAddress: mac, IPv4Address: address, IPv6Address: address6 },
-        ]),
-    ),
-  );
+/** Returns whether a listed container has its networks now. */
+export function isUp({ State }: ListedContainer): boolean {
+  return State === "running" || State === "paused";
 }
 
-function networksOf({ containerId, name, networks, attached }: AttachedContainer): Fields {
-  const shortId = containerId.slice(0, 12);
-  const configOf = (addresses: readonly string[]) => {
-    const six = addresses.find((one) => one.includes(":"));
-    const four = addresses.find((one) => !one.includes(":"));
-    return addresses.length === 0
-      ? null
-      : { ...(four !== undefined && { IPv4Address: four }), ...(six !== undefined && { IPv6Address: six }) };
+/** Leaves out the agent's mounts for name resolution, secrets and configs. Docker has them too, and does not show them. */
+export function withoutAgentMounts<T extends Mounted>(of: T, taskId: string): T {
+  if (taskId === "") return of;
+  const isShown = (source = "") => !source.includes(`/containers/${taskId}/`);
+  return {
+    ...of,
+    ...(of.Mounts && { Mounts: of.Mounts.filter(({ Source }) => isShown(Source)) }),
+    ...(of.Binds && { Binds: of.Binds.filter((bind) => isShown(bind)) }),
   };
-  // While a container does not run, only what was asked for is known.
-  if (attached.length === 0) {
-    const nothing = { address: "", address6: "", mac: "", attachmentId: "", aliases: [], network: undefined };
-    return Object.fromEntries(
-      networks.map(({ target, aliases, addresses }) => [
-        target,
-        endpoint(nothing, configOf(addresses), aliases, [name, shortId, ...aliases]),
-      ]),
-    );
+}
+
+function withBindings(before: Bindings, ports: readonly AttachedPort[], anyAddress: string): Bindings {
+  const bindings = { ...before };
+  for (const { targetPort, protocol, publishedPort, hostAddress } of ports) {
+    const key = `${targetPort}/${protocol}`;
+    bindings[key] = [...(bindings[key] ?? []), { HostIp: hostAddress || anyAddress, HostPort: String(publishedPort) }];
+  }
+  return bindings;
+}
+
+/** The engine has `none` for a container whose networks are all the cluster's. */
+function ofEngine(networks: Networks | null | undefined): Networks {
+  const { none: _, ...others } = networks ?? {};
+  return others;
+}
+
+/** @param namesOf returns the fields with a container's names on a network, given the aliases that were asked for */
+function networksOf(
+  containerId: string,
+  { container: { networks, attached, known }, bridge }: Networking,
+  isRunning: boolean,
+  namesOf: (aliases: readonly string[]) => Fields,
+): Networks {
+  if (bridge) {
+    const { networkId, gateway } = bridge;
+    const live = isRunning && gateway ? { ...gateway, address6: "", attachmentId: containerId } : undefined;
+    return { bridge: { ...endpoint(networkId, live), Gateway: live?.router ?? "" } };
   }
   return Object.fromEntries(
-    attached.map((one) => {
-      const networkName = one.network?.spec?.annotations?.name ?? "";
-      const requested = networks.find(({ target }) => target === networkName || target === one.network?.id);
-      const names = [...new Set([name, ...one.aliases, shortId])];
-      return [networkName, endpoint(one, configOf(requested?.addresses ?? []), requested?.aliases ?? [], names)];
+    networks.map(({ target, aliases, addresses }) => {
+      const named = known.find((one) => one.target === target);
+      const found = attached.find(({ network }) =>
+        [network?.id, network?.spec?.annotations?.name].includes(named?.id || target),
+      );
+      // On a worker, only what was asked for is known until a container has started once.
+      const name = found?.network?.spec?.annotations?.name ?? named?.name ?? target;
+      const settings = endpoint(found?.network?.id ?? named?.id ?? "", isRunning ? found : undefined);
+      return [name, { ...settings, IPAMConfig: configOf(addresses), ...namesOf(aliases) }];
     }),
   );
 }
 
+function configOf(addresses: readonly string[]): object | null {
+  if (addresses.length === 0) return null;
+  const six = addresses.find((one) => one.includes(":"));
+  const four = addresses.find((one) => !one.includes(":"));
+  return { ...(four !== undefined && { IPv4Address: four }), ...(six !== undefined && { IPv6Address: six }) };
+}
+
+/** @param live undefined for a container that does not run */
 function endpoint(
-  { network, address, address6, mac, attachmentId }: AttachedNetwork,
-  config: object | null,
-  aliases: readonly string[],
-  names: readonly string[],
-): object {
-  const [ip = "", length = 0] = address.split("/");
-  const [ip6 = "", length6 = 0] = address6.split("/");
+  networkId: string,
+  live: Pick<AttachedNetwork, "address" | "address6" | "mac" | "attachmentId"> | undefined,
+): Fields {
+  const [ip = "", length = 0] = live?.address.split("/") ?? [];
+  const [ip6 = "", length6 = 0] = live?.address6.split("/") ?? [];
   return {
-    IPAMConfig: config,
+    IPAMConfig: null,
     Links: null,
-    Aliases: aliases.length > 0 ? aliases : null,
-    MacAddress: mac,
+    Aliases: null,
+    MacAddress: live?.mac ?? "",
     DriverOpts: null,
-    NetworkID: network?.id ?? "",
-    EndpointID: attachmentId,
+    GwPriority: 0,
+    NetworkID: networkId,
+    EndpointID: live ? endpointId(live.attachmentId, networkId) : "",
     // As on Docker's overlays, the default route uses another network.
     Gateway: "",
     IPAddress: ip,
@@ -111,6 +236,6 @@ function endpoint(
     IPv6Gateway: "",
     GlobalIPv6Address: ip6,
     GlobalIPv6PrefixLen: Number(length6),
-    DNSNames: names,
+    DNSNames: null,
   };
 }

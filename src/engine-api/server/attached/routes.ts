@@ -15,7 +15,6 @@ import {
   readRequestedNetworks,
 } from "./create-request.js";
 import { lacksRuntime, passOn, replyOf } from "./engine-calls.js";
-import { viewRoutes } from "./view-routes.js";
 
 interface Created {
   readonly Id: string;
@@ -56,9 +55,5 @@ export function attachedRoutes(backends: Backends, networks: AttachedNetworks): 
     };
   }
 
-  return [
-    { method: "POST", path: "/containers/create", handle: create },
-    ...connectRoutes(backends, networks),
-    ...viewRoutes(backends, networks),
-  ];
+  return [{ method: "POST", path: "/containers/create", handle: create }, ...connectRoutes(backends, networks)];
 }

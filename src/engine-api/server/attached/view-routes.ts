@@ -1,66 +1,141 @@
-/** Routes that add the cluster's networks to what the engine says of its containers. */
+/** Routes that add the cluster's networks to what the engine says of its containers, those of tasks and standalone ones. */
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
-import { type Backends, engineBody } from "../backends.js";
+import type { TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
+import { Filters, parseFilters } from "../../swarm/filters.js";
+import { type Backends, bodyOf, engineBody } from "../backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";
-import { type AttachedNetworks, isNamed, versionOf } from "./attached-networks.js";
-import { containerToJson, summaryToJson } from "./container-json.js";
+import { containerRule, OWN_FILTERS } from "../views/container-filters.js";
+import { EngineFacts, OWN_RUNTIME } from "../views/engine-facts.js";
+import { withNetworkStatistics } from "../views/network-statistics.js";
+import type { NodeNetworks } from "../views/node-networks.js";
+import { versionOf } from "./attached-networks.js";
+import {
+  containerToJson,
+  type InspectedContainer,
+  isUp,
+  type ListedContainer,
+  type Networking,
+  networkingOfTask,
+  summaryToJson,
+  taskIdOf,
+  withoutAgentMounts,
+} from "./container-json.js";
 
-type Fields = Readonly<Record<string, unknown>>;
+/** Containers of earlier releases have the first twelve characters of their task's id as their hostname. */
+const EARLIER_HOSTNAME = /^[0-9a-z]{12}$/;
 
-export function viewRoutes({ engine }: Backends, networks: AttachedNetworks): readonly ServerRoute[] {
+export function viewRoutes({ engine }: Backends, node: NodeNetworks): readonly ServerRoute[] {
+  const facts = new EngineFacts(engine);
   return [
     {
       method: "GET",
       path: "/containers/{id}/json",
       async handle(call) {
-        const known = await networks.containers();
-        if (known.length === 0) return TO_ENGINE;
-        const found = (await engineBody<Fields>(engine, call))!;
-        const container = known.find(({ containerId }) => containerId === found.Id);
-        // The engine's own text may have numbers that JavaScript would round.
-        return container ? { status: 200, body: containerToJson(found, container) } : TO_ENGINE;
+        const found = await inspect(call, call.query.toString());
+        if (!found) return TO_ENGINE;
+        const taskId = taskIdOf(found.Config.Labels);
+        const isOwn = found.HostConfig.Runtime === OWN_RUNTIME;
+        const [standalone, tasks, Runtime] = await Promise.all([
+          node.standalone(),
+          taskId === "" ? [] : node.tasks(taskId),
+          isOwn ? facts.defaultRuntime() : found.HostConfig.Runtime,
+        ]);
+        const networking = (await networkingFinder(standalone, tasks))(found, taskId);
+        const shown = networking ? containerToJson(found, networking, call.version) : found;
+        const HostConfig = { ...withoutAgentMounts(shown.HostConfig, taskId), Runtime };
+        return { status: 200, body: { ...withoutAgentMounts(shown, taskId), HostConfig } };
       },
     },
     {
       method: "GET",
       path: "/containers/json",
       async handle(call) {
-        const known = new Map((await networks.containers()).map((one) => [one.containerId, one]));
-        if (known.size === 0) return TO_ENGINE;
-        const found = await listWith(call, [...known.values()]);
-        const shown = found.map((one) => {
-          const container = known.get(one.Id as string);
-          return container ? summaryToJson(one, container) : one;
+        const [standalone, tasks] = await Promise.all([node.standalone(), node.tasks()]);
+        if (standalone.length + tasks.length === 0) return TO_ENGINE;
+        const { listed, select } = await list(call);
+        const find = await networkingFinder(standalone, tasks);
+        const all = listed.map((one) => ({ one, networking: find(one, taskIdOf(one.Labels)) }));
+        const ids = all.filter(({ one, networking }) => networking && isUp(one)).map(({ one }) => one.Id);
+        const exposed = await facts.exposedPorts(ids);
+        const shown = all.map(({ one, networking }) => {
+          const whole = networking ? summaryToJson(one, networking, exposed.get(one.Id) ?? []) : one;
+          return withoutAgentMounts(whole, taskIdOf(one.Labels));
         });
-        return { status: 200, body: shown };
+        return { status: 200, body: select(shown) };
+      },
+    },
+    {
+      method: "GET",
+      path: "/containers/{id}/stats",
+      async handle(call) {
+        const found = await inspect(call, "");
+        if (!found || found.HostConfig.NetworkMode === "host") return TO_ENGINE;
+        const isAttached = async () => (await node.standalone()).some(({ containerId }) => containerId === found.Id);
+        if (found.HostConfig.Runtime !== OWN_RUNTIME && !(await isAttached())) return TO_ENGINE;
+        const path = `${versionOf(call)}/containers/${found.Id}`;
+        const { signal } = call;
+        const stream = withNetworkStatistics(
+          () => engine.stream({ method: "GET", url: `${path}/stats?${call.query}`, signal }),
+          found.State.Pid,
+          async () => (await inspect({ ...call, params: { id: found.Id } }, ""))?.State.Pid ?? 0,
+        );
+        return { status: 200, contentType: "application/json", stream };
       },
     },
   ];
 
-  /** Lists containers as the client asked for them. The engine cannot filter by networks that it does not know. */
-  async function listWith(call: ServerCall, known: readonly AttachedContainer[]): Promise<readonly Fields[]> {
-    const found = (await engineBody<readonly Fields[]>(engine, call)) ?? [];
-    const filters = parseFilters(call.query.get("filters"));
-    const wanted = filters.network ?? [];
-    const on = known.filter((one) =>
-      one.networks.some(({ target }) => wanted.some((name) => isNamed(one, target, name))),
-    );
-    if (on.length === 0) return found;
-    const { network: _, ...others } = filters;
-    const query = new URLSearchParams(call.query);
-    query.set("filters", JSON.stringify({ ...others, id: on.map(({ containerId }) => containerId) }));
-    const url = `${versionOf(call)}/containers/json?${query}`;
-    const more = (await engineBody<readonly Fields[]>(engine, { ...call, url })) ?? [];
-    return [...found, ...more].sort((a, b) => Number(b.Created) - Number(a.Created));
+  /** Inspects the container of a path. @returns undefined when the engine has none */
+  async function inspect(call: ServerCall, query: string): Promise<InspectedContainer | undefined> {
+    const ask = async (name: string) => {
+      const url = `${versionOf(call)}/containers/${encodeURIComponent(name)}/json?${query}`;
+      const answer = await engine.request({ method: "GET", url, signal: call.signal });
+      return answer.status === 404 ? undefined : bodyOf<InspectedContainer>(answer);
+    };
+    const given = call.params.id!;
+    const found = await ask(given);
+    if (found || !EARLIER_HOSTNAME.test(given)) return found;
+    const container = (await node.tasks(given))[0]?.container;
+    const ofTask = container && (await ask(container.containerId || container.name));
+    return ofTask?.Config.Hostname === given ? ofTask : undefined;
   }
-}
 
-/**
- * Parses the parameter `filters`, which is an object of lists or, from old clients, of objects whose keys count. The engine has refused what is neither.
- */
-function parseFilters(text: string | null): Readonly<Record<string, readonly string[]>> {
-  const filters = JSON.parse(text || "{}") as Readonly<Record<string, readonly string[] | object>>;
-  return Object.fromEntries(
-    Object.entries(filters).map(([key, value]) => [key, Array.isArray(value) ? value : Object.keys(value)]),
-  );
+  /** Returns a function that finds what tswarm has given a container; undefined for one that has only the engine's networks. */
+  async function networkingFinder(standalone: readonly AttachedContainer[], tasks: readonly TaskNetworks[]) {
+    const bridgeId = tasks.some(({ container }) => container?.networks.length === 0) ? await facts.bridgeId() : "";
+    const containers = new Map(standalone.map((container) => [container.containerId, container]));
+    const byId = new Map(tasks.map((task) => [task.taskId, task]));
+    return (found: Pick<ListedContainer, "Id" | "HostConfig">, taskId: string): Networking | undefined => {
+      const container = containers.get(found.Id);
+      if (container) return { container };
+      // The engine itself attaches the tasks on `host` and `bridge`.
+      const task = found.HostConfig.NetworkMode === "none" ? byId.get(taskId) : undefined;
+      return task && networkingOfTask(task, bridgeId);
+    };
+  }
+
+  /**
+   * Lists containers by the filters that the engine can apply.
+   * @returns `select` applies the others, and then the limit
+   */
+  async function list(call: ServerCall) {
+    const ask = async (changes: Readonly<Record<string, string>>) => {
+      const query = new URLSearchParams({ ...Object.fromEntries(call.query), ...changes });
+      const url = `${versionOf(call)}/containers/json?${query}`;
+      return (await engineBody<readonly ListedContainer[]>(engine, { ...call, url })) ?? [];
+    };
+    if (!OWN_FILTERS.some((key) => call.query.get("filters")?.includes(`"${key}"`))) {
+      return { listed: await ask({}), select: (shown: readonly ListedContainer[]) => shown };
+    }
+    const limit = Number(call.query.get("limit"));
+    // The engine refuses what is malformed, in its own words.
+    await ask({ size: "0" });
+    const filters = parseFilters(call);
+    const others = JSON.stringify(Object.fromEntries([...filters].filter(([key]) => !OWN_FILTERS.includes(key))));
+    const passes = containerRule(new Filters(filters));
+    return {
+      // With a limit, stopped containers count too.
+      listed: await ask({ filters: others, ...(limit > 0 && { limit: "0", all: "1" }) }),
+      select: (shown: readonly ListedContainer[]) => shown.filter(passes).slice(0, limit > 0 ? limit : undefined),
+    };
+  }
 }

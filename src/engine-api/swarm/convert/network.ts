@@ -64,7 +64,7 @@ export function networkToJson(network: Network, version: number): object {
     Ingress: spec.ingress,
     ConfigFrom: { Network: spec.configFrom?.value ?? "" },
     ConfigOnly: false,
-    Containers: null,
+    ...(version < 52 ? { Containers: null } : {}),
     Options: driverState?.options ?? spec.driverConfig?.options ?? {},
     Labels: spec.annotations?.labels ?? {},
   };
@@ -116,6 +116,9 @@ export function networkFromJson(json: unknown, version: number): NetworkSpec {
   const object = asObject(json, "");
   const { driver: name, options, ...spec } = annotated.decode(json, version, "");
   if (!spec.annotations?.name) throw new ApiError(400, "network name cannot be empty");
+  if (version >= 48 && valueAt(object, "EnableIPv4") === false) {
+    throw new ApiError(400, "IPv4 cannot be disabled in a Swarm scoped network");
+  }
   const ipam = valueAt(object, "IPAM");
   const configFrom = valueAt(object, "ConfigFrom");
   const source = configFrom === undefined ? undefined : valueAt(asObject(configFrom, "ConfigFrom"), "Network");

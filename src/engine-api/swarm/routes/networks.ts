@@ -1,25 +1,23 @@
 /** The networks of the swarm. Those of the node's own engine are not known here. */
 import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
-import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { predefinedNetwork } from "../../../api/node-local-networks.js";
 import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../client/objects.js";
+import { Status } from "../../../client/rpc/status.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../api-errors.js";
 import { networkFromJson, networkToJson } from "../convert/network.js";
-import { type Filters, filtersOf } from "../filters.js";
 import { findNetwork } from "../find.js";
 import type { Handlers } from "../handlers.js";
+import { listRule, networkPruneRule } from "../network-filters.js";
 
-const FILTERS = ["name", "id", "label", "driver", "scope", "type", "dangling"];
 const SCOPE = "swarm";
 
 export const networkHandlers: Handlers = {
   "GET /networks": async (cluster, call) => {
-    const filters = filtersOf(call, FILTERS);
-    const networks = await listNetworks(cluster.manager(), { labels: filters.labels() });
-    const shown = networks.filter((network) => isWanted(network, filters));
+    const select = listRule(call, false);
+    const shown = select(await listNetworks(cluster.manager()));
     return { status: 200, body: shown.map((network) => networkToJson(network, call.version)) };
   },
 
@@ -35,6 +33,9 @@ export const networkHandlers: Handlers = {
       if (error instanceof RpcError && (await listNetworks(connection, { names: [name] })).length > 0) {
         throw new ApiError(409, `network with name ${name} already exists`);
       }
+      if (spec.ingress && error instanceof RpcError && error.message.endsWith("is already present")) {
+        throw new ApiError(409, `rpc error: code = AlreadyExists desc = ${error.message}`);
+      }
       throw await forbidden(error, () => cluster.node());
     }
   },
@@ -46,7 +47,7 @@ export const networkHandlers: Handlers = {
     if (scope !== "" && scope !== SCOPE) throw missing;
     const network = await findNetwork(cluster.manager(), given);
     // Without `scope=swarm`, the name of a predefined network means the local engine's network.
-    if (scope === "" && predefinedNetwork(network)) throw missing;
+    if (scope === "" && predefinedNetwork(network) && network.id !== given) throw missing;
     return { status: 200, body: networkToJson(network, call.version) };
   },
 
@@ -58,6 +59,24 @@ export const networkHandlers: Handlers = {
     }
     await removeUnused(connection, network.id, call.signal);
     return { status: 204 };
+  },
+
+  "POST /networks/prune": async (cluster, call) => {
+    const isWanted = networkPruneRule(call, Date.now());
+    const connection = cluster.manager();
+    const deleted: string[] = [];
+    for (const network of (await listNetworks(connection)).filter(isWanted)) {
+      if (call.signal.aborted) break;
+      try {
+        await connection.call(ControlService.removeNetwork, { networkId: network.id, name: "" });
+        deleted.push(networkName(network));
+      } catch (error) {
+        // The managers know what is in use on any node, and refuse to remove it.
+        const code = error instanceof RpcError ? error.code : undefined;
+        if (code !== Status.FAILED_PRECONDITION && code !== Status.NOT_FOUND) throw error;
+      }
+    }
+    return { status: 200, body: { NetworksDeleted: deleted } };
   },
 };
 
@@ -99,23 +118,4 @@ async function isOrphan(connection: Connection, taskId: string): Promise<boolean
   const [task] = await listTasks(connection, { idPrefixes: [taskId] });
   if (!task) return true;
   return task.serviceId !== "" && (await listServices(connection, { idPrefixes: [task.serviceId] })).length === 0;
-}
-
-/** Returns whether a network passes the filters. Unlike those of other objects, they match any substring of a name or an id. */
-function isWanted(network: Network, filters: Filters): boolean {
-  const contains = (key: string, value: string): boolean => {
-    const wanted = filters.get(key);
-    return wanted.length === 0 || wanted.some((one) => value.includes(one));
-  };
-  const driver = network.driverState?.name || network.spec?.driverConfig?.name || "overlay";
-  // Predefined networks are node-local, and the engine lists them.
-  if (predefinedNetwork(network)) return false;
-  return (
-    contains("name", networkName(network)) &&
-    contains("id", network.id) &&
-    filters.allows("driver", driver) &&
-    filters.allows("scope", SCOPE) &&
-    filters.allows("type", "custom") &&
-    !filters.get("dangling").some((one) => one === "true" || one === "1")
-  );
 }

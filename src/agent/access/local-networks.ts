@@ -1,0 +1,118 @@
+/** Tells callers on this host about the networks that the node takes part in, because a worker node has no local manager to ask. */
+import { isIpv6 } from "../../../overlay/ipv6.js";
+import { macFromAddress } from "../../../overlay/mac-address.js";
+import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { AttachedContainer, type AttachedNetwork } from "../../api/generated/tswarm/v1/attachment.js";
+import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
+import type {
+  GatewayInterface,
+  NetworkMembersRequest,
+  NetworkMembersResponse,
+  TaskNetworks,
+} from "../../api/generated/tswarm/v1/local_networks.js";
+import { networkOfNode, nodeLocalDriver } from "../../api/node-local-networks.js";
+import { taskName } from "../../api/task-label.js";
+import { bareAddress, formatIp, rangeAround } from "../../model/address.js";
+import type { ClusterView } from "../cluster-view.js";
+import { savedGatewayAddresses } from "../network/gateway-addresses.js";
+import { type LocalTask, protocolName } from "../network/local-task.js";
+
+export interface LocalNetworksOptions {
+  readonly nodeId: string;
+  readonly stateDir: string;
+  readonly tasks: () => readonly Task[];
+  /** Returns the tasks that have a sandbox now. */
+  readonly sandboxes: () => readonly LocalTask[];
+  readonly view: () => ClusterView;
+}
+
+export class LocalNetworks {
+  readonly #options: LocalNetworksOptions;
+  #ingress: Network | undefined;
+
+  constructor(options: LocalNetworksOptions) {
+    this.#options = options;
+  }
+
+  /** Must be called when the cluster's view of this node changed, which includes the ingress network. */
+  onNode({ attachments }: Node): void {
+    this.#ingress = attachments.find(({ network }) => network?.spec?.ingress)?.network;
+  }
+
+  list(): readonly Network[] {
+    const { tasks, sandboxes } = this.#options;
+    const joined = new Set(sandboxes().flatMap(({ attachments }) => attachments.map(({ networkId }) => networkId)));
+    const ofTasks = tasks()
+      .flatMap(({ networks }) => networks.flatMap(({ network }) => network ?? []))
+      .filter(({ id }) => joined.has(id));
+    const all = this.#ingress ? [this.#ingress, ...ofTasks] : ofTasks;
+    return [...new Map(all.map((network) => [network.id, network])).values()];
+  }
+
+  tasks(idPrefix: string): readonly TaskNetworks[] {
+    const { tasks, sandboxes, stateDir } = this.#options;
+    const wanted = tasks().filter(({ id, spec }) => id.startsWith(idPrefix) && spec?.runtime?.$case !== "attachment");
+    const connected = new Set(sandboxes().map(({ id }) => id));
+    const gateways = wanted.some(({ networks }) => networks.length === 0) ? savedGatewayAddresses(stateDir) : {};
+    return wanted.map((task) => {
+      const hasSandbox = connected.has(task.id);
+      const address = hasSandbox && task.networks.length === 0 ? gateways[task.id] : undefined;
+      const gateway = address === undefined ? undefined : gatewayInterface(address);
+      return { taskId: task.id, container: containerOf(task), hasSandbox, gateway };
+    });
+  }
+
+  members({ networkId, withServices }: NetworkMembersRequest): NetworkMembersResponse {
+    const view = this.#options.view();
+    const all = [...view.endpoints.values()].filter((endpoint) => endpoint.networkId === networkId);
+    return {
+      peers: Object.fromEntries(all.map(({ nodeId, tunnelAddress }) => [nodeId, tunnelAddress])),
+      ingress: all.find(
+        ({ kind, nodeId }) => kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY && nodeId === this.#options.nodeId,
+      ),
+      services: withServices ? [...view.services.values()].filter((row) => row.networkId === networkId) : [],
+      endpoints: withServices ? all.filter(({ state }) => state === EndpointState.ENDPOINT_ACTIVE) : [],
+    };
+  }
+}
+
+/** Returns the overlays of a task or an attachment, with its addresses on them. */
+export function attachedNetworks({ id: attachmentId, networks }: Task): AttachedNetwork[] {
+  return networks.flatMap(({ network, addresses, aliases }) => {
+    const address = addresses.find((one) => !isIpv6(one));
+    if (!network || !address || nodeLocalDriver(network) !== undefined) return [];
+    const address6 = addresses.find(isIpv6) ?? "";
+    return { network, attachmentId, address, address6, mac: macFromAddress(bareAddress(address)), aliases };
+  });
+}
+
+function containerOf(task: Task): AttachedContainer {
+  // The aliases of a task's attachments are names of its service.
+  const attached = attachedNetworks(task).map((one) => ({ ...one, aliases: [] }));
+  const mode = networkOfNode(task);
+  const ports = (mode ? [] : (task.endpoint?.ports ?? []))
+    .filter(({ publishMode, publishedPort }) => publishMode === PortConfig_PublishMode.HOST && publishedPort > 0)
+    .map(({ protocol, targetPort, publishedPort }) => ({
+      protocol: protocolName(protocol),
+      targetPort,
+      publishedPort,
+    }));
+  return AttachedContainer.fromPartial({
+    containerId: task.status?.runtimeStatus?.value.containerId,
+    name: taskName(task),
+    networkMode: mode,
+    networks: attached.map(({ network, address, address6 }) => ({
+      target: network?.id,
+      addresses: [address, address6].filter((one) => one !== "").map(bareAddress),
+    })),
+    attached,
+    ports,
+  });
+}
+
+/** The bridge has the first address of its subnet. */
+function gatewayInterface(address: string): GatewayInterface {
+  const router = formatIp(4, rangeAround(address)!.first + 1n);
+  return { address, mac: macFromAddress(bareAddress(address)), router };
+}

@@ -1,0 +1,38 @@
+/** The filters of `GET /containers/json` that concern networks, ports and tasks, of which the engine knows too little. This module is pure. */
+import { ApiError } from "../../route.js";
+import type { Filters } from "../../swarm/filters.js";
+import { type ListedContainer, taskIdOf } from "../attached/container-json.js";
+
+export const OWN_FILTERS: readonly string[] = ["network", "publish", "expose", "is-task"];
+
+/** Returns whether a container passes these filters, once it has its networks and ports. @throws ApiError for a malformed port */
+export function containerRule(filters: Filters): (container: ListedContainer) => boolean {
+  const networks = filters.get("network");
+  const [published, exposed] = [portRanges(filters, "publish"), portRanges(filters, "expose")];
+  const wantsTasks = filters.get("is-task").map((value) => value === "true" || value === "1");
+  return ({ NetworkSettings, Ports, Labels }) => {
+    const isOnNetwork = Object.entries(NetworkSettings?.Networks ?? {}).some(([name, { NetworkID }]) =>
+      networks.some((wanted) => wanted === name || String(NetworkID).startsWith(wanted)),
+    );
+    // As in Docker, a container needs to pass only one of the two filters for ports.
+    const hasPort = (Ports ?? []).some(
+      ({ PublicPort = 0, PrivatePort, Type }) =>
+        published.some((has) => has(PublicPort, Type)) || exposed.some((has) => has(PrivatePort, Type)),
+    );
+    return (
+      (networks.length === 0 || isOnNetwork) &&
+      (published.length + exposed.length === 0 || hasPort) &&
+      (wantsTasks.length === 0 || wantsTasks.includes(taskIdOf(Labels) !== ""))
+    );
+  };
+}
+
+/** Reads values such as `80`, `53/udp` and `8000-8080/tcp`. */
+function portRanges(filters: Filters, key: string): readonly ((port: number, protocol: string) => boolean)[] {
+  return filters.get(key).map((text) => {
+    const [, first, last = first, wanted] = /^(\d+)(?:-(\d+))?(?:\/(\w*))?$/.exec(text) ?? [];
+    if (first === undefined) throw new ApiError(400, `invalid filter '${key}=${text}': write PORT[-PORT][/PROTOCOL]`);
+    return (port, protocol) =>
+      port >= Number(first) && port <= Number(last) && protocol === (wanted?.toLowerCase() || "tcp");
+  });
+}
