@@ -70,6 +70,24 @@ export class WriteCoalescer {
   }
 }
 
+/** Coalesces the reads of a key that arrive during a read of it into a single next read, so that no result is older than the call that gets it. */
+export class ReadCoalescer<Result> {
+  readonly #reads = new Map<string, { readonly over: Promise<unknown>; next?: Promise<Result> }>();
+
+  /** @param read must be the same for all callers of a key @throws what the read throws */
+  request(key: string, read: () => Promise<Result>): Promise<Result> {
+    const running = this.#reads.get(key);
+    if (running) {
+      running.next ??= running.over.then(() => this.request(key, read));
+      return running.next;
+    }
+    const result = read();
+    const forget = () => this.#reads.delete(key);
+    this.#reads.set(key, { over: result.then(forget, forget) });
+    return result;
+  }
+}
+
 /** Admits operations until it is closed, and tells when those that it has admitted are over. */
 export class Gate {
   readonly #running = new Set<Promise<unknown>>();

@@ -1,5 +1,5 @@
 import test from "ava";
-import { WriteCoalescer } from "../../src/agent/concurrency.js";
+import { ReadCoalescer, WriteCoalescer } from "../../src/agent/concurrency.js";
 
 /** A fake file whose writes complete only when the test lets them. */
 class SlowFile {
@@ -63,4 +63,17 @@ test("a failed write rejects its callers, and the next write is still attempted"
   await failed;
   await file.end();
   await t.notThrowsAsync(second);
+});
+
+test("reads that arrive during a read share the next one, also after a failure", async (t) => {
+  const coalescer = new ReadCoalescer<number>();
+  let reads = 0;
+  const read = async () => {
+    if (++reads === 1) throw new Error("the first read fails");
+    return reads;
+  };
+  const [first, ...others] = [1, 2, 3].map(() => coalescer.request("image", read));
+  await t.throwsAsync(first!, { message: "the first read fails" });
+  t.deepEqual(await Promise.all(others), [2, 2]);
+  t.deepEqual(await Promise.all(["image", "other"].map((key) => coalescer.request(key, read))), [3, 4]);
 });

@@ -52,7 +52,7 @@ export class EngineImages {
   /** Finds an image by its id or a reference. */
   async find(image: string): Promise<EngineImage | undefined> {
     try {
-      return read(await this.#client.json<ImageAnswer>({ path: `/images/${encodeURI(image)}/json` }));
+      return read(await this.#client.image<ImageAnswer>(image));
     } catch (error) {
       if (!isStatus(error, 404)) throw error;
       return undefined;

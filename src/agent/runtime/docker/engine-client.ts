@@ -4,6 +4,7 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";
 import type { Duplex } from "node:stream";
+import { ReadCoalescer } from "../../concurrency.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
 
 export interface EngineRequest {
@@ -36,6 +37,7 @@ const MAX_CONNECTIONS = 32;
 
 export class EngineClient {
   readonly #agent = new Agent({ keepAlive: true, maxSockets: MAX_CONNECTIONS, maxFreeSockets: 4 });
+  readonly #images = new ReadCoalescer<unknown>();
   #version: Promise<string> | undefined;
   #hasAnswered = false;
 
@@ -45,6 +47,15 @@ export class EngineClient {
   async json<Answer>(request: EngineRequest): Promise<Answer> {
     const text = await readAll(await this.#send(request, this.#agent), request.timeoutMs);
     return (text.trim() === "" ? undefined : parse(text, request.path)) as Answer;
+  }
+
+  /**
+   * Inspects an image. The tasks of a service ask for theirs at the same time, and share requests: with the containerd image store,
+   * inspections are a large part of the work for a container's start.
+   * @throws as {@link json}
+   */
+  image<Answer>(name: string): Promise<Answer> {
+    return this.#images.request(name, () => this.json({ path: `/images/${encodeURI(name)}/json` })) as Promise<Answer>;
   }
 
   /** Sends a request that is answered with one JSON text per line. @throws as {@link json} */

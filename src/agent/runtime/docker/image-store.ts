@@ -126,7 +126,7 @@ export class ImageStore {
 
   async #isPresent(image: string): Promise<boolean> {
     try {
-      await this.#client.json({ path: `/images/${encodeURI(image)}/json` });
+      await this.#client.image(image);
       return true;
     } catch (error) {
       if (isStatus(error, 404)) return false;

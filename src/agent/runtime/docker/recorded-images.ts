@@ -13,7 +13,7 @@ export interface InspectedImage {
 /** @returns undefined when the engine has no image of this name or id @throws EngineError */
 export async function inspectImage(client: EngineClient, name: string): Promise<InspectedImage | undefined> {
   try {
-    return await client.json<InspectedImage>({ path: `/images/${encodeURI(name)}/json` });
+    return await client.image<InspectedImage>(name);
   } catch (error) {
     if (isStatus(error, 404)) return undefined;
     throw error;
