@@ -197,7 +197,8 @@ check("a pull that stalls half-way fails after a while, though the engine may re
   t.is(await storeWith(t, 500).ensure({ ...request, policy: "always" }, never, () => {}), image);
 });
 
-check("a pull may wait behind the layers of another image for longer than a download may stall", async (t) => {
+/** Pulls an image while the engine's only download is stalled. @returns the reports of its progress */
+async function pullBehindAnother(t: ExecutionContext): Promise<string> {
   const clock = new ManualClock();
   const store = new ImageStore(new EngineClient(bed.engine.socket), t.log, 60_000, undefined, clock.after.bind(clock));
   const other = await RegistryProxy.open(bed.namespace, registry.address);
@@ -216,9 +217,16 @@ check("a pull may wait behind the layers of another image for longer than a down
     leave();
   });
   await Promise.all([t.throwsAsync(ahead), behind.finally(leave)]);
-  // The containerd image store has no queue.
-  if (chosenEngine().store === "classic") t.regex(told.join(), /waits behind/);
   t.is(await behind, image);
+  return told.join();
+}
+
+check("a pull may wait behind the layers of another image for longer than a download may stall", async (t) => {
+  const told = await pullBehindAnother(t);
+  // The containerd image store has no queue.
+  if (chosenEngine().store !== "classic") return;
+  // On a busy machine, a pull occasionally passes without being reported as waiting, which shows nothing about the time limit.
+  t.regex(/waits behind/.test(told) ? told : await pullBehindAnother(t), /waits behind/);
 });
 
 check("while its registry hangs, an image that the node has by digest is used, also for its tag", async (t) => {
