@@ -7,7 +7,8 @@ import { ManagerStartError } from "./manager-error.js";
 
 /** Only the owner and the group may connect, because access to the socket gives control of the cluster. */
 const SOCKET_MODE = 0o660;
-const PRIVATE_UMASK = 0o177;
+/** It applies to the whole process, so it must leave the folders usable that are created meanwhile. */
+const PRIVATE_UMASK = 0o077;
 
 /**
  * Binds a gRPC server to a unix socket, replacing a stale socket file.
