@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
-import { localSockets } from "../../src/api/local-sockets.js";
+import { localSockets, taskSockets } from "../../src/api/local-sockets.js";
 import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
 import { everythingIn } from "./secrets-search.js";
 
@@ -59,7 +59,7 @@ asRoot("another user of the host opens no socket and reads no file; the manager'
   const sockets = localSockets(host.control);
   const places = [...everythingIn(host.stateDir), ...everythingIn(join(directory, "run"))];
   const ofSockets = places.filter(({ kind }) => kind === "other").map(({ path }) => path);
-  t.deepEqual(ofSockets.sort(), Object.values(sockets).sort());
+  t.deepEqual(ofSockets.sort(), [...Object.values(sockets), ...Object.values(taskSockets(sockets))].sort());
   t.true(places.some(({ path }) => path.endsWith("manager/raft/keys.json")));
 
   const shown = await openTo(SHELL_USER, places);

@@ -1,5 +1,8 @@
 /** Tests how a node publishes the logs of containers. */
+
 import { EventEmitter } from "node:events";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import test, { type ExecutionContext } from "ava";
 import type { LogPublisher } from "../../../../src/agent/logs/log-publisher.js";
 import { LogSubscription } from "../../../../src/agent/logs/log-subscription.js";
@@ -188,6 +191,12 @@ check("an unreadable log is reported once, also to a follower", async (t) => {
   }
 });
 
+/** Frees the buffers of earlier tests. V8 frees those of one collection in the background, and waits for that at the next. */
+function collectGarbage(): void {
+  setFlagsFromString("--expose-gc");
+  runInNewContext("gc(); gc();");
+}
+
 check("a reader who is slower than the writer holds no more than it reads", async (t) => {
   const lines = 30_000;
   // With the default limit the engine would discard lines before they are read.
@@ -196,11 +205,14 @@ check("a reader who is slower than the writer holds no more than it reads", asyn
   await controller.start(bed.sandbox);
   const { reader, done } = read(t, executor, task, { follow: true });
   let release = () => {};
+  // A subscription does not end while its reader is held.
+  t.teardown(() => release());
   await reader.until(() => reader.messages.length > 0);
   reader.brake = new Promise((resolve) => {
     release = resolve;
   });
   await controller.wait();
+  collectGarbage();
   const heldBytes = process.memoryUsage().arrayBuffers;
   t.true(heldBytes < 8 * 1024 * 1024, `${heldBytes} bytes of ${lines * 1000}`);
   release();
