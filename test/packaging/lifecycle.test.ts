@@ -207,7 +207,7 @@ test.serial("mounted sockets and attached containers work after a restart, an up
   await check();
   await bed.run("systemctl restart tswarmd.service");
   await check();
-  await bed.run(install(revise("2", bed.shared)));
+  await bed.run(install(revise("9", bed.shared)));
   await check();
 
   // At a start of the host, the engine may come first.
