@@ -1,4 +1,5 @@
 /** Reads from the kernel what an engine has set up for a container. The engine itself answers nothing about a container that it is starting. */
+
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { AF_INET } from "../../../native-bindings/libc.js";
 import { RouteSocket } from "../../../native-bindings/route/index.js";
@@ -6,6 +7,7 @@ import { inNamespace } from "../../../netns/index.js";
 import { NAMESPACE_FOLDER } from "../../../netns/namespace.js";
 import { MAIN_TABLE } from "../../../overlay/expected-objects.js";
 import { OWN_LINK_GROUP } from "../../../overlay/names.js";
+import { unescapeMountPath } from "../../host/cgroup-hierarchies.js";
 import { DNS_PORT } from "../dns/constants.js";
 import { LISTENING } from "../network/listening-ports.js";
 import type { EngineNetworking } from "../network/local-task.js";
@@ -62,5 +64,5 @@ export function mountOfNamespace(
     const [, , , root, path] = line.split(" ");
     return root === name && !path!.startsWith(`${NAMESPACE_FOLDER}/`) ? [path!] : [];
   });
-  return paths[0]?.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+  return paths.map(unescapeMountPath)[0];
 }

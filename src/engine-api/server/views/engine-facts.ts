@@ -1,10 +1,10 @@
 /** What the views of containers need from the engine beyond the answer that they edit. Each question has a fallback for an engine that does not answer. */
+
 import type { InspectedContainer } from "../attached/container-json.js";
+import { RUNTIME } from "../attached/create-request.js";
 import { bodyOf } from "../backends.js";
 import type { EngineProxy } from "../engine-proxy.js";
 
-/** The name of tswarm's OCI runtime in the engine's configuration. */
-export const OWN_RUNTIME = "tswarm";
 const USUAL_RUNTIME = "runc";
 /** `/info` starts several programs, and the default runtime changes only with the engine's configuration. */
 const RUNTIME_CACHED_MS = 30_000;
@@ -30,7 +30,7 @@ export class EngineFacts {
         this.#runtime = undefined;
       };
       setTimeout(forget, info ? RUNTIME_CACHED_MS : 0).unref();
-      return info?.DefaultRuntime && info.DefaultRuntime !== OWN_RUNTIME ? info.DefaultRuntime : USUAL_RUNTIME;
+      return info?.DefaultRuntime && info.DefaultRuntime !== RUNTIME ? info.DefaultRuntime : USUAL_RUNTIME;
     });
     return this.#runtime;
   }
