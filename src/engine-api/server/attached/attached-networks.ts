@@ -43,6 +43,16 @@ export class AttachedNetworks {
     }
   }
 
+  /** Returns a container's record, for a change that builds on it. @throws ApiError when the daemon does not answer */
+  async record(id: string): Promise<AttachedContainer | undefined> {
+    try {
+      const { containers } = await this.#node().call(LocalContainersService.list, {});
+      return containers.find(({ containerId }) => containerId === id);
+    } catch (error) {
+      throw await toApiError(error, this.#node);
+    }
+  }
+
   /** Sets the cluster networks of a container. @throws ApiError when the daemon refuses them */
   async set(containerId: string, { mode, networks, known = [], engineConnects }: NetworkChange): Promise<void> {
     const requested = networks.map(({ target, aliases, addresses }) => ({

@@ -57,10 +57,12 @@ export function connectRoutes({ engine }: Backends, networks: AttachedNetworks):
     },
   });
 
-  const connect: Change = async (call, container, record) => {
+  const connect: Change = async (call, container, listed) => {
     const name = call.params.id!;
     const network = await networks.attachable(call, name);
-    if (!network) return record ? connectByEngine(call, container, record) : TO_ENGINE;
+    if (!network) return listed ? connectByEngine(call, container, listed) : TO_ENGINE;
+    // The list is also empty when the daemon has not answered, and the container would then lose its other networks.
+    const record = listed ?? (await networks.record(container.Id));
     refuseUnconnectable(container, record);
     const present = record?.networks ?? [];
     if (
