@@ -142,6 +142,8 @@ test("stalled streams are limited in number, and end with the connection's time 
   const bed = await RemoteBed.start(t, limits);
   const session = connectHttp2(`https://127.0.0.1:${bed.port}`, { rejectUnauthorized: false });
   session.on("error", () => session.destroy());
+  // On a busy machine the time limit ends the session before the other client is served.
+  const closed = new Promise((resolve) => session.once("close", resolve));
   const settings = await new Promise<{ maxConcurrentStreams?: number }>((resolve) =>
     session.once("remoteSettings", resolve),
   );
@@ -161,7 +163,7 @@ test("stalled streams are limited in number, and end with the connection's time 
   };
   for (let i = 0; i < 4; i++) open();
   t.true(await serves(bed));
-  await new Promise((resolve) => session.once("close", resolve));
+  await closed;
   t.deepEqual(bed.seen, []);
   t.true(await serves(bed));
 });
