@@ -7,7 +7,7 @@ import { Cluster } from "../scripts/fabric/cluster.js";
 import { NodeClient } from "../scripts/fabric/node-client.js";
 import { until } from "../scripts/fabric/poll.js";
 import { DAEMON } from "../scripts/fabric/programs.js";
-import { localSockets } from "../src/api/local-sockets.js";
+import { localSockets } from "../src/model/local-sockets.js";
 import { printFigures, spread } from "./table.js";
 
 const HERE = resolve(import.meta.dirname, "../../bench");

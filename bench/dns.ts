@@ -17,7 +17,7 @@ import {
 import { choosePacketFilter } from "../netns/packet-filter/choose.js";
 import { DNS_PORT, RESOLVER_ADDRESS } from "../src/agent/dns/constants.js";
 import { NameServer } from "../src/agent/dns/name-server.js";
-import { RowTable } from "../src/agent/network/row-table.js";
+import { RowTable } from "../src/agent/network/rows/row-table.js";
 import { endpoint, serviceRow, update } from "../test/agent/network/rows.js";
 import type { Load, LoadResult } from "./dns-load.js";
 import { printFigures, spread } from "./table.js";

@@ -4,8 +4,8 @@
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { callUnary, openChannel } from "../src/api/client-call.js";
 import { ControlService } from "../src/api/generated/docker/swarmkit/v1/control.js";
+import { callUnary, openChannel } from "../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../src/security/transport.js";
 import { Etcd } from "./raft/etcd.js";
 import { durableWrites, tlsRoundTrips } from "./raft/floors.js";

@@ -12,6 +12,7 @@ interface Layer {
 }
 
 const KERNEL = ["native-bindings", "netns", "ipsec", "ipvs", "overlay", "wireguard"];
+const BASE = ["src/async", "src/log", "src/api", "src/rpc"];
 
 const LAYERS: readonly Layer[] = [
   { folder: "native-bindings", imports: [], reason: "system calls and codecs do not depend on what they are used for" },
@@ -36,11 +37,14 @@ const LAYERS: readonly Layer[] = [
     imports: ["native-bindings", "netns"],
     reason: "a WireGuard device works without a cluster",
   },
+  { folder: "src/async", imports: [], reason: "timers and queues do not depend on what waits in them" },
+  { folder: "src/log", imports: [], reason: "every daemon writes the same log" },
   { folder: "src/api", imports: [], reason: "every other layer uses the wire types" },
-  { folder: "src/security", imports: ["src/api"], reason: "agent, manager and clients all use certificates" },
+  { folder: "src/rpc", imports: ["src/api", "src/log"], reason: "all servers and clients use gRPC in the same way" },
+  { folder: "src/security", imports: [...BASE], reason: "agent, manager and clients all use certificates" },
   {
     folder: "src/model",
-    imports: ["src/api"],
+    imports: [...BASE],
     reason: "clients, managers and agents must read a specification in the same way",
   },
   {
@@ -50,37 +54,37 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/raft",
-    imports: ["src/api", "src/security"],
+    imports: [...BASE, "src/security"],
     reason: "the replicated log does not depend on its entries",
   },
   {
     folder: "src/store",
-    imports: ["src/api", "src/model", "src/security", "src/raft"],
+    imports: [...BASE, "src/model", "src/security", "src/raft"],
     reason: "the store does not depend on the controllers that use it",
   },
   {
     folder: "src/agent",
-    imports: [...KERNEL, "src/host", "src/api", "src/model", "src/security"],
+    imports: [...KERNEL, "src/host", ...BASE, "src/model", "src/security"],
     reason: "agents and managers communicate by gRPC only: an agent knows only its own tasks",
   },
   {
     folder: "src/manager",
-    imports: [...KERNEL, "src/api", "src/model", "src/security", "src/raft", "src/store"],
+    imports: [...KERNEL, ...BASE, "src/model", "src/security", "src/raft", "src/store"],
     reason: "agents and managers communicate by gRPC only: they run on different hosts and may have different versions",
   },
   {
     folder: "src/client",
-    imports: ["src/api", "src/model"],
+    imports: [...BASE, "src/model"],
     reason: "tsctl, stacks and the Engine API share this code, so it does not depend on a command line",
   },
   {
     folder: "src/stacks",
-    imports: ["src/api", "src/model", "src/client"],
+    imports: [...BASE, "src/model", "src/client"],
     reason: "stacks exist only in clients: the cluster knows services, networks, secrets and configs",
   },
   {
     folder: "src/engine-api",
-    imports: ["src/api", "src/model", "src/client"],
+    imports: [...BASE, "src/model", "src/client"],
     reason: "the Engine API translates requests into calls of the cluster's API, as tsctl does",
   },
   {
@@ -88,7 +92,7 @@ const LAYERS: readonly Layer[] = [
     imports: [
       ...KERNEL,
       "src/host",
-      "src/api",
+      ...BASE,
       "src/model",
       "src/client",
       "src/stacks",
@@ -103,7 +107,7 @@ const LAYERS: readonly Layer[] = [
     imports: [
       ...KERNEL,
       "src/host",
-      "src/api",
+      ...BASE,
       "src/model",
       "src/security",
       "src/raft",
@@ -116,7 +120,7 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/compat",
-    imports: [...KERNEL, "src/api", "src/model", "src/store", "src/agent", "src/manager", "src/client", "src/cli"],
+    imports: [...KERNEL, ...BASE, "src/model", "src/store", "src/agent", "src/manager", "src/client", "src/cli"],
     reason: "the adapters serve programs written against a release, so no layer lists them",
   },
 ];

@@ -1,6 +1,5 @@
 /** Records when tasks reach each state by watching the manager, because polling would slow down what is measured. */
 import type { Client } from "@grpc/grpc-js";
-import { openChannel } from "../../src/api/client-call.js";
 import type { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   WatchActionKind,
@@ -8,6 +7,7 @@ import {
   WatchRequest,
   WatchService,
 } from "../../src/api/generated/docker/swarmkit/v1/watch.js";
+import { openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 export class TaskWatch {

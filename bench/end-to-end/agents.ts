@@ -1,7 +1,7 @@
 /** Runs light agents in a child process that the parent controls over IPC. */
 import { createSecureContext, type SecureContext } from "node:tls";
-import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { type AgentCounts, LightAgent } from "./light-agent.js";

@@ -3,11 +3,11 @@
  * Docker's with a Docker manager.
  */
 import { createSecureContext } from "node:tls";
-import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { CAService, NodeCAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { DispatcherService, SessionRequest } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { NodeDescription, NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { GrpcStream } from "../end-to-end/grpc-stream.js";

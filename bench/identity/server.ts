@@ -1,9 +1,9 @@
 /** The benchmark's server. It runs as a child process, so that its CPU time is what a manager would spend, and reports its usage to the parent. */
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { HealthService } from "../../src/api/generated/docker/swarmkit/v1/health.js";
-import { unary } from "../../src/api/server-call.js";
-import { SERVER_OPTIONS } from "../../src/api/transport-options.js";
 import { RemoteServer } from "../../src/manager/serving/remote-server.js";
+import { unary } from "../../src/rpc/server-call.js";
+import { SERVER_OPTIONS } from "../../src/rpc/transport-options.js";
 import { CertificateIdentity } from "../../src/security/identity.js";
 import type { NodeCertificate } from "../../src/security/node-certificate/node-certificate.js";
 import { TlsIdentity } from "../../src/security/tls/tls-identity.js";

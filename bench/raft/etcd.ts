@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { skipVerifyCredentials } from "../../src/security/transport.js";
 import { freePorts } from "./ports.js";
 

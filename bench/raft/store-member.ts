@@ -1,7 +1,6 @@
 /** One member of a replicated store, with an encrypted log on disk and TLS between members, but without a manager's control loops. */
 import { mkdirSync } from "node:fs";
 import { Server } from "@grpc/grpc-js";
-import { SERVER_OPTIONS } from "../../src/api/transport-options.js";
 import { FolderDisk } from "../../src/raft/disk/folder-disk.js";
 import { systemClock } from "../../src/raft/node/clock.js";
 import type { JoinResult } from "../../src/raft/node/raft.js";
@@ -9,6 +8,7 @@ import { RaftNode } from "../../src/raft/node/raft-node.js";
 import { openLogStorage } from "../../src/raft/storage/disk-log-storage.js";
 import { grpcTransport } from "../../src/raft/transport/grpc-transport.js";
 import { RaftServices } from "../../src/raft/transport/raft-services.js";
+import { SERVER_OPTIONS } from "../../src/rpc/transport-options.js";
 import { MemoryKeyRing, makeDataKey } from "../../src/security/at-rest/key-ring.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { serverCredentials, skipVerifyCredentials } from "../../src/security/transport.js";

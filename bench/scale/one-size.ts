@@ -5,7 +5,6 @@ import { Cluster, Service } from "../../src/api/generated/docker/swarmkit/v1/obj
 import { NodeRole, UpdateConfig_UpdateOrder as Order } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Any } from "../../src/api/generated/google/protobuf/any.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
-import type { CallContext } from "../../src/api/server-call.js";
 import { Allocator } from "../../src/manager/allocator/allocator.js";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.js";
 import { Registrar } from "../../src/manager/dispatcher/registrar.js";
@@ -15,6 +14,7 @@ import { ServiceOrchestrator } from "../../src/manager/orchestrator/service-orch
 import { ConstraintEnforcer } from "../../src/manager/scheduler/constraint-enforcer.js";
 import { Scheduler } from "../../src/manager/scheduler/scheduler.js";
 import type { CommittedEntry } from "../../src/raft/node/raft.js";
+import type { CallContext } from "../../src/rpc/server-call.js";
 import type { CallerIdentity } from "../../src/security/identity.js";
 import { systemClock as clock } from "../../src/store/clock.js";
 import type { Proposal } from "../../src/store/proposer.js";

@@ -1,9 +1,9 @@
 /** An agent without a connection: it decodes the bytes that its manager would send, and reports every task in its desired state at once. */
 import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import type { CallContext } from "../../src/api/server-call.js";
 import { timestampOf } from "../../src/api/time.js";
 import type { AgentSession } from "../../src/manager/dispatcher/agent-session.js";
 import type { Dispatcher } from "../../src/manager/dispatcher/dispatcher.js";
+import type { CallContext } from "../../src/rpc/server-call.js";
 import { skim } from "../end-to-end/task-skimmer.js";
 
 /** How long status updates are collected into a batch, as in tswarm's agent. */

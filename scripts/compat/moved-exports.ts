@@ -5,7 +5,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
-/** For each released module, maps "Name" or "type Name" to "module#Name". Modules are paths from the project's root, without an extension. */
+/**
+ * For each released module, maps "Name" or "type Name" to "module#Name", and "*" to "module#*" when the whole module has moved. Modules are paths from
+ * the project's root, without an extension.
+ */
 export type MovedExports = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 const TABLE = "src/compat/moved-exports.json";
@@ -62,6 +65,7 @@ function exportLine(module: string, { key, name, successor }: Alias, extension: 
   const isType = released !== key;
   const path = relative(dirname(module), `${successor}.js`);
   const from = JSON.stringify(path.startsWith("../") ? path : `./${path}`);
+  if (key === "*") return `export * from ${from};\n`;
   if (extension === ".js") return isType ? "" : `export { ${name} as ${released} } from ${from};\n`;
   const advice = successor.startsWith("src/compat/")
     ? "It is kept for programs written against an earlier release."

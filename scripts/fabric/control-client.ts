@@ -1,7 +1,6 @@
 /** A client of the control API, for test steps in which the start of a command would take too long. */
 
 import type { Client, ServiceError } from "@grpc/grpc-js";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { HealthService } from "../../src/api/generated/docker/swarmkit/v1/health.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -13,7 +12,8 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService, ManagerState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
-import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../src/api/node-labels.js";
+import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../src/model/labels/node-labels.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 export interface ProcessService {

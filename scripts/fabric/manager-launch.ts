@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { joinCluster } from "../../src/daemon/identity/join-cluster.js";
 import { renewCertificate } from "../../src/daemon/identity/renew-certificate.js";
-import { type LocalServer, serveLocally } from "../../src/daemon/local-server.js";
-import { managerSupportService } from "../../src/daemon/manager-support.js";
-import { randomId } from "../../src/daemon/state-directory.js";
+import { type LocalServer, serveLocally } from "../../src/daemon/local-api/local-server.js";
+import { managerSupportService } from "../../src/daemon/manager/manager-support.js";
+import { randomId } from "../../src/daemon/state/state-directory.js";
 import { TlsIdentity } from "../../src/security/tls/tls-identity.js";
 import { joinTokens } from "./control-client.js";
 

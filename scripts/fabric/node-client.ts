@@ -1,5 +1,5 @@
 /** A client of a daemon's API, which makes the same calls as tsctl. */
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
+
 import {
   InitClusterRequest,
   type InitClusterResponse,
@@ -8,6 +8,7 @@ import {
   LocalNodeService,
   type NodeInfoResponse,
 } from "../../src/api/generated/tswarm/v1/node.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 const INFO_TIMEOUT_MS = 10_000;

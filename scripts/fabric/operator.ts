@@ -1,6 +1,5 @@
 /** Creates and changes services as a user would, through any manager that answers. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import {
   ControlService,
   UpdateServiceRequest_Rollback as Rollback,
@@ -17,6 +16,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import type { Cluster } from "./cluster.js";
 

@@ -18,7 +18,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../api/generated/docker/swarmkit/v1/types.js";
-import { engineVersionOf } from "../api/node-labels.js";
+import { engineVersionOf } from "../model/labels/node-labels.js";
 import type { Struct, Value } from "../model/template/values.js";
 import { containerOf, runtimeName } from "../model/workload.js";
 import { networkDriver } from "./network/columns.js";

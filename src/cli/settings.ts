@@ -1,7 +1,7 @@
 import { Command, type Option } from "commander";
-import { DEFAULT_CONTROL_SOCKET, localSockets } from "../api/local-sockets.js";
 import type { TlsSettings } from "../client/rpc/channel.js";
 import { formatSocketAddress, type SocketAddress } from "../client/socket-address.js";
+import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
 import { clientTls } from "./client-certificate.js";
 import { contextNamed, DEFAULT_CONTEXT, readContexts } from "./context/contexts.js";
 import { UsageError } from "./failure.js";

@@ -1,6 +1,6 @@
 /** Released exports of the agent's network. The built mesh-return.js and this file import each other, so imports are used only inside functions. */
 import type { PacketRule } from "../../netns/packet-filter/rules.js";
-import { RESTORE_MARK, returnMarkRules } from "../agent/network/mesh-return.js";
+import { RESTORE_MARK, returnMarkRules } from "../agent/network/rules/mesh-return.js";
 
 export const BRIDGE_NAME = "tswarm0";
 

@@ -1,7 +1,7 @@
 /** Released exports of the manager, on top of their successors. */
 import { setImmediate } from "node:timers/promises";
 import type { WeightedPeer } from "../api/generated/docker/swarmkit/v1/types.js";
-import { TimerQueue } from "../api/timers/timer-queue.js";
+import { TimerQueue } from "../async/timer-queue.js";
 import {
   AddressAllocations,
   type AddressedKind,

@@ -1,7 +1,7 @@
 /** Parses the values of tswarmd's flags. A value that is not valid throws an error, which commander reports in one line. */
 import { isIP } from "node:net";
 import { InvalidArgumentError } from "commander";
-import type { Privilege } from "../api/spec-labels.js";
+import type { Privilege } from "../model/labels/spec-labels.js";
 import { DEFAULT_PORT, formatHostPort, parseHostPort } from "./addresses/choose.js";
 
 /** Parses "HOST[:PORT][,HOST[:PORT]…]". @returns a "HOST:PORT" for each address, without duplicates */

@@ -1,23 +1,23 @@
 #!/usr/bin/env -S node --max-semi-space-size=1 --optimize-for-size --
 import { notifier } from "../../native-bindings/service-notifier.js";
-import { DEFAULT_CONTROL_SOCKET, localSockets } from "../api/local-sockets.js";
-import { isJournal, logTo } from "../api/log/log.js";
+import { isJournal, logTo } from "../log/log.js";
+import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
 import { setUpEngine } from "./engine-setup.js";
-import { checkLeave, leaveCluster } from "./leave.js";
-import { localContainersService } from "./local-containers-service.js";
-import { LocalNode } from "./local-node.js";
-import { localInfoService, localNodeService } from "./local-node-service.js";
-import { type LocalServer, serveGroup, serveLocally } from "./local-server.js";
-import { localTasksServices } from "./local-tasks-service.js";
+import { localContainersService } from "./local-api/local-containers-service.js";
+import { localInfoService, localNodeService } from "./local-api/local-node-service.js";
+import { type LocalServer, serveGroup, serveLocally } from "./local-api/local-server.js";
+import { localTasksServices } from "./local-api/local-tasks-service.js";
 /** `tswarmd`, the daemon of a node. Node's options in the first line keep its memory small. */
-import { localVolumeNeedsService } from "./local-volume-needs-service.js";
-import { ManagerClient } from "./manager-client.js";
-import { findManagerUser } from "./manager-user.js";
-import { readMembership } from "./membership.js";
-import type { NodeContext } from "./node-manager.js";
+import { localVolumeNeedsService } from "./local-api/local-volume-needs-service.js";
+import { ManagerClient } from "./manager/manager-client.js";
+import { findManagerUser } from "./manager/manager-user.js";
+import type { NodeContext } from "./manager/node-manager.js";
+import { checkLeave, leaveCluster } from "./node/leave.js";
+import { LocalNode } from "./node/local-node.js";
 import { type RunFlags, readCommandLine } from "./options.js";
-import { restore } from "./restore.js";
-import { StateDirectory } from "./state-directory.js";
+import { readMembership } from "./state/membership.js";
+import { restore } from "./state/restore.js";
+import { StateDirectory } from "./state/state-directory.js";
 import { optimizeFor } from "./v8-settings.js";
 
 /** The shutdown timeout: longer than the manager's grace period of 5 s, and shorter than the systemd unit's TimeoutStopSec of 30 s. */

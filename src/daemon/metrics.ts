@@ -9,7 +9,7 @@ import { type ManagerStatusResponse, type ObjectCount, RaftRole } from "../api/g
 import type { NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
 import { trackedConnections } from "../host/tracked-connections.js";
 import { formatHostPort } from "./addresses/choose.js";
-import type { LocalServer } from "./local-server.js";
+import type { LocalServer } from "./local-api/local-server.js";
 
 export interface MetricsSources {
   info(): Promise<NodeInfoResponse>;

@@ -4,10 +4,10 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
-import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane-protocol.js";
-import { DEFAULT_CONTROL_SOCKET, type TaskSockets } from "../api/local-sockets.js";
-import type { Privilege } from "../api/spec-labels.js";
+import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane/data-plane-protocol.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
+import type { Privilege } from "../model/labels/spec-labels.js";
+import { DEFAULT_CONTROL_SOCKET, type TaskSockets } from "../model/local-sockets.js";
 import { DEFAULT_LISTEN, type RequestedAddresses } from "./addresses/choose.js";
 import {
   DEFAULT_ENGINE_CONFIG,
@@ -24,10 +24,10 @@ import {
   PRIVILEGES,
   privileges,
 } from "./flag-values.js";
-import { DEFAULT_MANAGER_USER } from "./manager-user.js";
-import type { NodeSettings } from "./membership.js";
-import type { RestoreFlags } from "./restore.js";
-import type { StartFlags } from "./start-plan.js";
+import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
+import type { StartFlags } from "./node/start-plan.js";
+import type { NodeSettings } from "./state/membership.js";
+import type { RestoreFlags } from "./state/restore.js";
 
 export interface ContainerSettings {
   /** The socket of the Docker Engine; undefined when the node runs no containers. */

@@ -3,10 +3,10 @@
  * identity.
  */
 import { existsSync } from "node:fs";
-import { logTo } from "../api/log/log.js";
-import { clearHost } from "./clear-host.js";
-import { readMembership } from "./membership.js";
-import { StateDirectory } from "./state-directory.js";
+import { logTo } from "../log/log.js";
+import { clearHost } from "./node/clear-host.js";
+import { readMembership } from "./state/membership.js";
+import { StateDirectory } from "./state/state-directory.js";
 
 async function main(stateDir: string | undefined): Promise<void> {
   if (!stateDir) throw new Error("the state folder is due");

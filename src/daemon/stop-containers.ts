@@ -8,8 +8,8 @@ import { EngineClient } from "../agent/runtime/docker/engine-client.js";
 import { isStatus } from "../agent/runtime/docker/engine-error.js";
 import type { ContainerSummary } from "../agent/runtime/docker/engine-types.js";
 import { hasRuntime, rememberedEngine } from "../agent/runtime/docker/oci-runtime.js";
-import { NODE_LABEL } from "../api/spec-labels.js";
-import { readMembership } from "./membership.js";
+import { NODE_LABEL } from "../model/labels/spec-labels.js";
+import { readMembership } from "./state/membership.js";
 
 /** How long the engine may take to answer a question, so that a hung one does not hold up the shutdown. */
 const ANSWER_TIMEOUT_MS = 20_000;

@@ -3,9 +3,9 @@
 import { createHash } from "node:crypto";
 import { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../api/log/log.js";
-import { PREDEFINED_LABEL, PREDEFINED_NETWORKS, predefinedNetwork } from "../api/node-local-networks.js";
+import type { Log } from "../log/log.js";
 import { type IpRange, parseRange } from "../model/address.js";
+import { PREDEFINED_LABEL, PREDEFINED_NETWORKS, predefinedNetwork } from "../model/node-local-networks.js";
 import { newObjectId, type RandomBytes } from "../store/object-id.js";
 import type { Store } from "../store/store.js";
 import { nameKey, type StoreReader } from "../store/tables.js";

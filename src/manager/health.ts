@@ -3,10 +3,10 @@ import {
   HealthService,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../api/generated/docker/swarmkit/v1/health.js";
-import type { Log } from "../api/log/log.js";
-import { partialService } from "../api/partial-service.js";
-import { unary } from "../api/server-call.js";
-import { notFound } from "../api/status-error.js";
+import type { Log } from "../log/log.js";
+import { partialService } from "../rpc/partial-service.js";
+import { unary } from "../rpc/server-call.js";
+import { notFound } from "../rpc/status-error.js";
 
 export interface ManagerHealth {
   /** True while the manager does its work. */

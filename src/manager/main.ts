@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Notifier } from "../../native-bindings/service-notifier.js";
 import { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
-import { isJournal, type Log, type LogSink, logTo } from "../api/log/log.js";
+import { isJournal, type Log, type LogSink, logTo } from "../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import { DEFAULT_SETTINGS } from "../raft/node/settings.js";
 import { portOf } from "./address.js";

@@ -1,5 +1,5 @@
 import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
-import type { Log } from "../api/log/log.js";
+import type { Log } from "../log/log.js";
 import type { Disk } from "../raft/disk/disk.js";
 import type { RaftSettings } from "../raft/node/settings.js";
 import type { CertificateStore } from "../security/node-certificate/certificate-store.js";

@@ -6,12 +6,12 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import { type Feature, hasFeature } from "../api/node-labels.js";
-import { failedPrecondition } from "../api/status-error.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
+import { type Feature, hasFeature } from "../model/labels/node-labels.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
+import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";

@@ -1,7 +1,7 @@
 /** Classifies failed writes to the store, and defines the errors that callers get for them. */
 import { status } from "@grpc/grpc-js";
-import { StatusError } from "../api/status-error.js";
 import { RaftError, type RaftErrorCode } from "../raft/node/raft.js";
+import { StatusError } from "../rpc/status-error.js";
 import { StoreError, type StoreErrorCode } from "../store/errors.js";
 
 /** Stale updates fail with the same code and text as SwarmKit's, because its clients search for the text. */

@@ -2,7 +2,7 @@
  * Reads the host's rights that a container asks for by labels: all of them, devices, GPUs. One place serves the code that checks a service, the
  * scheduler and the agents. Never throws: labels that cannot be read are reported as a problem.
  */
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, type Privilege, PULL_LABEL } from "../api/spec-labels.js";
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, type Privilege, PULL_LABEL } from "./labels/spec-labels.js";
 
 export interface HostDevice {
   readonly hostPath: string;

@@ -1,7 +1,7 @@
 /** Determines by what a node can encrypt networks, from what it reports about itself. */
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
-import { ENCRYPTION_LABEL, ENCRYPTION_PROBLEM_LABEL, isTswarmAgent } from "../api/node-labels.js";
+import { ENCRYPTION_LABEL, ENCRYPTION_PROBLEM_LABEL, isTswarmAgent } from "./labels/node-labels.js";
 import type { Encryption } from "./network-encryption.js";
 
 const NAMES: Readonly<Record<Encryption, string>> = { ipsec: "IPsec", wireguard: "WireGuard" };

@@ -5,8 +5,8 @@
  */
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../api/spec-labels.js";
 import { withoutSocketMark } from "./docker-socket.js";
+import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { containerOf } from "./workload.js";
 
 /** A label of the stored service: a JSON object that maps each tag as it was written to the reference with its digest. */

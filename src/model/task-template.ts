@@ -5,7 +5,7 @@
 import { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
-import { taskName } from "../api/task-label.js";
+import { taskName } from "./labels/task-label.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
 import type { Struct } from "./template/values.js";

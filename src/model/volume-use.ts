@@ -2,7 +2,7 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../api/spec-labels.js";
+import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "./task-template.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";

@@ -2,9 +2,9 @@
 import { AUTHORIZATION_RULES } from "../api/generated/authorization-rules.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { AllowedRoles } from "../api/generated/tswarm/v1/authorization.js";
-import type { CertificateSubject } from "../api/peer-certificate.js";
-import type { CallContext } from "../api/server-call.js";
-import { permissionDenied } from "../api/status-error.js";
+import type { CertificateSubject } from "../rpc/peer-certificate.js";
+import type { CallContext } from "../rpc/server-call.js";
+import { permissionDenied } from "../rpc/status-error.js";
 import { type CallerIdentity, unauthorizedRole } from "./identity.js";
 import { ORGANIZATIONAL_UNIT } from "./pki/distinguished-name.js";
 

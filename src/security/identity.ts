@@ -1,10 +1,10 @@
 /** Identifies callers. Every RPC that depends on its caller asks a {@link CallerIdentity}, and nothing else. */
 import type { Metadata } from "@grpc/grpc-js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import type { CertificateSubject } from "../api/peer-certificate.js";
-import { FORWARDED } from "../api/proxy/forwarded-metadata.js";
-import type { CallContext } from "../api/server-call.js";
-import { permissionDenied } from "../api/status-error.js";
+import type { CertificateSubject } from "../rpc/peer-certificate.js";
+import { FORWARDED } from "../rpc/proxy/forwarded-metadata.js";
+import type { CallContext } from "../rpc/server-call.js";
+import { permissionDenied } from "../rpc/status-error.js";
 import { ORGANIZATIONAL_UNIT } from "./pki/distinguished-name.js";
 
 export interface Caller {

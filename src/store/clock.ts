@@ -1,5 +1,5 @@
 /** The clocks of the cluster's logic: the system's, and one for timestamps that never goes back. */
-import type { TimerClock } from "../api/timers/deadline-timer.js";
+import type { TimerClock } from "../async/deadline-timer.js";
 
 /** The wall clock and the timers of the cluster's logic, which tests can replace. */
 export type Clock = TimerClock;

@@ -1,6 +1,7 @@
 /** The committed and applied state: the objects, their version, their watchers and the recent changes. */
-import type { Log } from "../api/log/log.js";
+
 import { timestampMs } from "../api/time.js";
+import type { Log } from "../log/log.js";
 import type { Change, StoreEvent } from "./change.js";
 import { History } from "./history.js";
 import { Table } from "./table.js";

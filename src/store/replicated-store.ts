@@ -2,8 +2,9 @@
  * The store as the state machine of the replicated log. Each entry is one self-contained transaction. The entries that this process has
  * proposed are applied from the transaction's own objects, and all others are decoded.
  */
-import type { Log } from "../api/log/log.js";
+
 import { timestampMs } from "../api/time.js";
+import type { Log } from "../log/log.js";
 import type { CommittedEntry, StateMachine } from "../raft/node/raft.js";
 import { type StoreEvent, versionOf } from "./change.js";
 import type { Clock } from "./clock.js";

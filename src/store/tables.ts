@@ -12,7 +12,7 @@ import type {
   Volume,
 } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { type PortConfig, TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
-import { taskLabel } from "../api/task-label.js";
+import { taskLabel } from "../model/labels/task-label.js";
 import { runtimeName } from "../model/workload.js";
 
 export interface ObjectTypes {

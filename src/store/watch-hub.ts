@@ -2,7 +2,7 @@
  * Delivers commits to the watchers that are interested in them. The cost of a commit depends on the watchers that it
  * concerns, not on the total number of watchers.
  */
-import type { Log } from "../api/log/log.js";
+import type { Log } from "../log/log.js";
 import type { Commit, StoreEvent } from "./change.js";
 import { INDEXES, type IndexKeys, type IndexName, type Kind, type ObjectTypes } from "./tables.js";
 

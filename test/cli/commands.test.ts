@@ -6,8 +6,8 @@ import {
   UpdateConfig,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { FEATURES_LABEL } from "../../src/api/node-labels.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
+import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { documentedKeys } from "./documentation.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 import { tsctl } from "./run.js";

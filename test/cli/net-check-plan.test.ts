@@ -3,8 +3,8 @@ import test from "ava";
 import { Network, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProbeKind } from "../../src/api/generated/tswarm/v1/probe.js";
-import { LOAD_BALANCER_LABEL } from "../../src/api/node-labels.js";
 import { planProbes } from "../../src/cli/net/check/plan.js";
+import { LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 
 const node = Node.fromPartial({
   id: "n1",

@@ -35,9 +35,9 @@ test("the list of commands is loaded without the wire types and the native bindi
     // A context may have a certificate, which is PEM; none of these modules imports anything.
     [
       "commander",
-      "src/api/local-sockets.js",
       "src/client/failure.js",
       "src/client/socket-address.js",
+      "src/model/local-sockets.js",
       "src/model/text/amount.js",
       "src/model/text/decode.js",
       "src/model/text/duration.js",

@@ -5,19 +5,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Metadata, Server, type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
 import anyTest, { type TestFn } from "ava";
-import { localAdmission } from "../../src/api/authorization/admission.js";
 import {
   ControlService,
   type GetConfigRequest,
   GetConfigResponse,
 } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { CallBatchesService } from "../../src/api/generated/tswarm/v1/calls.js";
-import type { RawService } from "../../src/api/proxy/raw-service.js";
-import { type CallContext, contextOf } from "../../src/api/server-call.js";
 import { CallBatcher } from "../../src/client/rpc/call-batches.js";
 import { Channel } from "../../src/client/rpc/channel.js";
 import { CallFailure } from "../../src/client/rpc/errors.js";
 import { callBatches, MAX_ACTIVE } from "../../src/manager/serving/call-batches.js";
+import { localAdmission } from "../../src/rpc/admission.js";
+import type { RawService } from "../../src/rpc/proxy/raw-service.js";
+import { type CallContext, contextOf } from "../../src/rpc/server-call.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { serverCredentials } from "../../src/security/transport.js";
 

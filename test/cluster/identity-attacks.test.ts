@@ -1,7 +1,6 @@
 /** Tests what an attacker who has taken over a worker or a manager can do at a whole manager. */
 import { type Client, type ClientDuplexStream, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { DispatcherService } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
@@ -9,6 +8,7 @@ import { NetworkSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
 import { AgentLinkService, type AgentMessage, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { parseCertificatePem } from "../../src/security/pki/parse-certificate.js";
 import {

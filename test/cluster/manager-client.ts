@@ -1,10 +1,10 @@
 /** A client of one manager, as other programs are. Its calls fail while the manager is unreachable, and it reports what that means for a write. */
 import { type Client, Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 /** What became of a call that failed. */

@@ -4,8 +4,8 @@
  * Prints one JSON line per call: its start and end in ms since the epoch, and the manager or the error.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { certificateFolderAt } from "../../src/security/node-certificate/certificate-folder.js";
 import { CertificateStore } from "../../src/security/node-certificate/certificate-store.js";
 import { TlsIdentity } from "../../src/security/tls/tls-identity.js";

@@ -1,7 +1,7 @@
 /** Tests that a host's new address counts once it is stable, and not after a short loss. */
 import test from "ava";
-import { AddressWatch } from "../../src/daemon/address-watch.js";
-import type { HostAddresses } from "../../src/daemon/host-addresses.js";
+import { AddressWatch } from "../../src/daemon/addresses/address-watch.js";
+import type { HostAddresses } from "../../src/daemon/addresses/host-addresses.js";
 
 function at(address: string, mtu = 1500): HostAddresses {
   return { told: {}, advertiseAddress: `${address}:2377`, underlay: { address, linkName: "eth0", linkMtu: mtu, mtu } };

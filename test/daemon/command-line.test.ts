@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { writeMembership } from "../../src/daemon/membership.js";
+import { writeMembership } from "../../src/daemon/state/membership.js";
 
 const DAEMON = resolve(import.meta.dirname, "../../src/daemon/main.js");
 const asRoot = process.getuid?.() === 0 ? test : test.skip;

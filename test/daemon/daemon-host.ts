@@ -19,7 +19,7 @@ import { type FabricHost, HostFabric, inNamespaceCommand } from "../../scripts/f
 import { NodeClient } from "../../scripts/fabric/node-client.js";
 import { until as untilSo } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
-import { localSockets } from "../../src/api/local-sockets.js";
+import { localSockets } from "../../src/model/local-sockets.js";
 
 const POLL_INTERVAL_MS = 20;
 

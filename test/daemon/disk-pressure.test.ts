@@ -1,6 +1,6 @@
 /** Tests when a node's disk counts as full, and when it no longer does. */
 import test from "ava";
-import { DiskPressure, type FreeSpace } from "../../src/daemon/disk-pressure.js";
+import { DiskPressure, type FreeSpace } from "../../src/daemon/agent/disk-pressure.js";
 
 const MIB = 1 << 20;
 const MUCH = { bytes: 10_000 * MIB, files: 1_000_000 };

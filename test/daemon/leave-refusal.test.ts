@@ -1,7 +1,7 @@
 /** Tests the errors for managers that must not leave. */
 import test from "ava";
 import { ManagerState, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
-import { isAlone, leaveRefusal } from "../../src/daemon/leave-refusal.js";
+import { isAlone, leaveRefusal } from "../../src/daemon/node/leave-refusal.js";
 import { LAST_MANAGER, MAY_LOSE_CONSENSUS } from "../../src/manager/membership/removable.js";
 
 /** @param peers whether each other manager can be reached */

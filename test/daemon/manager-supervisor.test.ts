@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { ManagerSupervisor } from "../../src/daemon/manager-supervisor.js";
-import type { ManagerStart } from "../../src/daemon/start-plan.js";
+import { ManagerSupervisor } from "../../src/daemon/manager/manager-supervisor.js";
+import type { ManagerStart } from "../../src/daemon/node/start-plan.js";
 
 const PROGRAM = resolve(import.meta.dirname, "../../../test/daemon/scripted-manager.mjs");
 const FIRST: ManagerStart = { join: ["first:1"], forceNewCluster: false };

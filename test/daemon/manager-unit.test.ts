@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until as untilTrue } from "../../scripts/fabric/poll.js";
-import type { ManagerCondition } from "../../src/daemon/manager-client.js";
-import { ManagerUnit } from "../../src/daemon/manager-unit.js";
-import type { ManagerStart } from "../../src/daemon/start-plan.js";
+import type { ManagerCondition } from "../../src/daemon/manager/manager-client.js";
+import { ManagerUnit } from "../../src/daemon/manager/manager-unit.js";
+import type { ManagerStart } from "../../src/daemon/node/start-plan.js";
 
 const FIRST: ManagerStart = { join: ["first:1"], forceNewCluster: false };
 

@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { linkedSocket } from "../../src/daemon/linked-socket.js";
+import { linkedSocket } from "../../src/daemon/manager/linked-socket.js";
 import {
   allowTraversal,
   asUser,
@@ -24,7 +24,7 @@ import {
   findManagerUser,
   inaccessibleAncestor,
   managerEnvironment,
-} from "../../src/daemon/manager-user.js";
+} from "../../src/daemon/manager/manager-user.js";
 
 const PASSWD =
   "root:x:0:0::/root:/bin/sh\ntswarm-manager:x:990:991::/:/usr/sbin/nologin\nbob:x:1000:1000::/:\nbroken\n";

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { checkLeave, removeClusterState } from "../../src/daemon/leave.js";
+import { checkLeave, removeClusterState } from "../../src/daemon/node/leave.js";
 import {
   isMarkedJoining,
   type Membership,
@@ -11,8 +11,8 @@ import {
   readMembership,
   unmarkJoining,
   writeMembership,
-} from "../../src/daemon/membership.js";
-import { StateDirectory } from "../../src/daemon/state-directory.js";
+} from "../../src/daemon/state/membership.js";
+import { StateDirectory } from "../../src/daemon/state/state-directory.js";
 
 function folder(t: ExecutionContext): string {
   const path = mkdtempSync(join(tmpdir(), "tswarm-member-"));

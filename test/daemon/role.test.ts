@@ -1,6 +1,6 @@
 import test from "ava";
-import type { Membership } from "../../src/daemon/membership.js";
-import { onRemovedFromRaft, onRole } from "../../src/daemon/role.js";
+import { onRemovedFromRaft, onRole } from "../../src/daemon/node/role.js";
+import type { Membership } from "../../src/daemon/state/membership.js";
 
 const MANAGER: Membership = {
   nodeId: "me",

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { openRunFolder, removeRunFolder, runFolder } from "../../src/daemon/run-folder.js";
+import { openRunFolder, removeRunFolder, runFolder } from "../../src/daemon/state/run-folder.js";
 
 const TMPFS_MAGIC = 0x01021994;
 
@@ -38,7 +38,7 @@ test("task files of an earlier agent are not hidden by a new mount", (t) => {
 
 test("a daemon in a private mount namespace keeps task files where the next daemon finds them", (t) => {
   const nodeId = newNode(t);
-  const module = new URL("../../src/daemon/run-folder.js", import.meta.url).href;
+  const module = new URL("../../src/daemon/state/run-folder.js", import.meta.url).href;
   const open = `import { openRunFolder } from ${JSON.stringify(module)}; const folder = openRunFolder(process.argv[1], console.error);`;
   const inItsOwn = (script: string) => {
     const run = ["--mount", process.execPath, "--input-type=module", "-e", `${open} ${script}`, nodeId];

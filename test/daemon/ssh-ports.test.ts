@@ -1,5 +1,5 @@
 import test from "ava";
-import { configuredPorts } from "../../src/daemon/ssh-ports.js";
+import { configuredPorts } from "../../src/daemon/addresses/ssh-ports.js";
 
 test("the ports of sshd_config(5); without any, 22", (t) => {
   t.deepEqual(configuredPorts("#Port 23\nPasswordAuthentication no\n"), [22]);

@@ -1,7 +1,7 @@
 /** Tests what a daemon starts as, given its flags and its state folder. */
 import test from "ava";
-import type { Membership } from "../../src/daemon/membership.js";
-import { planStart, type StartFlags, type StateFolder } from "../../src/daemon/start-plan.js";
+import { planStart, type StartFlags, type StateFolder } from "../../src/daemon/node/start-plan.js";
+import type { Membership } from "../../src/daemon/state/membership.js";
 
 const NONE: StartFlags = {
   init: false,

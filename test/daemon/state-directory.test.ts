@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../scripts/fabric/poll.js";
-import { StateDirectory } from "../../src/daemon/state-directory.js";
+import { StateDirectory } from "../../src/daemon/state/state-directory.js";
 
-const MODULE = new URL("../../src/daemon/state-directory.js", import.meta.url).href;
+const MODULE = new URL("../../src/daemon/state/state-directory.js", import.meta.url).href;
 const OPEN = `const { StateDirectory } = await import(${JSON.stringify(MODULE)}); StateDirectory.open(process.argv[1]);`;
 
 function folder(t: ExecutionContext): { readonly path: string; readonly lockFile: string } {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import test from "ava";
-import { localSockets } from "../../src/api/local-sockets.js";
+import { localSockets } from "../../src/model/local-sockets.js";
 import { withCluster } from "../cluster/with-cluster.js";
 
 const PROMETHEUS = resolve(import.meta.dirname, "../../prometheus/usr/bin/prometheus");

@@ -1,13 +1,13 @@
 /** Tests against a whole manager that a compromised worker can do only what its node is authorized to do. */
 import { type Client, type ClientReadableStream, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { DispatcherService } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { JoinRequest, RaftMembershipService, RaftService } from "../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { NodeRole, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { agentIdentity } from "./admitted-nodes.js";
 import { nodeId, processService, TestCluster } from "./test-cluster.js";

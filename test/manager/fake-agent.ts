@@ -1,6 +1,5 @@
 /** A fake agent with the real protocol, which reports every task as running. */
 import type { ChannelCredentials, Client, ClientReadableStream } from "@grpc/grpc-js";
-import { callUnary, openChannel } from "../../src/api/client-call.js";
 import {
   AssignmentChange_AssignmentAction as Action,
   type AssignmentsMessage,
@@ -15,6 +14,7 @@ import {
   TaskStatus,
   type WeightedPeer,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 
 const TIMEOUT_MS = 60_000;

@@ -1,7 +1,7 @@
 /** Jobs through a whole manager, with agents that speak the real protocol. */
 import test from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { errorOf } from "../../src/api/task-label.js";
+import { errorOf } from "../../src/model/labels/task-label.js";
 import type { FakeAgent } from "./fake-agent.js";
 import { processService, TestCluster } from "./test-cluster.js";
 

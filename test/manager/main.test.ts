@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { Metadata } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { MANAGER } from "../../scripts/fabric/programs.js";
-import { callUnary, openChannel } from "../../src/api/client-call.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import {
   HealthService,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../../src/api/generated/docker/swarmkit/v1/health.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { nodeId } from "./test-cluster.js";
 

@@ -1,6 +1,6 @@
 import test from "ava";
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../src/api/spec-labels.js";
 import { readHostPrivileges, wantedPrivileges } from "../../src/model/host-privileges.js";
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../src/model/labels/spec-labels.js";
 
 const device = (hostPath: string, containerPath = hostPath, permissions = "rwm") => ({
   hostPath,

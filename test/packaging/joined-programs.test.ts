@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import test, { type ExecutionContext } from "ava";
-import { MANAGER_NODE_OPTIONS } from "../../src/daemon/manager-process.js";
+import { MANAGER_NODE_OPTIONS } from "../../src/daemon/manager/manager-process.js";
 import { PROJECT } from "../sources.js";
 
 const BUILD = join(PROJECT, "build");

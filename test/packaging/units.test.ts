@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
-import { MANAGER_NODE_OPTIONS, MANAGER_PRIORITY } from "../../src/daemon/manager-process.js";
+import { MANAGER_NODE_OPTIONS, MANAGER_PRIORITY } from "../../src/daemon/manager/manager-process.js";
 import { PROJECT } from "../sources.js";
 
 const run = promisify(execFile);

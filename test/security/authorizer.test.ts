@@ -3,10 +3,10 @@ import test from "ava";
 import { AUTHORIZATION_RULES } from "../../src/api/generated/authorization-rules.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { AllowedRoles } from "../../src/api/generated/tswarm/v1/authorization.js";
-import type { CertificateSubject } from "../../src/api/peer-certificate.js";
-import type { CallContext } from "../../src/api/server-call.js";
-import { StatusError } from "../../src/api/status-error.js";
 import { isRaftMethod } from "../../src/raft/transport/raft-services.js";
+import type { CertificateSubject } from "../../src/rpc/peer-certificate.js";
+import type { CallContext } from "../../src/rpc/server-call.js";
+import { StatusError } from "../../src/rpc/status-error.js";
 import { Authorizer } from "../../src/security/authorizer.js";
 import { CertificateIdentity } from "../../src/security/identity.js";
 

@@ -1,15 +1,15 @@
 /** Tests calls from nodes that a manager forwards to the leader, using the listeners of three managers. */
 import type { Client } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { openChannel } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { DispatcherService } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { HealthService } from "../../src/api/generated/docker/swarmkit/v1/health.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { CallProxy } from "../../src/api/proxy/call-proxy.js";
-import { switchable } from "../../src/api/proxy/switchable.js";
 import { RemoteServer } from "../../src/manager/serving/remote-server.js";
 import { forwardedCaller } from "../../src/manager/serving/services.js";
+import { openChannel } from "../../src/rpc/client-call.js";
+import { CallProxy } from "../../src/rpc/proxy/call-proxy.js";
+import { switchable } from "../../src/rpc/proxy/switchable.js";
 import { type TlsIdentity, verifyingCredentials } from "../../src/security/tls/tls-identity.js";
 import { CLUSTER } from "./authority.js";
 import { RemoteBed } from "./remote-bed.js";

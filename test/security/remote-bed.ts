@@ -1,7 +1,6 @@
 /** A test bed with a listener for nodes, services that report their caller, and the cluster's view of its nodes. */
 import { ChannelCredentials, type Client, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
-import { callUnary, openChannel, type UnaryMethod } from "../../src/api/client-call.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import {
   DispatcherService,
@@ -10,9 +9,10 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { HealthCheckRequest, HealthService } from "../../src/api/generated/docker/swarmkit/v1/health.js";
 import { LocalManagerService } from "../../src/api/generated/tswarm/v1/manager.js";
-import { partialService } from "../../src/api/partial-service.js";
-import { type CallContext, type ResponseStream, serverStream, unary } from "../../src/api/server-call.js";
 import { RemoteServer, type RemoteServerOptions } from "../../src/manager/serving/remote-server.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
+import { partialService } from "../../src/rpc/partial-service.js";
+import { type CallContext, type ResponseStream, serverStream, unary } from "../../src/rpc/server-call.js";
 import { type Caller, type CallOrigin, CertificateIdentity } from "../../src/security/identity.js";
 import type { NodeCertificate } from "../../src/security/node-certificate/node-certificate.js";
 import type { TlsIdentity } from "../../src/security/tls/tls-identity.js";

@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
-import { localSockets, taskSockets } from "../../src/api/local-sockets.js";
+import { localSockets, taskSockets } from "../../src/model/local-sockets.js";
 import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
 import { everythingIn } from "./secrets-search.js";
 

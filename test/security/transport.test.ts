@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { Server, status } from "@grpc/grpc-js";
 import test from "ava";
-import { localAdmission } from "../../src/api/authorization/admission.js";
-import { callUnary, openChannel } from "../../src/api/client-call.js";
 import {
   HealthCheckRequest,
   HealthCheckResponse_ServingStatus,
   HealthService,
 } from "../../src/api/generated/docker/swarmkit/v1/health.js";
-import { unary } from "../../src/api/server-call.js";
-import { notFound } from "../../src/api/status-error.js";
-import { SERVER_OPTIONS } from "../../src/api/transport-options.js";
+import { localAdmission } from "../../src/rpc/admission.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
+import { unary } from "../../src/rpc/server-call.js";
+import { notFound } from "../../src/rpc/status-error.js";
+import { SERVER_OPTIONS } from "../../src/rpc/transport-options.js";
 import { CertificateIdentity, LocalIdentity } from "../../src/security/identity.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { grpcTarget, serverCredentials, skipVerifyCredentials } from "../../src/security/transport.js";

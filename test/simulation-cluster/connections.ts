@@ -8,7 +8,7 @@ import type { SeededRandom } from "../simulation/random.js";
 import type { VirtualTime } from "../simulation/virtual-time.js";
 
 const RETRANSMIT_MS = 200;
-/** The keepalive interval plus its timeout, as set in src/api/transport-options.ts. */
+/** The keepalive interval plus its timeout, as set in src/rpc/transport-options.ts. */
 const SILENCE_MS = 20_000;
 const POLL_INTERVAL_MS = 5000;
 /** How many unread bytes may accumulate before the writer gets backpressure. */

@@ -18,10 +18,10 @@ import {
   PortConfig_PublishMode as PublishMode,
   TaskState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { nodeLocalDriver } from "../../src/api/node-local-networks.js";
 import { isAllocated } from "../../src/manager/allocator/published-ports.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../../src/manager/task-life.js";
 import { startsAfter } from "../../src/manager/task-succession.js";
+import { nodeLocalDriver } from "../../src/model/node-local-networks.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { Store } from "../../src/store/store.js";
 import { Claims } from "./claims.js";

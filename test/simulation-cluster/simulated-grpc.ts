@@ -10,7 +10,7 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import type { Method } from "../../src/api/proxy/raw-service.js";
+import type { Method } from "../../src/rpc/proxy/raw-service.js";
 import type { SimulatedProcess } from "../simulation/process-host.js";
 import type { ConnectionEnd, SimulatedConnection, SimulatedConnections } from "./connections.js";
 

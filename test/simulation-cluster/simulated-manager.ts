@@ -2,10 +2,10 @@
 import { Metadata } from "@grpc/grpc-js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
-import { type CallContext, rememberCallContext } from "../../src/api/server-call.js";
 import { knownNodes } from "../../src/manager/manager.js";
 import { RunningMember } from "../../src/manager/member/running-member.js";
 import { Services } from "../../src/manager/serving/services.js";
+import { type CallContext, rememberCallContext } from "../../src/rpc/server-call.js";
 import { CertificateIdentity, LocalIdentity } from "../../src/security/identity.js";
 import type { ManagerContext } from "../simulation/manager.js";
 import type { Manager } from "../simulation/simulated-host.js";

@@ -1,7 +1,7 @@
 /** The managers and nodes of a simulated cluster, and the operator who adds and removes them. */
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { FEATURES, FEATURES_LABEL } from "../../src/api/node-labels.js";
 import { newNode } from "../../src/manager/new-node.js";
+import { FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
 import { Cluster } from "../simulation/cluster.js";
 import { SeededRandom } from "../simulation/random.js";

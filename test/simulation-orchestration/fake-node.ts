@@ -3,9 +3,9 @@
 import { applyOutcome, type CallOutcome, type ControllerCall, nextAction } from "../../src/agent/worker/task-step.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { OUTSIDE_ENDS } from "../../src/api/outside-ends.js";
 import { timestampOf } from "../../src/api/time.js";
 import { stateOf } from "../../src/manager/task-life.js";
+import { OUTSIDE_ENDS } from "../../src/model/outside-ends.js";
 import type { SeededRandom } from "../simulation/random.js";
 import type { EventRates } from "./event-rates.js";
 

@@ -6,8 +6,6 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { endedFromOutside } from "../../src/api/outside-ends.js";
-import { NOT_RESTARTED_LABEL } from "../../src/api/task-label.js";
 import { nodeCondition } from "../../src/manager/orchestrator/node-condition.js";
 import { ServiceReconciler } from "../../src/manager/orchestrator/service-reconciler.js";
 import { serviceStoreView } from "../../src/manager/orchestrator/service-store-view.js";
@@ -15,6 +13,8 @@ import { isMadeBy, updateInProgress } from "../../src/manager/orchestrator/task-
 import { updateSettings } from "../../src/manager/orchestrator/update-settings.js";
 import { hasEnded, isDrained, isWanted, stateOf } from "../../src/manager/task-life.js";
 import { leavingSinceMs } from "../../src/manager/task-succession.js";
+import { NOT_RESTARTED_LABEL } from "../../src/model/labels/task-label.js";
+import { endedFromOutside } from "../../src/model/outside-ends.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { EventRates } from "./event-rates.js";
 import type { World } from "./world.js";

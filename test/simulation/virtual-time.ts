@@ -1,5 +1,5 @@
 /** Discrete-event time, which jumps from one event to the next without waiting. */
-import { PriorityQueue } from "../../src/api/priority-queue.js";
+import { PriorityQueue } from "../../src/async/priority-queue.js";
 
 interface Event {
   readonly at: number;

@@ -3,9 +3,9 @@
 import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { NODE_CALLS } from "../../api/access-services.js";
 import type { NodeCall } from "../../api/generated/tswarm/v1/link.js";
-import type { Log } from "../../api/log/log.js";
-import { statusOf } from "../../api/server-call.js";
-import { resourceExhausted, unimplemented } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { statusOf } from "../../rpc/server-call.js";
+import { resourceExhausted, unimplemented } from "../../rpc/status-error.js";
 import type { CallHandler } from "./call-handler.js";
 import { type AnswerStream, CallInputs } from "./call-input.js";
 

@@ -1,7 +1,7 @@
 /** Runs a command in a task of this node for a remote caller. */
 import type { Readable, Writable } from "node:stream";
 import type { ExecInput, ExecOutput } from "../../api/generated/tswarm/v1/access.js";
-import { invalidArgument, unimplemented } from "../../api/status-error.js";
+import { invalidArgument, unimplemented } from "../../rpc/status-error.js";
 import type { ExecSession, TaskController } from "../runtime/contract.js";
 import type { CallStream } from "./call-handler.js";
 

@@ -11,9 +11,9 @@ import type {
   NetworkMembersResponse,
   TaskNetworks,
 } from "../../api/generated/tswarm/v1/local_networks.js";
-import { networkOfNode, nodeLocalDriver } from "../../api/node-local-networks.js";
-import { taskName } from "../../api/task-label.js";
 import { bareAddress, formatIp, rangeAround } from "../../model/address.js";
+import { taskName } from "../../model/labels/task-label.js";
+import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { ClusterView } from "../cluster-view.js";
 import { savedGatewayAddresses } from "../network/gateway-addresses.js";
 import { type LocalTask, protocolName } from "../network/local-task.js";

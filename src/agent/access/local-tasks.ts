@@ -1,7 +1,7 @@
 /** Gives callers on this host direct access to the node's tasks, because a worker node has no local manager to ask. */
 import type { LogMessage, LogSubscriptionOptions } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { notFound } from "../../api/status-error.js";
+import { notFound } from "../../rpc/status-error.js";
 import { LogSubscription } from "../logs/log-subscription.js";
 import type { TaskLogs } from "../logs/task-logs.js";
 import type { TaskController } from "../runtime/contract.js";

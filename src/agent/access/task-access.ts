@@ -1,7 +1,7 @@
 /** Implements tswarm.v1.TaskAccess on the node that runs the task. */
 import { TASK_ACCESS } from "../../api/access-services.js";
 import type { TaskProcessesResponse, TaskUsageRow } from "../../api/generated/tswarm/v1/access.js";
-import { failedPrecondition, notFound, unimplemented } from "../../api/status-error.js";
+import { failedPrecondition, notFound, unimplemented } from "../../rpc/status-error.js";
 import { type TaskController, TaskError } from "../runtime/contract.js";
 import { type CallHandler, streamHandler, unaryHandler } from "./call-handler.js";
 import { serveExec } from "./exec-call.js";

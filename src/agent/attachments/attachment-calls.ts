@@ -1,9 +1,9 @@
 /** The calls by which a node attaches its containers to networks, and detaches them. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary } from "../../api/client-call.js";
 import { ResourceAllocatorService } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
+import { callUnary } from "../../rpc/client-call.js";
 import { type AttachedContainer, aliasesOn } from "./attached-container.js";
 
 export interface AttachmentCalls {

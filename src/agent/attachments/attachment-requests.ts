@@ -4,7 +4,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { backOffMs, type Clock } from "../worker/clock.js";
 import {
   type AttachedContainer,

@@ -5,7 +5,7 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { KeyedQueue } from "../../api/keyed-queue.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
 import { TaskError } from "../runtime/contract.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";

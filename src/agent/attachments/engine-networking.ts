@@ -9,7 +9,7 @@ import { MAIN_TABLE } from "../../../overlay/expected-objects.js";
 import { OWN_LINK_GROUP } from "../../../overlay/names.js";
 import { unescapeMountPath } from "../../host/cgroup-hierarchies.js";
 import { DNS_PORT } from "../dns/constants.js";
-import { LISTENING } from "../network/listening-ports.js";
+import { LISTENING } from "../network/kernel/listening-ports.js";
 import type { EngineNetworking } from "../network/local-task.js";
 
 /** The kinds of links that the engine's network drivers put into containers. */

@@ -3,7 +3,7 @@ import { sharedSandboxId } from "../../../overlay/names.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { bareAddress, canonicalIp } from "../../model/address.js";
 import type { ResolverConfig } from "../dns/resolv-conf.js";
-import type { NameFiles } from "../network/data-plane-protocol.js";
+import type { NameFiles } from "../network/data-plane/data-plane-protocol.js";
 import { type LocalTask, readTask } from "../network/local-task.js";
 import type { NetworkFacts } from "../network/network-facts.js";
 import { hostsFile, resolvConf } from "../network/resolver-files.js";

@@ -1,5 +1,5 @@
 /** Forwards queries for names that the cluster does not know to the host's upstream servers, in their order and within limits. */
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { RCODE } from "./constants.js";
 import type { Query } from "./query.js";
 import type { Upstream } from "./resolv-conf.js";

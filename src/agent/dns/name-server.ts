@@ -5,8 +5,8 @@
  */
 
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
-import { KeyedQueue } from "../../api/keyed-queue.js";
-import type { Log } from "../../api/log/log.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
+import type { Log } from "../../log/log.js";
 import type { ClusterView } from "../cluster-view.js";
 import { RESOLVER_ADDRESS } from "./constants.js";
 import { Forwarder, type ForwarderStats } from "./forwarder.js";

@@ -1,9 +1,9 @@
 /** Implements tswarm.v1.ImageAccess on a node, and asks the managers through tswarm.v1.ImageNeeds. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary } from "../../api/client-call.js";
 import { ImageAccessService, ImageNeedsService, type NodeImage } from "../../api/generated/tswarm/v1/images.js";
-import { unavailable } from "../../api/status-error.js";
 import { timestampOf } from "../../api/time.js";
+import { callUnary } from "../../rpc/client-call.js";
+import { unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
 import { EngineAbsentError, EngineError } from "../runtime/docker/engine-error.js";
 import type { AssessedImage } from "./image-states.js";

@@ -5,7 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type NamedImage, NodeImage_State as State } from "../../api/generated/tswarm/v1/images.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { imageKey } from "../../model/image-key.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
 import { taskImages } from "../../model/service-images.js";

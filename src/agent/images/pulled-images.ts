@@ -1,7 +1,7 @@
 /** The record of the images that this node has pulled for tasks, and of their last use. It is a file in the state folder. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { replaceFile } from "../../security/at-rest/replace-file.js";
 import { WriteCoalescer } from "../concurrency.js";
 

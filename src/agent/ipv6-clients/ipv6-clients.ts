@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
 import type { ProxiedPorts } from "./port-proxy.js";

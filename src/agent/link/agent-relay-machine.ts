@@ -11,7 +11,7 @@ import type {
   ObserveRequest,
   RowUpdate,
 } from "../../api/generated/tswarm/v1/link.js";
-import { RowTable } from "../network/row-table.js";
+import { RowTable } from "../network/rows/row-table.js";
 
 export interface RelayIdentity {
   readonly nodeId: string;

@@ -5,7 +5,7 @@
 
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import type { AgentMessage, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { CallConnection, CallServer } from "../access/call-server.js";
 import type { ManagerFailure } from "../session/manager-picker.js";
 import type { RelayDirectory } from "./relay-directory.js";

@@ -1,8 +1,8 @@
 /** Provides the logs of tasks whose output is in files, with one source for each output stream. */
 import { type LogMessage, LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { MergeLane } from "../../api/logs/ordered-merge.js";
 import { timestampOfNanos } from "../../api/time.js";
+import type { MergeLane } from "../../model/logs/ordered-merge.js";
 import type { OutputFile } from "./output-file.js";
 import { type OutputLine, OutputReader, type ReadFrom } from "./output-reader.js";
 import type { OutputRecorder } from "./output-recorder.js";

@@ -3,7 +3,7 @@
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { LogBrokerService, type SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { backOffMs, type Clock } from "../worker/clock.js";
 import { openPublisher } from "./log-publisher.js";
 import { LogSubscription } from "./log-subscription.js";

@@ -5,7 +5,7 @@ import type {
   PublishLogsMessage,
   PublishLogsResponse,
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { LOG_SERVICES } from "../../api/logs/log-codec.js";
+import { LOG_SERVICES } from "../../api/log-codec.js";
 
 export interface LogPublisher {
   /**

@@ -7,9 +7,9 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { linesOfTail, notice, outputStreams, TAIL_ALL } from "../../api/logs/log-protocol.js";
-import { OrderedMerge } from "../../api/logs/ordered-merge.js";
 import { compareTimes, nanosOf } from "../../api/time.js";
+import { linesOfTail, notice, outputStreams, TAIL_ALL } from "../../model/logs/log-protocol.js";
+import { OrderedMerge } from "../../model/logs/ordered-merge.js";
 import type { LogPublisher } from "./log-publisher.js";
 import type { LogSource, TaskLogs } from "./task-logs.js";
 

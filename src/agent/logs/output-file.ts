@@ -3,7 +3,7 @@
 import { type BigIntStats, statSync } from "node:fs";
 import { appendFile, mkdir, open, readFile, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { replaceStateFile } from "../state-file.js";
 import { compactMarks, decodeMarks, encodeMarks, MARK_BYTES, type TimeMark } from "./time-marks.js";
 

@@ -6,7 +6,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { OutputFile } from "./output-file.js";
 import { AdaptivePollInterval, OutputWatcher } from "./output-watcher.js";
 

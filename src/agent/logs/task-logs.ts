@@ -1,9 +1,9 @@
 /** What the readers of logs need from a runtime: the output of its tasks, as sources that are merged into one order. */
 import type { LogMessage, LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { notice } from "../../api/logs/log-protocol.js";
-import type { MergeLane } from "../../api/logs/ordered-merge.js";
-import { taskLabel } from "../../api/task-label.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { notice } from "../../model/logs/log-protocol.js";
+import type { MergeLane } from "../../model/logs/ordered-merge.js";
 
 export interface LogRequest {
   readonly task: Task;

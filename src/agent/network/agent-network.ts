@@ -5,30 +5,35 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EndpointState, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
-import type { Log } from "../../api/log/log.js";
-import { networkOfNode } from "../../api/node-local-networks.js";
+import type { Log } from "../../log/log.js";
 import { bareAddress, withPrefixLength } from "../../model/address.js";
+import { networkOfNode } from "../../model/node-local-networks.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
 import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
-import type { DataPlaneClient } from "./data-plane-client.js";
-import type { ContainerChange, DataPlaneChange, DataPlaneFacts, DataPlaneProblem } from "./data-plane-protocol.js";
-import { ENCRYPTION } from "./encrypted-networks.js";
-import type { RowOwner } from "./endpoint-rows.js";
+import type { DataPlaneClient } from "./data-plane/data-plane-client.js";
+import type {
+  ContainerChange,
+  DataPlaneChange,
+  DataPlaneFacts,
+  DataPlaneProblem,
+} from "./data-plane/data-plane-protocol.js";
+import { ENCRYPTION } from "./encryption/encrypted-networks.js";
+import type { NetworkKey } from "./encryption/network-key-ring.js";
 import { savedGatewayAddress } from "./gateway-addresses.js";
-import { ipv6Blocker } from "./ipv6-support.js";
 import { JoinedNetworks } from "./joined-networks.js";
 import { type LocalAttachment, type LocalTask, type PublishedPort, readTask } from "./local-task.js";
 import { NetworkCheckpoint } from "./network-checkpoint.js";
 import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-facts.js";
-import type { NetworkKey } from "./network-key-ring.js";
 import type { LocalNetworkState, StoredTask } from "./network-state-file.js";
-import { PortReports } from "./port-reports.js";
 import { hostsFile, resolvConf } from "./resolver-files.js";
-import { RowPublisher } from "./row-publisher.js";
-import { servicePeers } from "./service-peers.js";
+import type { RowOwner } from "./rows/endpoint-rows.js";
+import { PortReports } from "./rows/port-reports.js";
+import { RowPublisher } from "./rows/row-publisher.js";
+import { servicePeers } from "./rows/service-peers.js";
 import { type SandboxSockets, untilListening, untilServed, type WaitContext } from "./task-readiness.js";
+import { ipv6Blocker } from "./wanted/ipv6-support.js";
 
 /** The resolver as the network uses it: it answers inside sandboxes. */
 export interface SandboxResolver {

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { formatIpv4 } from "../../../native-bindings/address-text.js";
 import { bareAddress, overlaps, rangeOf } from "../../model/address.js";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
-import { addressNumber } from "./mesh-return.js";
+import { addressNumber } from "./rules/mesh-return.js";
 
 interface Stored {
   readonly subnet: string;

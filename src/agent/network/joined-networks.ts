@@ -1,9 +1,9 @@
 /** The networks that this node takes part in: those of its tasks, and the ingress network. */
 import type { EndpointDirectory } from "../cluster-view.js";
-import type { DataPlaneChange, IngressFacts } from "./data-plane-protocol.js";
+import type { DataPlaneChange, IngressFacts } from "./data-plane/data-plane-protocol.js";
 import type { LocalTask } from "./local-task.js";
 import type { NetworkFacts } from "./network-facts.js";
-import type { RowPublisher } from "./row-publisher.js";
+import type { RowPublisher } from "./rows/row-publisher.js";
 
 export interface JoinedNetworksDependencies {
   readonly directory: EndpointDirectory;

@@ -1,5 +1,5 @@
 /** Decides when the state of this node's networks is written to its files, from which the agent continues after a restart. */
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { WriteCoalescer } from "../concurrency.js";
 import { type LocalNetworkState, NetworkStateFile } from "./network-state-file.js";

@@ -6,7 +6,7 @@ import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { type Clock, systemClock } from "../worker/clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import type { LocalTask, PublishedPort } from "./local-task.js";
-import { NO_PEERS, type ServicePeers } from "./service-peers.js";
+import { NO_PEERS, type ServicePeers } from "./rows/service-peers.js";
 
 export interface SandboxSockets {
   /** Returns whether a client is connected to a program that listens in a sandbox. */

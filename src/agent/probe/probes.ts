@@ -15,7 +15,7 @@ import {
   ProbeOutcome,
   type ProbeResult,
 } from "../../api/generated/tswarm/v1/probe.js";
-import { invalidArgument } from "../../api/status-error.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
 import { halfClosedSeconds, outlivesLateSegment, udpFlowDestinations } from "./conntrack-probes.js";
 import { resolveIn } from "./dns-probe.js";

@@ -10,7 +10,7 @@ import {
   type TaskStatus,
   type WeightedPeer,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { type Clock, systemClock } from "../worker/clock.js";
 import {
   DispatcherError,

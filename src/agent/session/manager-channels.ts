@@ -1,6 +1,6 @@
 /** The node's connections to managers: one connection for each manager, shared by everything that talks to it. */
 import { Channel, type ChannelCredentials } from "@grpc/grpc-js";
-import { CHANNEL_OPTIONS } from "../../api/transport-options.js";
+import { CHANNEL_OPTIONS } from "../../rpc/transport-options.js";
 import { grpcTarget } from "../../security/transport.js";
 import { DISPATCHER_CHANNEL_OPTIONS } from "./dispatcher-transport.js";
 

@@ -2,8 +2,8 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Mount, Mount_Type as Type } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../api/spec-labels.js";
-import { EXISTING_VOLUMES_LABEL } from "../../api/task-label.js";
+import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
+import { EXISTING_VOLUMES_LABEL } from "../../model/labels/task-label.js";
 import { type VolumeDraft, VolumeError } from "./contract.js";
 
 /** Returns the volume of a mount of type volume. */

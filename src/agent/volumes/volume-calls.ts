@@ -1,8 +1,8 @@
 /** Implements tswarm.v1.VolumeAccess on the node that has the volumes. */
 import { status } from "@grpc/grpc-js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { StatusError } from "../../api/status-error.js";
 import { timestampOf } from "../../api/time.js";
+import { StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import type { NodeVolumes } from "./node-volumes.js";

@@ -4,7 +4,7 @@
  * sleeps, and is removed with the task.
  */
 import { existsSync } from "node:fs";
-import { NODE_LABEL, TASK_NAME_LABEL } from "../../api/spec-labels.js";
+import { NODE_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { importEmptyImage, PROGRAM_FOLDERS } from "../runtime/docker/empty-image.js";
 import type { EngineClient } from "../runtime/docker/engine-client.js";
 import { EngineError, isStatus } from "../runtime/docker/engine-error.js";

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mountState } from "../../../netns/mount-point.js";
-import { Timeout } from "../../api/timers/timeout.js";
+import { Timeout } from "../../async/timeout.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { SETUP_PATH } from "../runtime/process/fork-server.js";
 import { LOCAL_DRIVER, type Volume } from "./contract.js";

@@ -2,7 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 import { backOffMs, type Clock } from "./clock.js";
 

@@ -12,8 +12,8 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { EXCLUSIVE_LABEL, taskLabel } from "../../api/task-label.js";
+import type { Log } from "../../log/log.js";
+import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import type { Semaphore } from "../concurrency.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";

@@ -10,7 +10,7 @@
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { replaceStateFile } from "../state-file.js";
 
 const SUFFIX = ".task";

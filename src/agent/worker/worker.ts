@@ -8,8 +8,8 @@
 import type { AssignmentsMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { taskLabel } from "../../api/task-label.js";
+import type { Log } from "../../log/log.js";
+import { taskLabel } from "../../model/labels/task-label.js";
 import { expandPayload, type PayloadSpecs } from "../../model/payload-template.js";
 import { expandTask, type TemplateNode } from "../../model/task-template.js";
 import { TemplateError } from "../../model/template/syntax.js";

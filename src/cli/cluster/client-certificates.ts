@@ -1,11 +1,16 @@
 /** Implements `tsctl cluster client-certificate`, which issues the certificates with which people on other hosts authenticate. */
 import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { basename, resolve } from "node:path";
-import { type ClientCertificate, clientCertificates, isClientName, withoutClient } from "../../api/client-labels.js";
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import type { Connection } from "../../client/connection.js";
 import { currentCluster, listNodes } from "../../client/objects.js";
+import {
+  type ClientCertificate,
+  clientCertificates,
+  isClientName,
+  withoutClient,
+} from "../../model/labels/client-labels.js";
 import { makeCsr } from "../../security/pki/csr.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";

@@ -1,11 +1,11 @@
 import type { LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { linesOfTail, TAIL_ALL } from "../../api/logs/log-protocol.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { LogNames } from "../../client/logs/log-names.js";
 import { findService, findTask, listTasks } from "../../client/objects.js";
+import { linesOfTail, TAIL_ALL } from "../../model/logs/log-protocol.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";

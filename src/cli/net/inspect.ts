@@ -1,9 +1,9 @@
 import { InspectorService, type NodeObservation } from "../../api/generated/tswarm/v1/link.js";
 import { NodeObservation as NodeObservationCodec } from "../../api/generated-json/tswarm/v1/link.js";
-import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import type { Connection } from "../../client/connection.js";
 import { byName, listNetworks, listServices, networkName, serviceName } from "../../client/objects.js";
 import { mayBeId, pickOne } from "../../client/resolve.js";
+import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

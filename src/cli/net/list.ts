@@ -1,7 +1,7 @@
 import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import { byName, listNetworks, listNodes, listTasks, networkName } from "../../client/objects.js";
+import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";

@@ -1,8 +1,8 @@
 /** Defines the fields and filters of network lists, as docker has them. */
 import type { Command } from "commander";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { predefinedNetwork } from "../../api/node-local-networks.js";
 import { networkName } from "../../client/objects.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { repeated } from "../command-maker.js";
 import type { Fields } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";

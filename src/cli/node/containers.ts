@@ -1,7 +1,7 @@
 /** Tells whether a node runs containers, and why not. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, isTswarmAgent } from "../../api/node-labels.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, isTswarmAgent } from "../../model/labels/node-labels.js";
 
 export interface NodeEngine {
   /** The engine and its version: "docker 28.5.2"; empty when no engine answers. */

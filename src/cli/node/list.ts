@@ -1,8 +1,8 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { engineVersionOf } from "../../api/node-labels.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
+import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";

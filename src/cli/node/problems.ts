@@ -1,13 +1,13 @@
 /** Describes the problems that a node reports in its labels: subnet clashes, unsupported encryption and disk pressure. */
 import type { Network, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { networkName } from "../../client/objects.js";
 import {
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
   ENCRYPTION_PROBLEM_LABEL,
   isTswarmAgent,
   ROUTES_LABEL,
-} from "../../api/node-labels.js";
-import { networkName } from "../../client/objects.js";
+} from "../../model/labels/node-labels.js";
 import { describeClash, type NetworkSubnet, subnetClashes } from "../../model/subnet-clash.js";
 
 /**

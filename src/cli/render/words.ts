@@ -1,4 +1,3 @@
-import { formatEnum } from "../../api/format.js";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -9,6 +8,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manager.js";
+import { formatEnum } from "../../model/text/format.js";
 import { formatCpus, formatSize } from "../values/amount.js";
 import { timeAgo } from "./time-ago.js";
 

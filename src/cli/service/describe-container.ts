@@ -6,7 +6,7 @@ import {
   type Privileges,
   Privileges_SeccompOpts_SeccompMode as Seccomp,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
+import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
 import type { Section } from "../render/sections.js";
 import { labelLines } from "../render/words.js";
 

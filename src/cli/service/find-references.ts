@@ -1,8 +1,8 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { PULL_LABEL } from "../../api/spec-labels.js";
 import type { Connection } from "../../client/connection.js";
 import { findNetwork, findPayload, networkName } from "../../client/objects.js";
+import { PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";

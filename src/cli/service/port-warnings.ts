@@ -8,10 +8,10 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { LISTENERS_LABEL } from "../../api/node-labels.js";
 import type { Connection } from "../../client/connection.js";
 import { listNetworks, listNodes, nodeName } from "../../client/objects.js";
 import { describeShadowedPort, shadowedPorts } from "../../model/host-listeners.js";
+import { LISTENERS_LABEL } from "../../model/labels/node-labels.js";
 import { isInternalOnly } from "../../model/service-spec.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";

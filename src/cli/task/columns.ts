@@ -1,9 +1,9 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EVICTED_LABEL, errorOf } from "../../api/task-label.js";
 import { byName, createdMs, taskName } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/image-reference.js";
+import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Invocation } from "../invocation.js";

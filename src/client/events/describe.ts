@@ -1,5 +1,5 @@
 /** Tells which changes of the cluster are events, and what Docker says of each. These functions are pure. */
-import { formatEnum } from "../../api/format.js";
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -16,6 +16,7 @@ import {
   type WatchMessage_Event,
 } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { timestampMs } from "../../api/time.js";
+import { formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import { nodeName, taskName } from "../objects.js";
 

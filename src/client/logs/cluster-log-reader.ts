@@ -10,9 +10,9 @@ import {
   type SubscribeLogsRequest,
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
-import { LOG_SERVICES } from "../../api/logs/log-codec.js";
-import { isNotice, NOTICES, TAIL_ALL } from "../../api/logs/log-protocol.js";
-import { ResumePoint } from "../../api/logs/resume-point.js";
+import { LOG_SERVICES } from "../../api/log-codec.js";
+import { isNotice, NOTICES, TAIL_ALL } from "../../model/logs/log-protocol.js";
+import { ResumePoint } from "../../model/logs/resume-point.js";
 import { type Connection, RpcError, UnreachableError } from "../connection.js";
 import { Status } from "../rpc/status.js";
 import { ReorderWindow, WINDOW_MS } from "./reorder-window.js";

@@ -1,8 +1,8 @@
 /** Updates addresses that were chosen by an interface's name to those that the interface has now. Pure. */
 import { isIPv4 } from "node:net";
 import { scopeOf } from "../../model/address.js";
-import type { NodeSettings } from "../membership.js";
 import { withoutAbsent } from "../options.js";
+import type { NodeSettings } from "../state/membership.js";
 import { type AddressInterfaces, formatHostPort, parseHostPort, type RequestedAddresses } from "./choose.js";
 import type { HostInterface } from "./interfaces.js";
 

@@ -5,8 +5,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors.js";
-import type { Log } from "../../api/log/log.js";
-import type { LocalServer } from "../local-server.js";
+import type { Log } from "../../log/log.js";
+import type { LocalServer } from "../local-api/local-server.js";
 import { acceptCodeCaches, optimizeFor } from "../v8-settings.js";
 import type { ListeningSocket } from "./listening-socket.js";
 import {

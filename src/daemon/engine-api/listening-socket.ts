@@ -16,7 +16,7 @@ import {
 import { createServer, type ListenOptions } from "node:net";
 import { dirname } from "node:path";
 import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors.js";
-import { isServed } from "../local-server.js";
+import { isServed } from "../local-api/local-server.js";
 import { descriptorOf, type Listener } from "./protocol.js";
 
 /** Creates the socket with mode 0600, so that nobody else connects before its group is set. */

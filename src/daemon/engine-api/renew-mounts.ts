@@ -4,7 +4,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { findDeadMounts } from "./dead-mounts.js";
 
 const PROGRAM = fileURLToPath(new URL("./remount.js", import.meta.url));

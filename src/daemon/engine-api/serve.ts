@@ -1,9 +1,9 @@
 /** Serves the Docker Engine API on unix sockets, for users and for tasks, and, where that is wanted, by TCP. */
 import { hasRuntime } from "../../agent/runtime/docker/oci-runtime.js";
-import { taskSockets } from "../../api/local-sockets.js";
+import { taskSockets } from "../../model/local-sockets.js";
 import { formatHostPort } from "../addresses/choose.js";
-import type { LocalServer } from "../local-server.js";
-import type { NodeContext } from "../node-manager.js";
+import type { LocalServer } from "../local-api/local-server.js";
+import type { NodeContext } from "../manager/node-manager.js";
 import { EngineApiListener } from "./engine-api-listener.js";
 import { type ListeningSocket, listenForTasks, listenTcp, listenUnix } from "./listening-socket.js";
 import { renewMounts } from "./renew-mounts.js";

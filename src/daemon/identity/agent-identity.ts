@@ -5,8 +5,8 @@
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import type { TimerClock } from "../../api/timers/deadline-timer.js";
+import type { TimerClock } from "../../async/deadline-timer.js";
+import type { Log } from "../../log/log.js";
 import { CertificateRenewer } from "../../security/node-certificate/certificate-renewer.js";
 import type { CertificateStore } from "../../security/node-certificate/certificate-store.js";
 import { CertificateFilesError, type NodeCertificate } from "../../security/node-certificate/node-certificate.js";

@@ -1,6 +1,7 @@
 /** Fetches the root certificate of a cluster for a node that has only a join token. */
-import { callUnary, openChannel } from "../../api/client-call.js";
+
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
+import { callUnary, openChannel } from "../../rpc/client-call.js";
 import { rootDigest } from "../../security/pki/join-token.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { grpcTarget, skipVerifyCredentials } from "../../security/transport.js";

@@ -2,13 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary, openChannel } from "../../api/client-call.js";
 import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import type { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
-import type { Log } from "../../api/log/log.js";
-import { resourceExhausted, StatusError, unavailable } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { callUnary, openChannel } from "../../rpc/client-call.js";
+import { resourceExhausted, StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../security/pki/csr.js";
@@ -17,7 +17,7 @@ import { parseJoinToken } from "../../security/pki/join-token.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { verifyingCredentials } from "../../security/tls/tls-identity.js";
 import { grpcTarget } from "../../security/transport.js";
-import type { KnownManager } from "../membership.js";
+import type { KnownManager } from "../state/membership.js";
 import { ForeignClusterError, fetchRoot } from "./fetch-root.js";
 
 export interface JoinOptions {

@@ -1,10 +1,10 @@
 /** Requests certificates for a node that is already a member: renewals, and the first one of the node that initializes a cluster. */
 import { type ChannelCredentials, type Client, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary, openChannel } from "../../api/client-call.js";
 import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
-import { permissionDenied, StatusError, unavailable } from "../../api/status-error.js";
+import { callUnary, openChannel } from "../../rpc/client-call.js";
+import { permissionDenied, StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../security/pki/csr.js";

@@ -4,10 +4,10 @@
  */
 import type { Server } from "node:https";
 import type { TLSSocket } from "node:tls";
-import { clientCertificates } from "../../api/client-labels.js";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { currentCluster } from "../../client/objects.js";
+import { clientCertificates } from "../../model/labels/client-labels.js";
 import { ApiError } from "../route.js";
 import type { NodeInfoCache } from "./node-info-cache.js";
 import type { Access } from "./read-only.js";

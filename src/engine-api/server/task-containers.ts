@@ -1,9 +1,9 @@
 /** Describes tasks that are processes as the containers that clients of Docker expect, on nodes without an engine. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { NODE_LABEL } from "../../api/spec-labels.js";
-import { taskName } from "../../api/task-label.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
+import { NODE_LABEL } from "../../model/labels/spec-labels.js";
+import { taskName } from "../../model/labels/task-label.js";
 import { readWorkload } from "../../model/workload.js";
 
 const NEVER = "0001-01-01T00:00:00Z";

@@ -1,9 +1,9 @@
 /** Selects networks as Docker's daemon does for a list and for a prune. */
 import { runInNewContext } from "node:vm";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { predefinedNetwork } from "../../api/node-local-networks.js";
 import { durationMs, timestampMs } from "../../api/time.js";
 import { networkName } from "../../client/objects.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { readDuration } from "../../model/text/duration.js";
 import { type ApiCall, ApiError } from "../route.js";
 import { type Filters, filtersOf } from "./filters.js";

@@ -1,8 +1,8 @@
 /** A caller is the client side of a call that goes to a node. It makes the four kinds of gRPC calls look the same; messages are bytes. */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import type { Method } from "../../api/proxy/raw-service.js";
-import { wasReset } from "../../api/server-call.js";
-import { internal, type StatusError } from "../../api/status-error.js";
+import type { Method } from "../../rpc/proxy/raw-service.js";
+import { wasReset } from "../../rpc/server-call.js";
+import { internal, type StatusError } from "../../rpc/status-error.js";
 
 export type Answer = ((error: object | null, response?: Buffer) => void) | undefined;
 export type Call = ServerDuplexStream<Buffer, Buffer> & { readonly request: Buffer };

@@ -10,9 +10,9 @@ import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import type { Log } from "../../api/log/log.js";
-import type { Method } from "../../api/proxy/raw-service.js";
-import { contextOf, statusOf } from "../../api/server-call.js";
+import type { Log } from "../../log/log.js";
+import type { Method } from "../../rpc/proxy/raw-service.js";
+import { contextOf, statusOf } from "../../rpc/server-call.js";
 import {
   invalidArgument,
   notFound,
@@ -20,7 +20,7 @@ import {
   StatusError,
   unavailable,
   unimplemented,
-} from "../../api/status-error.js";
+} from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";

@@ -1,8 +1,8 @@
 /** Calls that the leader itself makes to a node. They take the same way as those of clients. */
 import { EventEmitter } from "node:events";
 import { status } from "@grpc/grpc-js";
-import type { Method } from "../../api/proxy/raw-service.js";
-import { StatusError } from "../../api/status-error.js";
+import type { Method } from "../../rpc/proxy/raw-service.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import { type Call, IncomingCall } from "./incoming-call.js";
 

@@ -1,7 +1,7 @@
 /** Pipes a caller's gRPC call to the stream that a node has opened for it, with backpressure in both directions. */
 import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { CallAnswer, CallInput } from "../../api/generated/tswarm/v1/access.js";
-import { resourceExhausted, StatusError, unavailable } from "../../api/status-error.js";
+import { resourceExhausted, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { IncomingCall } from "./incoming-call.js";
 
 export type NodeStream = ServerDuplexStream<CallAnswer, CallInput>;

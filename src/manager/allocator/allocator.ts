@@ -5,11 +5,11 @@
 
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { ROUTES_LABEL } from "../../api/node-labels.js";
-import { nodeLocalDriver } from "../../api/node-local-networks.js";
+import type { Log } from "../../log/log.js";
 import type { IpRange } from "../../model/address.js";
+import { ROUTES_LABEL } from "../../model/labels/node-labels.js";
 import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
+import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import { parseRoutes } from "../../model/subnet-clash.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";

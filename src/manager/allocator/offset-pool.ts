@@ -6,7 +6,7 @@
  * are past their quarantine are kept *spare*. Their list is written where the next leader finds it, and none of them is allocated before a
  * shorter list is written. A pool that is restored allocates only its spare numbers until the quarantine of all others is certain to be over.
  */
-import { TimerQueue } from "../../api/timers/timer-queue.js";
+import { TimerQueue } from "../../async/timer-queue.js";
 import { AllocationError } from "./allocation-error.js";
 import { type OffsetRange, OffsetRanges } from "./offset-ranges.js";
 import { SparseBitmap } from "./sparse-bitmap.js";

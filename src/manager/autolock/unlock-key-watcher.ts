@@ -4,7 +4,7 @@
  */
 
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { Store } from "../../store/store.js";
 import { unlockKeyOf } from "./cluster-key.js";
 

@@ -8,7 +8,7 @@ import {
   permissionDenied,
   resourceExhausted,
   type StatusError,
-} from "../../api/status-error.js";
+} from "../../rpc/status-error.js";
 import type { AttemptLimiter } from "../../security/attempt-limiter.js";
 import { tokenMatches } from "../../security/pki/join-token.js";
 import type { Store } from "../../store/store.js";

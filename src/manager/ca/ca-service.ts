@@ -7,10 +7,10 @@ import {
   type GetUnlockKeyRequest,
   type GetUnlockKeyResponse,
 } from "../../api/generated/docker/swarmkit/v1/ca.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
-import { failedPrecondition, notFound } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { unlockKeyOf } from "../autolock/cluster-key.js";
 

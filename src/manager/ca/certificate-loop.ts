@@ -2,7 +2,7 @@
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { CsrError, readCsr } from "../../security/pki/csr.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";

@@ -2,7 +2,7 @@
  * The CSR queue checks certificate requests. Each check blocks the event loop for most of a millisecond, and a thousand requests may arrive in one
  * turn of it. The queue is bounded: further callers are rejected.
  */
-import { invalidArgument, resourceExhausted } from "../../api/status-error.js";
+import { invalidArgument, resourceExhausted } from "../../rpc/status-error.js";
 import { AdmissionQueue } from "../../security/admission-queue.js";
 import { type CertificateRequest, CsrError, readCsr } from "../../security/pki/csr.js";
 

@@ -4,7 +4,7 @@
  */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { failedPrecondition, resourceExhausted, type StatusError, unavailable } from "../../api/status-error.js";
+import { failedPrecondition, resourceExhausted, type StatusError, unavailable } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
 import { asStatus } from "../write-error.js";

@@ -2,8 +2,8 @@
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { unavailable } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { unavailable } from "../../rpc/status-error.js";
 import { AttemptLimiter } from "../../security/attempt-limiter.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";

@@ -6,9 +6,9 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
-import { invalidArgument } from "../../api/status-error.js";
 import { durationOf } from "../../api/time.js";
 import { DEFAULT_ADDRESS_POOL, parseRange } from "../../model/address.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../security/pki/csr.js";
 import { issueCertificate } from "../../security/pki/issue.js";

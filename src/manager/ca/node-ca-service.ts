@@ -14,10 +14,10 @@ import {
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type CallContext, unary } from "../../api/server-call.js";
-import { invalidArgument, notFound, resourceExhausted, StatusError } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
+import { invalidArgument, notFound, resourceExhausted, StatusError } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";

@@ -8,10 +8,10 @@ import {
   type RenewCertificateRequest,
   type RenewCertificateResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type CallContext, unary } from "../../api/server-call.js";
-import { invalidArgument } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";

@@ -1,16 +1,16 @@
 /** The client certificate service is tswarm.v1.ClientCertificates, which runs on the leader. */
 
-import { clientCertificates, clientLabel, isClientName, withoutClient } from "../../api/client-labels.js";
 import {
   ClientCertificatesService,
   type IssueClientCertificateRequest,
   type IssueClientCertificateResponse,
 } from "../../api/generated/tswarm/v1/client.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
-import { alreadyExists, failedPrecondition, invalidArgument } from "../../api/status-error.js";
 import { durationMs, timestampOf } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
+import { clientCertificates, clientLabel, isClientName, withoutClient } from "../../model/labels/client-labels.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { alreadyExists, failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { CsrError } from "../../security/pki/csr.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import type { Clock } from "../../store/clock.js";

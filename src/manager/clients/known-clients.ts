@@ -1,7 +1,7 @@
 /** Known clients are those whose certificates are valid at this moment, according to this manager's store. */
-import { clientCertificates } from "../../api/client-labels.js";
-import type { CertificateSubject } from "../../api/peer-certificate.js";
-import { permissionDenied, unavailable } from "../../api/status-error.js";
+import { clientCertificates } from "../../model/labels/client-labels.js";
+import type { CertificateSubject } from "../../rpc/peer-certificate.js";
+import { permissionDenied, unavailable } from "../../rpc/status-error.js";
 import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";

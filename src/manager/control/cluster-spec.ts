@@ -1,8 +1,8 @@
 /** This module checks what may be changed about the cluster. It is pure. */
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type CAConfig, ExternalCA_CAProtocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument } from "../../api/status-error.js";
 import { durationMs } from "../../api/time.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import { MIN_NODE_CERTIFICATE_EXPIRY_MS, nodeCertificateExpiryMs, normalizedPem } from "../ca/cluster-root.js";
 import { httpsAddress } from "../ca/external/tls-probe.js";
 

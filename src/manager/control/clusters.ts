@@ -10,7 +10,7 @@ import type {
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { versionOf } from "../../store/change.js";
 import { StoreError } from "../../store/errors.js";
 import type { RandomBytes } from "../../store/object-id.js";

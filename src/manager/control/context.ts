@@ -1,8 +1,8 @@
 import { type handleUnaryCall, Metadata, type UntypedHandleCall } from "@grpc/grpc-js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { Log } from "../../api/log/log.js";
-import { unary } from "../../api/server-call.js";
-import { invalidArgument } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { unary } from "../../rpc/server-call.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";

@@ -1,7 +1,7 @@
 /** The Control API is what tsctl, swarmctl and similar clients call. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
-import { partialService } from "../../api/partial-service.js";
+import { partialService } from "../../rpc/partial-service.js";
 import { clusterMethods } from "./clusters.js";
 import { configMethods } from "./configs.js";
 import type { ControlContext } from "./context.js";

@@ -6,7 +6,7 @@ import type {
   CheckChangesResponse,
   CheckChangesResponse_Refusal as Refusal,
 } from "../../api/generated/tswarm/v1/planner.js";
-import { invalidArgument, StatusError } from "../../api/status-error.js";
+import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
 import { checkReadOnlySocket } from "../manager-support.js";

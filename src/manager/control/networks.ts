@@ -9,8 +9,8 @@ import type {
   RemoveNetworkResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { predefinedNetwork } from "../../api/node-local-networks.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";

@@ -14,7 +14,7 @@ import {
   type NodeSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
 import { checkPromotion } from "../manager-support.js";

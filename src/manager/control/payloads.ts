@@ -2,7 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument, notFound } from "../../api/status-error.js";
+import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
 import { specDependencies } from "../task-references.js";

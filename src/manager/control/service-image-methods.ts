@@ -7,8 +7,8 @@ import {
   type PreviewImagesResponse,
   type ServiceWrite,
 } from "../../api/generated/tswarm/v1/service_images.js";
-import { invalidArgument, notFound } from "../../api/status-error.js";
 import { asWritten } from "../../model/service-images.js";
+import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import { withStoredCredentials } from "../registry-credentials.js";
 import { type ControlContext, control } from "./context.js";
 import { createService, updateService } from "./services.js";

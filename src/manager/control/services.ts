@@ -15,11 +15,11 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
-import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../api/status-error.js";
 import { withSocketMark } from "../../model/docker-socket.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten, withRecords } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
+import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";

@@ -8,8 +8,8 @@ import type {
   RemoveTaskResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { notFound } from "../../api/status-error.js";
 import { runtimeName } from "../../model/workload.js";
+import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";

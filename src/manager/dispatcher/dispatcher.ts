@@ -6,8 +6,8 @@
 import { isIP } from "node:net";
 import { type NodeDescription, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
-import type { CallContext } from "../../api/server-call.js";
-import { aborted, notFound, permissionDenied, unavailable } from "../../api/status-error.js";
+import type { CallContext } from "../../rpc/server-call.js";
+import { aborted, notFound, permissionDenied, unavailable } from "../../rpc/status-error.js";
 import type { Caller, CallerIdentity } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";

@@ -1,6 +1,6 @@
 /** Keeps a manager's dispatcher connected to the leader: directly when this manager leads, and through the relay otherwise. */
-import type { Log } from "../../api/log/log.js";
-import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
+import type { Log } from "../../log/log.js";
+import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 import type { Clock } from "../../store/clock.js";
 import type { Dispatcher } from "./dispatcher.js";
 import type { Registrar } from "./registrar.js";

@@ -4,7 +4,7 @@
  * and its tasks are rescheduled. The partition guard limits how many nodes are declared down.
  */
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { DeadlineWheel } from "../../api/timers/deadline-wheel.js";
+import { DeadlineWheel } from "../../async/deadline-wheel.js";
 import type { HeartbeatSettings } from "./node-sessions.js";
 import { countLosses, maxLosses, nextLossCheckMs } from "./partition-guard.js";
 

@@ -6,8 +6,8 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { permissionDenied } from "../../api/status-error.js";
-import { EXCLUSIVE_LABEL } from "../../api/task-label.js";
+import { EXCLUSIVE_LABEL } from "../../model/labels/task-label.js";
+import { permissionDenied } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";

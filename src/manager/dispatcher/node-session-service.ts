@@ -7,11 +7,11 @@ import {
   type SessionBegin,
   type TaskReports,
 } from "../../api/generated/tswarm/v1/dispatcher.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { bidirectional, type RequestListener, type ResponseStream } from "../../api/server-call.js";
-import { failedPrecondition, invalidArgument, resourceExhausted } from "../../api/status-error.js";
 import { durationOf } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, resourceExhausted } from "../../rpc/status-error.js";
 import { writing } from "../write-error.js";
 import type { AgentSession, AgentSink } from "./agent-session.js";
 import type { Dispatcher } from "./dispatcher.js";

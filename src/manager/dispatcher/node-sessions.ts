@@ -1,10 +1,10 @@
 /** Tracks which nodes have a session with this manager and from which machine, and until when each counts as alive under the cluster's heartbeat settings. */
 
 import type { SessionOrigin } from "../../api/generated/tswarm/v1/dispatcher.js";
-import { invalidArgument, notFound } from "../../api/status-error.js";
 import { durationMs } from "../../api/time.js";
-import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
-import { DeadlineWheel } from "../../api/timers/deadline-wheel.js";
+import { DeadlineTimer } from "../../async/deadline-timer.js";
+import { DeadlineWheel } from "../../async/deadline-wheel.js";
+import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";

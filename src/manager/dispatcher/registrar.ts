@@ -5,11 +5,11 @@
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { failedPrecondition, unavailable } from "../../api/status-error.js";
 import { timestampMs } from "../../api/time.js";
-import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
-import { DeadlineWheel } from "../../api/timers/deadline-wheel.js";
+import { DeadlineTimer } from "../../async/deadline-timer.js";
+import { DeadlineWheel } from "../../async/deadline-wheel.js";
+import type { Log } from "../../log/log.js";
+import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import { isTermOver } from "../write-error.js";

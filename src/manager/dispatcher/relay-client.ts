@@ -7,7 +7,7 @@ import {
   type RelayEvent,
   SessionRelayService,
 } from "../../api/generated/tswarm/v1/dispatcher.js";
-import { StatusError } from "../../api/status-error.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
 import type { NodeRegistration } from "./node-registry.js";

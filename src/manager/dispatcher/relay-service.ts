@@ -9,10 +9,10 @@ import {
   type RelayResult,
   SessionRelayService,
 } from "../../api/generated/tswarm/v1/dispatcher.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { bidirectional, type RequestListener, type ResponseStream, statusOf } from "../../api/server-call.js";
-import { aborted, resourceExhausted, unavailable } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { bidirectional, type RequestListener, type ResponseStream, statusOf } from "../../rpc/server-call.js";
+import { aborted, resourceExhausted, unavailable } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";

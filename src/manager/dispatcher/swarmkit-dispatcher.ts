@@ -10,10 +10,10 @@ import {
   type UpdateTaskStatusRequest,
   type UpdateTaskStatusResponse,
 } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type ResponseStream, serverStream, unary } from "../../api/server-call.js";
 import { durationOf } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type ResponseStream, serverStream, unary } from "../../rpc/server-call.js";
 import { writing } from "../write-error.js";
 import type { AgentSession, AgentSink } from "./agent-session.js";
 import type { Dispatcher } from "./dispatcher.js";

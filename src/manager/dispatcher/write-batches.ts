@@ -1,5 +1,5 @@
 /** Write batches gather the changes of many callers into one write at a time: while one batch is written, the next one gathers. */
-import { resourceExhausted } from "../../api/status-error.js";
+import { resourceExhausted } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
 

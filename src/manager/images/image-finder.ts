@@ -6,10 +6,10 @@ import {
   type FindLocalResponse,
   ImageLookUpService,
 } from "../../api/generated/tswarm/v1/image_look_up.js";
-import { ENGINE_LABEL, hasFeature } from "../../api/node-labels.js";
-import { StatusError } from "../../api/status-error.js";
 import { parseImage } from "../../model/image-reference.js";
+import { ENGINE_LABEL, hasFeature } from "../../model/labels/node-labels.js";
 import { isImageId } from "../../model/service-images.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { NodeCaller } from "../access/own-call.js";
 import { hostnameOf } from "../volumes/records.js";

@@ -7,12 +7,12 @@ import {
   type ListNamedImagesRequest,
   type NamedImage,
 } from "../../api/generated/tswarm/v1/images.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
+import type { Log } from "../../log/log.js";
 import { imageKey } from "../../model/image-key.js";
 import { PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
 import { taskImages } from "../../model/service-images.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
 
 export function imageNeedsService(store: Store, log: Log): UntypedServiceImplementation {

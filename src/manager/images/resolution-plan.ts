@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ResolveImages, type ServiceWrite } from "../../api/generated/tswarm/v1/service_images.js";
-import { PULL_LABEL } from "../../api/spec-labels.js";
 import { familiarText, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { PULL_LABEL } from "../../model/labels/spec-labels.js";
 import {
   asWritten,
   type ImageRecord,

@@ -1,11 +1,11 @@
 /** Rotates the network keys when somebody asks for it. The key manager counts the next 12 hours from then. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NetworkKeysService, type RotateNetworkKeysResponse } from "../../api/generated/tswarm/v1/keys.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
-import { failedPrecondition } from "../../api/status-error.js";
 import { timestampOf } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";

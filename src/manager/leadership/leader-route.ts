@@ -1,8 +1,8 @@
 /** The leader route is the connection to the manager that leads, when that is another one. */
 import type { Client } from "@grpc/grpc-js";
-import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
+import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 
 interface Connection {
   readonly address: string;

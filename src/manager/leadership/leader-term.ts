@@ -5,9 +5,9 @@
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
-import type { Log } from "../../api/log/log.js";
-import { unary } from "../../api/server-call.js";
+import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
+import { unary } from "../../rpc/server-call.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";

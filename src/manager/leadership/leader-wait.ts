@@ -1,5 +1,5 @@
 /** Holds calls back while there is no leader, for as long as a normal election takes. */
-import { Timeout } from "../../api/timers/timeout.js";
+import { Timeout } from "../../async/timeout.js";
 
 export class LeaderWait {
   readonly #hasLeader: () => boolean;

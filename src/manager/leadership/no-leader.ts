@@ -1,6 +1,7 @@
 /** This is the message that users get while there is no leader. */
-import { unavailable } from "../../api/status-error.js";
+
 import type { RaftStatus } from "../../raft/node/raft.js";
+import { unavailable } from "../../rpc/status-error.js";
 
 const NO_LEADER =
   "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";

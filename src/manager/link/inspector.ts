@@ -8,9 +8,9 @@ import {
   type ObserveRequest,
   type ObserveResponse,
 } from "../../api/generated/tswarm/v1/link.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "./link-service.js";
 

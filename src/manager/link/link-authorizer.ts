@@ -3,7 +3,7 @@
  * kept, and let through once it is allowed: an agent can be ahead of what this manager knows of its tasks. The module is pure.
  */
 import type { Endpoint, EndpointUpdate } from "../../api/generated/tswarm/v1/link.js";
-import { resourceExhausted } from "../../api/status-error.js";
+import { resourceExhausted } from "../../rpc/status-error.js";
 import { isOwnRow, type NodeScope } from "./node-scope.js";
 import type { ManagerRelayMachine } from "./relay-machine.js";
 

@@ -11,9 +11,9 @@ import {
   type ObserveRequest,
   type ObserveResult,
 } from "../../api/generated/tswarm/v1/link.js";
-import type { Log } from "../../api/log/log.js";
-import { bidirectional, type RequestListener, type ResponseStream } from "../../api/server-call.js";
-import { aborted, invalidArgument, unavailable } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
+import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";

@@ -6,8 +6,8 @@ import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
-import { nodeLocalDriver } from "../../api/node-local-networks.js";
 import { canonicalIp } from "../../model/address.js";
+import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { StoreReader } from "../../store/tables.js";
 
 /** The part of a row that the cluster determines, whatever the node reports. */

@@ -1,7 +1,7 @@
 /** Listeners are the nodes that take log subscriptions, each with the stream over which it is told of them. */
 import type { SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import type { ResponseStream } from "../../api/server-call.js";
-import { aborted, resourceExhausted } from "../../api/status-error.js";
+import type { ResponseStream } from "../../rpc/server-call.js";
+import { aborted, resourceExhausted } from "../../rpc/status-error.js";
 
 /** A node that leaves this many messages unread is disconnected. That is several times what opening and closing all allowed subscriptions sends. */
 const MAX_UNREAD = 10_000;

@@ -15,10 +15,10 @@ import {
   type SubscribeLogsRequest,
   type SubscriptionMessage,
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type CallContext, clientStream, type ResponseStream, serverStream } from "../../api/server-call.js";
-import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, clientStream, type ResponseStream, serverStream } from "../../rpc/server-call.js";
+import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";

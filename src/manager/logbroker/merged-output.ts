@@ -3,10 +3,10 @@
  * asked for any.
  */
 import type { LogContext, LogMessage, SubscribeLogsMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { notice } from "../../api/logs/log-protocol.js";
-import { OrderedMerge } from "../../api/logs/ordered-merge.js";
-import type { ResponseStream } from "../../api/server-call.js";
 import { compareTimes } from "../../api/time.js";
+import { notice } from "../../model/logs/log-protocol.js";
+import { OrderedMerge } from "../../model/logs/ordered-merge.js";
+import type { ResponseStream } from "../../rpc/server-call.js";
 import { NodeLogSource } from "./node-log-source.js";
 
 /** How many lines are merged between size checks. Even lines of the maximum length then stay below gRPC's default limit of 4 MiB. */

@@ -1,10 +1,10 @@
 /** Tracks one node's part in a log subscription: what the node was asked for, how far it has got, and which of its lines wait to be forwarded. */
 import type { LogMessage, LogSubscriptionOptions } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TAIL_ALL } from "../../api/logs/log-protocol.js";
-import type { MergeLane, OrderedMerge } from "../../api/logs/ordered-merge.js";
-import { ResumePoint } from "../../api/logs/resume-point.js";
-import { taskLabel } from "../../api/task-label.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { TAIL_ALL } from "../../model/logs/log-protocol.js";
+import type { MergeLane, OrderedMerge } from "../../model/logs/ordered-merge.js";
+import { ResumePoint } from "../../model/logs/resume-point.js";
 import { mayHaveOutput } from "./selection.js";
 
 export type NodeLogSourceState =

@@ -1,7 +1,7 @@
 /** The streams on which nodes publish their logs for one subscription. Each node has one, and a later one replaces it. */
 import type { LogContext, LogMessage, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { isNotice } from "../../api/logs/log-protocol.js";
-import { aborted, permissionDenied } from "../../api/status-error.js";
+import { isNotice } from "../../model/logs/log-protocol.js";
+import { aborted, permissionDenied } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeLogSource } from "./node-log-source.js";
 import { isNamed, isSelected } from "./selection.js";

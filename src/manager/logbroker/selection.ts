@@ -4,7 +4,7 @@ import { status } from "@grpc/grpc-js";
 import type { LogContext, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument, StatusError } from "../../api/status-error.js";
+import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";

@@ -13,10 +13,10 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { NOTICES, outputStreams, TAIL_ALL } from "../../api/logs/log-protocol.js";
-import type { ResponseStream } from "../../api/server-call.js";
-import { notFound } from "../../api/status-error.js";
-import { taskLabel } from "../../api/task-label.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { NOTICES, outputStreams, TAIL_ALL } from "../../model/logs/log-protocol.js";
+import type { ResponseStream } from "../../rpc/server-call.js";
+import { notFound } from "../../rpc/status-error.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";

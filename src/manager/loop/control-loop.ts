@@ -1,6 +1,7 @@
 /** Defines reconcilers and runs them, in their order, whenever objects that they watch change, until none has anything to do. */
-import type { Log } from "../../api/log/log.js";
-import { DeadlineTimer } from "../../api/timers/deadline-timer.js";
+
+import { DeadlineTimer } from "../../async/deadline-timer.js";
+import type { Log } from "../../log/log.js";
 import { RaftError } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";

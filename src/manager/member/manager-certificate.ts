@@ -5,7 +5,7 @@
 
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { LogLockedError } from "../../security/at-rest/unlock-key.js";
 import { acceptCertificate, type CertificateAnswer } from "../../security/node-certificate/accept-certificate.js";
 import { CertificateRenewer } from "../../security/node-certificate/certificate-renewer.js";

@@ -1,7 +1,6 @@
 /** The member starter starts a member of the cluster's log from a state folder. */
 import { randomBytes } from "node:crypto";
 import { Metadata } from "@grpc/grpc-js";
-import { callUnary, openChannel } from "../../api/client-call.js";
 import {
   HealthService,
   HealthCheckResponse_ServingStatus as ServingStatus,
@@ -14,6 +13,7 @@ import { RaftNode } from "../../raft/node/raft-node.js";
 import { openLogStorage } from "../../raft/storage/disk-log-storage.js";
 import { GrpcTransport } from "../../raft/transport/grpc-transport.js";
 import { memberAuthorizer, RaftServices } from "../../raft/transport/raft-services.js";
+import { callUnary, openChannel } from "../../rpc/client-call.js";
 import type { KeyFile } from "../../security/at-rest/key-file.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";

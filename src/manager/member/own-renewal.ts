@@ -1,8 +1,9 @@
 /** These functions renew a manager's certificate over its own socket: the manager itself answers, or forwards the request to the leader. */
-import { callUnary, openChannel } from "../../api/client-call.js";
+
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { IssueManagerCertificateRequest, ManagerSupportService } from "../../api/generated/tswarm/v1/node.js";
+import { callUnary, openChannel } from "../../rpc/client-call.js";
 import type { CertificateAnswer } from "../../security/node-certificate/accept-certificate.js";
 import { grpcTarget, skipVerifyCredentials } from "../../security/transport.js";
 

@@ -4,11 +4,11 @@
  */
 
 import type { Client, UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { Log } from "../../api/log/log.js";
-import { unavailable } from "../../api/status-error.js";
-import { Timeout } from "../../api/timers/timeout.js";
+import { Timeout } from "../../async/timeout.js";
+import type { Log } from "../../log/log.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
+import { unavailable } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import type { Clock } from "../../store/clock.js";

@@ -1,10 +1,10 @@
 /** This module asks the managers of a cluster to add this one as a member. */
 
 import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary, openChannel } from "../../api/client-call.js";
 import { type JoinResponse, RaftMembershipService } from "../../api/generated/docker/swarmkit/v1/raft.js";
-import type { Log } from "../../api/log/log.js";
-import { pause } from "../../api/timers/timeout.js";
+import { pause } from "../../async/timeout.js";
+import type { Log } from "../../log/log.js";
+import { callUnary, openChannel } from "../../rpc/client-call.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import { grpcTarget } from "../../security/transport.js";
 import { ManagerStartError } from "../manager-error.js";

@@ -1,10 +1,10 @@
 /** This module removes a manager from the cluster's managers at its own request. */
 import { Metadata, type ServiceError } from "@grpc/grpc-js";
-import { callUnary } from "../../api/client-call.js";
 import { RaftMembershipService } from "../../api/generated/docker/swarmkit/v1/raft.js";
-import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
-import { failedPrecondition, StatusError, unavailable } from "../../api/status-error.js";
 import { type Raft, RaftError } from "../../raft/node/raft.js";
+import { callUnary } from "../../rpc/client-call.js";
+import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
+import { failedPrecondition, StatusError, unavailable } from "../../rpc/status-error.js";
 import { writing } from "../write-error.js";
 import { withForce } from "./membership-service.js";
 import { checkRemovable, losesQuorum } from "./removable.js";

@@ -9,11 +9,11 @@ import {
   RaftMembershipService,
 } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type CallContext, unary } from "../../api/server-call.js";
-import { failedPrecondition, invalidArgument, notFound, permissionDenied } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, notFound, permissionDenied } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";

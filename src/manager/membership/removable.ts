@@ -1,6 +1,6 @@
-import { failedPrecondition, type StatusError } from "../../api/status-error.js";
 import type { MemberId } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
+import { failedPrecondition, type StatusError } from "../../rpc/status-error.js";
 
 /** These texts say why a manager does not leave without force, in Docker's words. */
 const BEGIN = "You are attempting to leave the swarm on a node that is participating as a manager. ";

@@ -1,7 +1,7 @@
 /** The role manager brings the roles of nodes and the members of the log in line with the desired roles. It runs on the leader, for one term. */
 
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import { type Raft, RaftError } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";

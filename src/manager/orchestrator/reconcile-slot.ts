@@ -2,7 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../api/task-label.js";
+import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
 import {
   isMove,

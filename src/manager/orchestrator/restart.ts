@@ -9,8 +9,8 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { endedFromOutside } from "../../api/outside-ends.js";
 import { durationMs, timestampMs } from "../../api/time.js";
+import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { drainAllowanceMs } from "../../model/service-traffic.js";
 import { stopGraceMs } from "../../model/task-limits.js";

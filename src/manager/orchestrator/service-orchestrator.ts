@@ -1,6 +1,6 @@
 /** Runs the reconcilers of the services that have changed, and writes what they decide to the store. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TimerQueue } from "../../api/timers/timer-queue.js";
+import { TimerQueue } from "../../async/timer-queue.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";

@@ -2,10 +2,10 @@
 
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { invalidArgument, StatusError } from "../../api/status-error.js";
 import { PRE_START_LABEL, PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
+import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkRuntime } from "../control/validation/runtime-spec.js";
 import { checkManagers } from "../manager-support.js";

@@ -16,9 +16,9 @@ import {
   Mount_Type as MountType,
   RestartPolicy_RestartCondition as RestartCondition,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { PRIVILEGED_LABEL, PULL_LABEL } from "../../api/spec-labels.js";
 import { hasSocketMark, SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
 import { parseImage } from "../../model/image-reference.js";
+import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
 import { IMAGE_IDS_LABEL } from "../../model/service-images.js";

@@ -6,8 +6,8 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { endedFromOutside } from "../../api/outside-ends.js";
 import { timestampMs } from "../../api/time.js";
+import { endedFromOutside } from "../../model/outside-ends.js";
 import { PRE_START_MESSAGE, stepsOf } from "../../model/pre-start.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { deadlineText, progressDeadlineMs } from "../orchestrator/progress-deadline.js";

@@ -14,11 +14,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { type NetworkAttachmentConfig, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type AttachAllRequest, ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type CallContext, unary } from "../../api/server-call.js";
-import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
 import { contains, parseAddress, parseRange } from "../../model/address.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
+import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";

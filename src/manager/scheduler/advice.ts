@@ -1,8 +1,8 @@
 /** Suggests what to do when no node of a cluster has what a task needs. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
-import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
+import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { encryptionAdvice } from "../../model/node-encryption.js";
 import type { ClusterState } from "./cluster-state.js";
 import { ENCRYPTION, PLUGINS } from "./filters.js";

@@ -1,6 +1,6 @@
 /** Selects the node of a leaf that a service's next task is placed on. */
 
-import { PriorityQueue } from "../../api/priority-queue.js";
+import { PriorityQueue } from "../../async/priority-queue.js";
 import type { ClusterState } from "./cluster-state.js";
 import { MAX_REPLICAS, mayTakeOneMore } from "./filters.js";
 import type { NodeEntry } from "./node-entry.js";

@@ -6,8 +6,8 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../api/node-labels.js";
 import { timestampMs } from "../../api/time.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { startsAfter } from "../task-succession.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "./constraint.js";

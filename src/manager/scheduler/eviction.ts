@@ -5,7 +5,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EVICTED_LABEL } from "../../api/task-label.js";
+import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import type { Transaction } from "../../store/transaction.js";
 
 /** Why the task was evicted from its node; undefined when it was not. */

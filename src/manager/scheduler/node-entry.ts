@@ -2,7 +2,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type GenericResource, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { DISK_PRESSURE_LABEL } from "../../api/node-labels.js";
+import { DISK_PRESSURE_LABEL } from "../../model/labels/node-labels.js";
 import type { Demand } from "./demand.js";
 import { chooseGeneric, type GenericAmounts, GenericClaims, genericAmounts } from "./generic-resources.js";
 

@@ -1,6 +1,6 @@
 /**
  * A heap of nodes, given by their rows, in which any node can be moved or removed. The sort keys are kept in columns that several heaps share,
- * as a node is in one of them at most. The priority queue of src/api can do neither: it would be built anew for every task that is placed.
+ * as a node is in one of them at most. The priority queue of src/async can do neither: it would be built anew for every task that is placed.
  */
 const NOT_IN_HEAP = -1;
 const MIN_ROWS = 64;

@@ -13,11 +13,11 @@ import {
   type RebalanceRequest,
   type RebalanceResponse,
 } from "../../api/generated/tswarm/v1/planner.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
-import { invalidArgument, notFound, unavailable, unimplemented } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
 import { namesVolumes } from "../../model/volume-use.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { invalidArgument, notFound, unavailable, unimplemented } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import { Overlay } from "../../store/overlay.js";
 import type { Store } from "../../store/store.js";

@@ -6,12 +6,12 @@ import {
   type NodeDescription,
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type Feature, hasFeature, IPV6_LABEL, isTswarmAgent } from "../../api/node-labels.js";
-import { predefinedNetwork } from "../../api/node-local-networks.js";
-import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../api/spec-labels.js";
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
+import { type Feature, hasFeature, IPV6_LABEL, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {

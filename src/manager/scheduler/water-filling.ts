@@ -3,7 +3,7 @@
  * lowest place first. At each level, it chooses the branch with the fewest tasks of the service that still has a node for one more.
  */
 
-import { PriorityQueue } from "../../api/priority-queue.js";
+import { PriorityQueue } from "../../async/priority-queue.js";
 import type { LabelBranch, LabelTree } from "./label-tree.js";
 
 interface BranchLoad {

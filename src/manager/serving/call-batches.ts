@@ -11,7 +11,7 @@ import type {
   CallResult,
   ResultBatch,
 } from "../../api/generated/tswarm/v1/calls.js";
-import type { Method, RawService } from "../../api/proxy/raw-service.js";
+import type { Method, RawService } from "../../rpc/proxy/raw-service.js";
 import {
   bidirectional,
   type CallContext,
@@ -19,7 +19,7 @@ import {
   type DefectLog,
   type ResponseStream,
   rememberCallContext,
-} from "../../api/server-call.js";
+} from "../../rpc/server-call.js";
 
 /** The number of results that are sent without waiting for the end of the turn, so that the caller can begin with them. */
 const FLUSH_AT_RESULTS = 16;

@@ -1,7 +1,7 @@
 /** Wraps services so that calls which change something wait for a leader, and until this manager has applied the change. */
 import type { Metadata, MethodDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
-import { wasUnsent } from "../../api/proxy/forwarded-call.js";
-import type { RawService } from "../../api/proxy/raw-service.js";
+import { wasUnsent } from "../../rpc/proxy/forwarded-call.js";
+import type { RawService } from "../../rpc/proxy/raw-service.js";
 
 type Answer = (error: object | null, response?: unknown, trailer?: Metadata) => void;
 type Handler = (call: unknown, answer?: Answer) => void;

@@ -7,12 +7,12 @@ import {
   type TransferLeadershipRequest,
   type UnlockManagerRequest,
 } from "../../api/generated/tswarm/v1/manager.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { unary } from "../../api/server-call.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
 import { durationOf } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import type { Store } from "../../store/store.js";
 import { portOf } from "../address.js";

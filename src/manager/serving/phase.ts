@@ -1,7 +1,7 @@
 /** The phase says what a manager can do at present, and what callers are told when it cannot serve them. */
 
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
-import { failedPrecondition, type StatusError, unavailable } from "../../api/status-error.js";
+import { failedPrecondition, type StatusError, unavailable } from "../../rpc/status-error.js";
 
 export type Phase =
   /** The manager reads its log, or asks to join the cluster. */

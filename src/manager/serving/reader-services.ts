@@ -2,7 +2,7 @@
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { permissionDenied } from "../../api/status-error.js";
+import { permissionDenied } from "../../rpc/status-error.js";
 import { refusing } from "./phase.js";
 
 const READ_ONLY = permissionDenied("this client certificate may look at the cluster, and change nothing");

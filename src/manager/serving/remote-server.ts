@@ -11,14 +11,14 @@ import {
   type ServiceDefinition,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { admission, clientAdmission } from "../../api/authorization/admission.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { AllowedRoles } from "../../api/generated/tswarm/v1/authorization.js";
-import type { CertificateSubject } from "../../api/peer-certificate.js";
-import type { CallContext } from "../../api/server-call.js";
-import { permissionDenied, resourceExhausted } from "../../api/status-error.js";
-import { MANAGER_WINDOW_BYTES, SERVER_OPTIONS, widenWindows } from "../../api/transport-options.js";
 import { isRaftMethod } from "../../raft/transport/raft-services.js";
+import { admission, clientAdmission } from "../../rpc/admission.js";
+import type { CertificateSubject } from "../../rpc/peer-certificate.js";
+import type { CallContext } from "../../rpc/server-call.js";
+import { permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
+import { MANAGER_WINDOW_BYTES, SERVER_OPTIONS, widenWindows } from "../../rpc/transport-options.js";
 import { AttemptLimiter, type AttemptLimits } from "../../security/attempt-limiter.js";
 import { Authorizer, allowedRoles } from "../../security/authorizer.js";
 import type { CallerIdentity } from "../../security/identity.js";

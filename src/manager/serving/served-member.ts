@@ -1,8 +1,8 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
 import type { Metadata, UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { Log } from "../../api/log/log.js";
-import type { ProxyTarget } from "../../api/proxy/call-proxy.js";
+import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
+import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 import type { Store } from "../../store/store.js";
 import { VERSION_KEY } from "../control/context.js";
 import type { Dispatcher } from "../dispatcher/dispatcher.js";

@@ -8,13 +8,13 @@ import {
   VolumeTransferService,
 } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import type { Log } from "../../api/log/log.js";
-import { StatusError } from "../../api/status-error.js";
-import { taskName } from "../../api/task-label.js";
 import { timestampMs } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
+import { taskName } from "../../model/labels/task-label.js";
 import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -2,9 +2,9 @@
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { failedPrecondition, notFound, resourceExhausted } from "../../api/status-error.js";
 import { timestampOf } from "../../api/time.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { knowsPins } from "../manager-support.js";
 import type { RecordWriter } from "../resource-records.js";

@@ -1,6 +1,6 @@
 /** Records the progress of a move, in one transaction with what that means for its pins and tasks. */
 import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { taskName } from "../../api/task-label.js";
+import { taskName } from "../../model/labels/task-label.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";

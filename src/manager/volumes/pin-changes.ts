@@ -7,8 +7,8 @@ import {
   VolumeCopy,
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { failedPrecondition, notFound } from "../../api/status-error.js";
-import { taskLabel } from "../../api/task-label.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";

@@ -1,6 +1,5 @@
 /** Says why a task waits for its volume, and what helps. Each text is one line; those about a volume begin with "volume NAME". */
 
-import { formatBytes } from "../../api/format.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -10,6 +9,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs } from "../../api/time.js";
+import { formatBytes } from "../../model/text/format.js";
 import { hostnameOf } from "./records.js";
 
 /** The limit on copies that a text lists, which keeps a task's status short. */

@@ -1,7 +1,6 @@
 /** Checks a service's specification against the volumes that the nodes have. Only what differs from the stored service can be refused. */
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -11,6 +10,7 @@ import {
   VOLUME_SCOPE_LABEL,
 } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { checkManagers } from "../manager-support.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";

@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { StatusError } from "../../api/status-error.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";
 

@@ -1,7 +1,7 @@
 /** Decides where a task's volumes let it run, and records the holder of new volumes. The functions read the store and nothing else. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { EXCLUSIVE_LABEL, EXISTING_VOLUMES_LABEL, taskLabel } from "../../api/task-label.js";
+import { EXCLUSIVE_LABEL, EXISTING_VOLUMES_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,

@@ -19,12 +19,12 @@ import {
   type StartMoveResponse,
   VolumePinsService,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
-import type { Log } from "../../api/log/log.js";
-import { partialService } from "../../api/partial-service.js";
-import { type CallContext, unary } from "../../api/server-call.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";

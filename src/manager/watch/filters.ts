@@ -6,7 +6,7 @@ import {
   WatchActionKind,
   type WatchRequest_WatchEntry,
 } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import { invalidArgument } from "../../api/status-error.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import type { ChangeAction, StoreEvent } from "../../store/change.js";
 import { INDEXES, type IndexKeys, KINDS, type Kind, nameKey, type StoredObject, slotKey } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";

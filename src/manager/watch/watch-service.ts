@@ -2,9 +2,9 @@
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { type WatchMessage, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import type { Log } from "../../api/log/log.js";
-import { type ResponseStream, serverStream } from "../../api/server-call.js";
-import { permissionDenied, unavailable } from "../../api/status-error.js";
+import type { Log } from "../../log/log.js";
+import { type ResponseStream, serverStream } from "../../rpc/server-call.js";
+import { permissionDenied, unavailable } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { WatchStream } from "./watch-stream.js";
 

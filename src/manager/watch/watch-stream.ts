@@ -9,8 +9,8 @@ import type {
   WatchMessage,
   WatchRequest,
 } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import type { ResponseStream } from "../../api/server-call.js";
-import { failedPrecondition, invalidArgument, StatusError } from "../../api/status-error.js";
+import type { ResponseStream } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { StoreEvent } from "../../store/change.js";
 import { HistoryError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";

@@ -1,5 +1,5 @@
 /** Tracks whether this member leads and what that means for pending requests. It transfers leadership on request, or when the leader has stalled. */
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { RaftMachine } from "../core/machine.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { noLeader, notLeader } from "./errors.js";

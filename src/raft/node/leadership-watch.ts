@@ -1,5 +1,5 @@
 /** Announces leadership changes to this member's users. They learn of their own leadership only once it can be used. */
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { RaftMachine } from "../core/machine.js";
 import { NOBODY } from "../core/member-id.js";
 import { Listeners } from "./listeners.js";

@@ -1,5 +1,5 @@
 /** How a member ends: it is stopped, it was removed from the cluster, or it cannot rely on its disk or its state machine any more. */
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { MemberId } from "../core/member-id.js";
 import { stopped, wasRemoved } from "./errors.js";
 import { Listeners } from "./listeners.js";

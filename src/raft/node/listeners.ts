@@ -1,5 +1,5 @@
 /** A list of listeners. When one throws, the others are called nevertheless. */
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 export class Listeners<T extends readonly unknown[]> {
   readonly #what: string;
   readonly #log: Log;

@@ -2,7 +2,7 @@
 
 import type { RaftMember } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { type ConfChange, ConfChangeType } from "../../api/generated/raftpb/raft.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { RaftMachine } from "../core/machine.js";
 import type { MemberId } from "../core/member-id.js";
 import type { Clock, Random } from "./clock.js";

@@ -1,5 +1,5 @@
 import type { RaftMember } from "../../api/generated/docker/swarmkit/v1/raft.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { MemberId } from "../core/member-id.js";
 import type { LogStorage } from "../storage/log-storage.js";
 import type { TransportFactory } from "../transport/transport.js";

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { type Message, MessageType } from "../../api/generated/raftpb/raft.js";
-import type { Log } from "../../api/log/log.js";
+import type { Log } from "../../log/log.js";
 import type { MemberId } from "../core/member-id.js";
 import { systemClock } from "../node/clock.js";
 import { batchHead } from "./batch-writer.js";

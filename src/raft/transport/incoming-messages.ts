@@ -2,8 +2,8 @@
 import { status } from "@grpc/grpc-js";
 import { MessageType } from "../../api/generated/raftpb/raft.js";
 import type { RaftBatchReceipt } from "../../api/generated/tswarm/v1/raft.js";
-import type { RequestListener, ResponseStream } from "../../api/server-call.js";
-import { invalidArgument, StatusError } from "../../api/status-error.js";
+import type { RequestListener, ResponseStream } from "../../rpc/server-call.js";
+import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { type ReceivedBatch, readBatch } from "./batch-reader.js";
 import { MAX_BATCH_BYTES, RECEIPT_INTERVAL_MS, type TransportClock } from "./limits.js";

@@ -1,8 +1,8 @@
 /** The gRPC channel to a peer, and the serializer and errors that the calls between peers share. */
 import type { Socket } from "node:net";
 import { type ChannelCredentials, type ChannelOptions, Client, status } from "@grpc/grpc-js";
-import { notFound } from "../../api/status-error.js";
-import { CHANNEL_OPTIONS, MANAGER_WINDOW_BYTES } from "../../api/transport-options.js";
+import { notFound } from "../../rpc/status-error.js";
+import { CHANNEL_OPTIONS, MANAGER_WINDOW_BYTES } from "../../rpc/transport-options.js";
 import { WatchedCredentials } from "../../security/tls/channel-connector.js";
 import { grpcTarget } from "../../security/transport.js";
 

@@ -1,9 +1,9 @@
 /** The connection to another member, with the outbox of messages for it. It reconnects whenever the connection breaks. */
 
 import { type ChannelCredentials, status } from "@grpc/grpc-js";
-import { exponentialBackoffMs } from "../../api/exponential-backoff.js";
 import type { Message } from "../../api/generated/raftpb/raft.js";
-import type { Log } from "../../api/log/log.js";
+import { exponentialBackoffMs } from "../../async/exponential-backoff.js";
+import type { Log } from "../../log/log.js";
 import type { MemberId } from "../core/member-id.js";
 import type { TransportClock, TransportLimits } from "./limits.js";
 import { MessageStream, type StreamEnd } from "./message-stream.js";

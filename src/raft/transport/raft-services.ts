@@ -16,7 +16,7 @@ import {
   type DefectLog,
   type ResponseStream,
   unary,
-} from "../../api/server-call.js";
+} from "../../rpc/server-call.js";
 import {
   aborted,
   invalidArgument,
@@ -24,7 +24,7 @@ import {
   permissionDenied,
   StatusError,
   unavailable,
-} from "../../api/status-error.js";
+} from "../../rpc/status-error.js";
 import { type CallerIdentity, unauthorizedRole } from "../../security/identity.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { systemClock } from "../node/clock.js";

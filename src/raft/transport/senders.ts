@@ -2,7 +2,7 @@
  * Tracks which machine speaks for each member. A copy of a manager's machine has the same id and log, and if both were accepted, one
  * member would have two votes. The first machine is kept for as long as its stream is open.
  */
-import { failedPrecondition, unavailable } from "../../api/status-error.js";
+import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import type { MemberId } from "../core/member-id.js";
 import type { Sender } from "./incoming-messages.js";
 import type { TransportClock } from "./limits.js";

@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import { StreamRaftMessageRequest } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { type Message, MessageType } from "../../api/generated/raftpb/raft.js";
 import { RaftSnapshotChunk } from "../../api/generated/tswarm/v1/raft.js";
-import { aborted, invalidArgument, StatusError } from "../../api/status-error.js";
+import { aborted, invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { MAX_CHUNK_BYTES } from "./limits.js";
 
 /** The allowance for the message fields around a full chunk. It is generous, since they hold little more than the ids of the members. */

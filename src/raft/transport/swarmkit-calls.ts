@@ -1,7 +1,7 @@
 /** Sends messages to one of SwarmKit's managers by docker.swarmkit.v1.Raft/ProcessRaftMessage, one at a time. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
-import { callUnary } from "../../api/client-call.js";
 import { RaftService } from "../../api/generated/docker/swarmkit/v1/raft.js";
+import { callUnary } from "../../rpc/client-call.js";
 import type { TransportLimits } from "./limits.js";
 import type { StreamEnd } from "./message-stream.js";
 import type { Outbox } from "./outbox.js";

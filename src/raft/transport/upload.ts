@@ -1,7 +1,7 @@
 /** A client stream that is written as fast as the peer reads it, and that fails when there is no progress. */
 
 import type { Client, ClientWritableStream, ServiceError } from "@grpc/grpc-js";
-import { unavailable } from "../../api/status-error.js";
+import { unavailable } from "../../rpc/status-error.js";
 import type { TransportClock } from "./limits.js";
 import { asBytes } from "./peer-channel.js";
 

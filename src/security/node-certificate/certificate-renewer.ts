@@ -1,5 +1,5 @@
 /** Keeps a node's certificate valid. */
-import { DeadlineTimer, type TimerClock } from "../../api/timers/deadline-timer.js";
+import { DeadlineTimer, type TimerClock } from "../../async/deadline-timer.js";
 import { checkChain } from "../pki/chain.js";
 import { makeCsr } from "../pki/csr.js";
 import { roleOfOrganizationalUnit } from "../pki/distinguished-name.js";

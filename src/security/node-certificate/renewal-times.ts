@@ -1,5 +1,5 @@
 /** Calculates when a certificate is renewed, as SwarmKit's `ca/renewer.go` does. Pure. */
-import { type BackoffRange, exponentialBackoffMs } from "../../api/exponential-backoff.js";
+import { type BackoffRange, exponentialBackoffMs } from "../../async/exponential-backoff.js";
 
 /** A certificate is renewed at a random point between these parts of its lifetime, so that not all nodes do it at once. */
 const EARLIEST = 0.5;

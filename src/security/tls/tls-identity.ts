@@ -8,7 +8,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
-import { type CertificateSubject, subjectOf } from "../../api/peer-certificate.js";
+import { type CertificateSubject, subjectOf } from "../../rpc/peer-certificate.js";
 import type { NodeCertificate } from "../node-certificate/node-certificate.js";
 import { type ClientTlsSettings, VerifyingCredentials } from "./client-credentials.js";
 import { TicketCache } from "./ticket-cache.js";

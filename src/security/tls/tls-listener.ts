@@ -11,8 +11,8 @@ import {
   type TLSSocket,
   type Server as TlsServer,
 } from "node:tls";
-import type { Log } from "../../api/log/log.js";
-import { type CertificateSubject, subjectOf } from "../../api/peer-certificate.js";
+import type { Log } from "../../log/log.js";
+import { type CertificateSubject, subjectOf } from "../../rpc/peer-certificate.js";
 import { AdmissionQueue } from "../admission-queue.js";
 import {
   type AdmittedConnection,

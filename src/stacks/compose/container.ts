@@ -6,7 +6,7 @@ import {
   type ContainerSpec_Ulimit as Ulimit,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ConfigReference, HealthConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { capabilityName } from "../../api/process-rules.js";
+import { capabilityName } from "../../model/process-rules.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
 import { readRightsLabels, readSecurityOptions } from "./extra-rights.js";
 import type { Field } from "./field.js";

@@ -7,7 +7,7 @@ import {
   Mount_BindOptions_Propagation as Propagation,
   Mount_Type as Type,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../api/spec-labels.js";
+import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { readSize } from "../../model/text/amount.js";
 import type { Field } from "./field.js";
 import { BIND, checkKeys, MOUNT, TMPFS_OPTIONS, VOLUME, VOLUME_OPTIONS } from "./keys.js";

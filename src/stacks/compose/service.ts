@@ -4,8 +4,8 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { PLATFORMS_LABEL } from "../../api/spec-labels.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { PLATFORMS_LABEL } from "../../model/labels/spec-labels.js";
 import { type Dependency, IMAGE_LABEL, type StackService } from "../stack.js";
 import { readContainer, type StackContext } from "./container.js";
 import { readMode, readPlacement, readResources, readRestart, readUpdate } from "./deploy.js";

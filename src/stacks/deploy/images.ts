@@ -3,13 +3,13 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type ImageReport, ResolveImages, type ServiceWrite } from "../../api/generated/tswarm/v1/service_images.js";
-import { hasChosenPlatforms, PULL_LABEL } from "../../api/spec-labels.js";
 import { ClientError } from "../../client/failure.js";
 import { credentialsFor, type RegistryCredentials, registryAuth } from "../../client/image/credentials.js";
 import type { ImageFacts } from "../../client/image/image-facts.js";
 import { engineSocket, lookUpImage } from "../../client/image/look-up.js";
 import { hasTags } from "../../client/image/service-writes.js";
 import { familiarText, type ImageReference, parseImage, withDigest } from "../../model/image-reference.js";
+import { hasChosenPlatforms, PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import { IMAGE_LABEL, type Stack } from "../stack.js";

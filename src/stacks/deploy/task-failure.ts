@@ -3,11 +3,11 @@
 import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { tailOf } from "../../api/logs/log-protocol.js";
 import type { Connection } from "../../client/connection.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { createdMs, listServices, listTasks, taskName } from "../../client/objects.js";
+import { tailOf } from "../../model/logs/log-protocol.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 
 export interface TaskFailure {

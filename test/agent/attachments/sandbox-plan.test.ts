@@ -3,9 +3,9 @@ import test from "ava";
 import type { AttachedContainer } from "../../../src/agent/attachments/attached-container.js";
 import { mountOfNamespace } from "../../../src/agent/attachments/engine-networking.js";
 import { planSandbox, type SandboxPlan, type SandboxState } from "../../../src/agent/attachments/sandbox-plan.js";
-import { taskEndpoints } from "../../../src/agent/network/endpoint-rows.js";
-import { hasExternalAccess, interfaceNamesOf } from "../../../src/agent/network/node-wanted.js";
 import { sharedResolvConf } from "../../../src/agent/network/resolver-files.js";
+import { taskEndpoints } from "../../../src/agent/network/rows/endpoint-rows.js";
+import { hasExternalAccess, interfaceNamesOf } from "../../../src/agent/network/wanted/node-wanted.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
 

@@ -4,7 +4,7 @@
  * `run` applies one state after another until it is killed; `finish` applies the state of SEED and prints the remaining drift.
  */
 
-import { DataPlaneClient } from "../../../src/agent/network/data-plane-client.js";
+import { DataPlaneClient } from "../../../src/agent/network/data-plane/data-plane-client.js";
 import { ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
 import { changesTo, randomState } from "./random-state.js";
 

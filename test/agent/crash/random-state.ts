@@ -1,7 +1,7 @@
 /** Generates a random wanted state of a node's networks from a seed, for the crash test of the data plane. */
 
 import { macFromAddress } from "../../../overlay/mac-address.js";
-import type { DataPlaneChange, IngressFacts } from "../../../src/agent/network/data-plane-protocol.js";
+import type { DataPlaneChange, IngressFacts } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { EndpointKind, type RowUpdate, ServiceResolution } from "../../../src/api/generated/tswarm/v1/link.js";

@@ -19,9 +19,9 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { partialService } from "../../../src/api/partial-service.js";
-import { type ResponseStream, serverStream } from "../../../src/api/server-call.js";
-import { unavailable } from "../../../src/api/status-error.js";
+import { partialService } from "../../../src/rpc/partial-service.js";
+import { type ResponseStream, serverStream } from "../../../src/rpc/server-call.js";
+import { unavailable } from "../../../src/rpc/status-error.js";
 
 class FakeManager {
   /** The subscription streams that the node has opened. */

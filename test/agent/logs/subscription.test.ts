@@ -16,7 +16,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { tailOf } from "../../../src/api/logs/log-protocol.js";
+import { tailOf } from "../../../src/model/logs/log-protocol.js";
 
 const NODE = "node1";
 

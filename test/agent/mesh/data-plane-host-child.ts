@@ -3,8 +3,11 @@
  * usage: data-plane-host-child.js NODE_ID STATE_DIR PACKET_FILTER TUNNEL_ADDRESS LOOK_INTERVAL_MS
  */
 import { createInterface } from "node:readline";
-import { DataPlaneClient } from "../../../src/agent/network/data-plane-client.js";
-import type { DataPlaneChange, PacketFilterSetting } from "../../../src/agent/network/data-plane-protocol.js";
+import { DataPlaneClient } from "../../../src/agent/network/data-plane/data-plane-client.js";
+import type {
+  DataPlaneChange,
+  PacketFilterSetting,
+} from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 
 const [nodeId = "", stateDir = "", packetFilter = "auto", tunnelAddress, lookIntervalMs] = process.argv.slice(2);
 const { client, facts } = await DataPlaneClient.start(

@@ -12,7 +12,7 @@ import type {
   DataPlaneFacts,
   DataPlaneProblem,
   PacketFilterSetting,
-} from "../../../src/agent/network/data-plane-protocol.js";
+} from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 import type { ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
 import { probe } from "../../kernel/probes.js";
 

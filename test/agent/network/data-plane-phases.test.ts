@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { DataPlane } from "../../../src/agent/network/data-plane.js";
+import { DataPlane } from "../../../src/agent/network/data-plane/data-plane.js";
+import { NetworkKeyStore } from "../../../src/agent/network/encryption/network-key-store.js";
 import { GatewayAddresses } from "../../../src/agent/network/gateway-addresses.js";
-import type { KernelPort } from "../../../src/agent/network/kernel-port.js";
+import type { KernelPort } from "../../../src/agent/network/kernel/kernel-port.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
-import { NetworkKeyStore } from "../../../src/agent/network/network-key-store.js";
 
 const TASK: LocalTask = {
   id: "one",

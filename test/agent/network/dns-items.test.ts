@@ -1,7 +1,7 @@
 /** Tests what `tsctl net inspect` reports about names. */
 import test from "ava";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
-import { dnsItems } from "../../../src/agent/network/dns-items.js";
+import { dnsItems } from "../../../src/agent/network/inspect/dns-items.js";
 import { ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
 import { rows, task } from "../dns/sandbox.js";
 import { serviceRow } from "./rows.js";

@@ -2,8 +2,8 @@
 import test from "ava";
 import type { IpsecWanted } from "../../../ipsec/index.js";
 import type { NodeWanted } from "../../../overlay/wanted.js";
-import { EncryptedNetworks } from "../../../src/agent/network/encrypted-networks.js";
-import type { IpsecPort } from "../../../src/agent/network/kernel-port.js";
+import { EncryptedNetworks } from "../../../src/agent/network/encryption/encrypted-networks.js";
+import type { IpsecPort } from "../../../src/agent/network/kernel/kernel-port.js";
 
 const WANTED: IpsecWanted = { localAddress: "192.0.2.1", vxlanPort: 4789, vnis: [4097], peers: [] };
 

@@ -1,6 +1,6 @@
 import test from "ava";
 import type { PacketRule } from "../../../netns/packet-filter/rules.js";
-import { changedUdpPorts, sameRules, stillWanted } from "../../../src/agent/network/host-rule-changes.js";
+import { changedUdpPorts, sameRules, stillWanted } from "../../../src/agent/network/rules/host-rule-changes.js";
 
 function publish(protocol: "tcp" | "udp", ...destinationPorts: number[]): PacketRule {
   return {

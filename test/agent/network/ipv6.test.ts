@@ -1,13 +1,13 @@
 /** Tests the wanted state of a node on a network with IPv4 and IPv6. */
 import test from "ava";
 import { IPV6_OFF_FOR_NEW_LINKS } from "../../../overlay/ipv6-settings.js";
-import { taskEndpoints } from "../../../src/agent/network/endpoint-rows.js";
-import { ipv6Blocker, ipv6Support } from "../../../src/agent/network/ipv6-support.js";
 import { type LocalTask, readTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
-import { type NodeNetworkState, nodeWanted } from "../../../src/agent/network/node-wanted.js";
 import { hostsFile } from "../../../src/agent/network/resolver-files.js";
-import { RowTable } from "../../../src/agent/network/row-table.js";
+import { taskEndpoints } from "../../../src/agent/network/rows/endpoint-rows.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { ipv6Blocker, ipv6Support } from "../../../src/agent/network/wanted/ipv6-support.js";
+import { type NodeNetworkState, nodeWanted } from "../../../src/agent/network/wanted/node-wanted.js";
 import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IPAMConfig_AddressFamily as Family } from "../../../src/api/generated/docker/swarmkit/v1/types.js";

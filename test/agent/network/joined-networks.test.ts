@@ -1,10 +1,10 @@
 import test from "ava";
 import type { EndpointDirectory } from "../../../src/agent/cluster-view.js";
-import type { DataPlaneChange } from "../../../src/agent/network/data-plane-protocol.js";
+import type { DataPlaneChange } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 import { JoinedNetworks } from "../../../src/agent/network/joined-networks.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
-import { RowPublisher } from "../../../src/agent/network/row-publisher.js";
+import { RowPublisher } from "../../../src/agent/network/rows/row-publisher.js";
 
 const network = (id: string, mtu = 1450) => ({ id, name: id, mtu }) as unknown as NetworkFacts;
 const taskOn = (...ids: string[]) =>

@@ -3,8 +3,7 @@
  * delay, reorder or lose their messages. The key rules and the relay are product code; kernels and links are simulated.
  */
 import { AgentRelayMachine } from "../../../src/agent/link/agent-relay-machine.js";
-import { type IpsecState, ipsecWanted, keyAnnouncements } from "../../../src/agent/network/ipsec-wanted.js";
-import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
+import { type IpsecState, ipsecWanted, keyAnnouncements } from "../../../src/agent/network/encryption/ipsec-wanted.js";
 import {
   type NetworkKey,
   type NetworkKeyRing,
@@ -12,8 +11,9 @@ import {
   newestKey,
   withAnnouncements,
   withDistributed,
-} from "../../../src/agent/network/network-key-ring.js";
-import { RowTable } from "../../../src/agent/network/row-table.js";
+} from "../../../src/agent/network/encryption/network-key-ring.js";
+import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import type { AgentMessage, ManagerMessage, RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
 import { SeededRandom } from "../../simulation/random.js";

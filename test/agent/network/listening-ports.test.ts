@@ -2,7 +2,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
-import { isServing, parseSockets, servedPorts } from "../../../src/agent/network/listening-ports.js";
+import { isServing, parseSockets, servedPorts } from "../../../src/agent/network/kernel/listening-ports.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
 

@@ -7,7 +7,7 @@ import {
   newestKey,
   withAnnouncements,
   withDistributed,
-} from "../../../src/agent/network/network-key-ring.js";
+} from "../../../src/agent/network/encryption/network-key-ring.js";
 import { KeySimulation } from "./key-simulation.js";
 
 const keys = (...times: readonly number[]): readonly NetworkKey[] =>

@@ -4,18 +4,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
-import { ipsecWanted, keyAnnouncements } from "../../../src/agent/network/ipsec-wanted.js";
-import { networkMtu } from "../../../src/agent/network/ipv6-support.js";
-import { encryptionBlocker, type NetworkFacts } from "../../../src/agent/network/network-facts.js";
+import { ipsecWanted, keyAnnouncements } from "../../../src/agent/network/encryption/ipsec-wanted.js";
 import {
   type NetworkKey,
   NO_KEYS,
   withAnnouncements,
   withDistributed,
-} from "../../../src/agent/network/network-key-ring.js";
-import { NetworkKeyStore } from "../../../src/agent/network/network-key-store.js";
-import { RowPublisher } from "../../../src/agent/network/row-publisher.js";
-import { RowTable } from "../../../src/agent/network/row-table.js";
+} from "../../../src/agent/network/encryption/network-key-ring.js";
+import { NetworkKeyStore } from "../../../src/agent/network/encryption/network-key-store.js";
+import { encryptionBlocker, type NetworkFacts } from "../../../src/agent/network/network-facts.js";
+import { RowPublisher } from "../../../src/agent/network/rows/row-publisher.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { networkMtu } from "../../../src/agent/network/wanted/ipv6-support.js";
 import type { AgentMessage } from "../../../src/api/generated/tswarm/v1/link.js";
 import { endpoint, update } from "./rows.js";
 

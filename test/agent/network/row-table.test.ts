@@ -1,6 +1,6 @@
 import test from "ava";
 import fc from "fast-check";
-import { RowTable } from "../../../src/agent/network/row-table.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { endpoint, serviceRow, update } from "./rows.js";
 
 test("of two rows with one id the higher revision wins, whatever the order", (t) => {

@@ -1,8 +1,8 @@
 import test from "ava";
-import { hostRules } from "../../../src/agent/network/host-rules.js";
-import { ingressRules } from "../../../src/agent/network/ingress-rules.js";
-import { keepsClientAddress, RETURN_NODES_MAX, returnRoutes } from "../../../src/agent/network/mesh-return.js";
-import { sandboxRules } from "../../../src/agent/network/sandbox-rules.js";
+import { hostRules } from "../../../src/agent/network/rules/host-rules.js";
+import { ingressRules } from "../../../src/agent/network/rules/ingress-rules.js";
+import { keepsClientAddress, RETURN_NODES_MAX, returnRoutes } from "../../../src/agent/network/rules/mesh-return.js";
+import { sandboxRules } from "../../../src/agent/network/rules/sandbox-rules.js";
 import { EndpointKind } from "../../../src/api/generated/tswarm/v1/link.js";
 import { endpoint } from "./rows.js";
 

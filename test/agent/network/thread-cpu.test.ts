@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import test from "ava";
-import { threadCpuMs } from "../../../src/agent/network/thread-cpu.js";
+import { threadCpuMs } from "../../../src/agent/network/data-plane/thread-cpu.js";
 
 /** The length of a kernel tick at 100 Hz. */
 const TICK_MS = 10;

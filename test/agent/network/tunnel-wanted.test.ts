@@ -2,9 +2,9 @@
 import test from "ava";
 import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { Endpoint } from "../../../src/agent/cluster-view.js";
-import { networkMtu } from "../../../src/agent/network/ipv6-support.js";
-import { RowTable } from "../../../src/agent/network/row-table.js";
-import { tunnelNeeds } from "../../../src/agent/network/tunnel-wanted.js";
+import { tunnelNeeds } from "../../../src/agent/network/encryption/tunnel-wanted.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { networkMtu } from "../../../src/agent/network/wanted/ipv6-support.js";
 import { endpoint, update } from "./rows.js";
 
 const HERE = { nodeId: "here", tunnelAddress: "192.0.2.1", vxlanPort: 4789 };

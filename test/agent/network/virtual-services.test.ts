@@ -2,10 +2,10 @@
 import test from "ava";
 import fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
-import { type RowChange, RowTable } from "../../../src/agent/network/row-table.js";
-import { SandboxServices } from "../../../src/agent/network/sandbox-services.js";
-import { ServiceMarks } from "../../../src/agent/network/service-marks.js";
-import { key6Of, rowKeyOf, SharedDestinations } from "../../../src/agent/network/virtual-services.js";
+import { SandboxServices } from "../../../src/agent/network/kernel/sandbox-services.js";
+import { type RowChange, RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { ServiceMarks } from "../../../src/agent/network/wanted/service-marks.js";
+import { key6Of, rowKeyOf, SharedDestinations } from "../../../src/agent/network/wanted/virtual-services.js";
 import { EndpointState, type RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
 import { endpoint, serviceRow, update } from "./rows.js";
 

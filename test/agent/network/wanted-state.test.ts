@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
+import { NetworkKeyStore } from "../../../src/agent/network/encryption/network-key-store.js";
 import { GatewayAddresses } from "../../../src/agent/network/gateway-addresses.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
-import { NetworkKeyStore } from "../../../src/agent/network/network-key-store.js";
-import { WantedState } from "../../../src/agent/network/wanted-state.js";
+import { WantedState } from "../../../src/agent/network/wanted/wanted-state.js";
 
 test("host ports of a task with only internal networks get no rule, and those of other tasks stay", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "tswarm-wanted-"));

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { WireguardKey } from "../../../src/agent/network/wireguard-key.js";
+import { WireguardKey } from "../../../src/agent/network/encryption/wireguard-key.js";
 
 function keyFile(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-wireguard-"));

@@ -7,7 +7,7 @@ import type { ContainerDetails, EngineEvent } from "../../../src/agent/runtime/d
 import { pullFailure } from "../../../src/agent/runtime/docker/pull-failure.js";
 import { causeFromEvents, causeWithoutEvents } from "../../../src/agent/runtime/docker/termination-cause.js";
 import { Mount, Mount_Type as Type } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../src/api/spec-labels.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../src/model/labels/spec-labels.js";
 
 test("the cause of a failed container start is extracted from the engine's message", (t) => {
   const said =

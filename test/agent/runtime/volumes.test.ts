@@ -16,7 +16,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { Annotations, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { EXISTING_VOLUMES_LABEL } from "../../../src/api/task-label.js";
+import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { makeTaskBed, processTask, type TaskBed, until } from "./task-bed.js";
 
 const { VOLUME } = MountType;

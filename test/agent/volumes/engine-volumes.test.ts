@@ -7,7 +7,7 @@ import { EngineClient } from "../../../src/agent/runtime/docker/engine-client.js
 import { EngineVolumes } from "../../../src/agent/volumes/engine-volumes.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { EXISTING_VOLUMES_LABEL } from "../../../src/api/task-label.js";
+import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { EngineBed } from "../runtime/engine-bed.js";
 import { draft, refused, testVolumeStore, uniqueName } from "./compliance.js";
 

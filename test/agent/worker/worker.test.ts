@@ -8,7 +8,7 @@ import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { Worker } from "../../../src/agent/worker/worker.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { EXCLUSIVE_LABEL } from "../../../src/api/task-label.js";
+import { EXCLUSIVE_LABEL } from "../../../src/model/labels/task-label.js";
 import {
   assignedTask,
   complete,

@@ -11,8 +11,8 @@ import {
   type SubscribeLogsRequest,
 } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { partialService } from "../../../src/api/partial-service.js";
-import { type ResponseStream, serverStream, unary } from "../../../src/api/server-call.js";
+import { partialService } from "../../../src/rpc/partial-service.js";
+import { type ResponseStream, serverStream, unary } from "../../../src/rpc/server-call.js";
 import { HOST1, HOST2 } from "../fixtures.js";
 import { selfMadeCredentials } from "../peer.js";
 

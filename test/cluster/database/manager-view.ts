@@ -1,6 +1,5 @@
 /** Reads nodes, tasks and moves from one manager over a lasting connection, which is cheap enough to poll. */
 import type { Client, ServiceError } from "@grpc/grpc-js";
-import { callUnary, openChannel, type UnaryMethod } from "../../../src/api/client-call.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -8,6 +7,7 @@ import {
   type VolumeMove,
   VolumePinsService,
 } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 
 const TIMEOUT_MS = 10_000;

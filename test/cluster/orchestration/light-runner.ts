@@ -4,7 +4,6 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
-import { openChannel } from "../../../src/api/client-call.js";
 import {
   AssignmentChange_AssignmentAction as Action,
   type AssignmentsMessage,
@@ -19,6 +18,7 @@ import {
 } from "../../../src/api/generated/tswarm/v1/dispatcher.js";
 import { durationMs, timestampOf } from "../../../src/api/time.js";
 import { joinCluster } from "../../../src/daemon/identity/join-cluster.js";
+import { openChannel } from "../../../src/rpc/client-call.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 import type { TaskLifecycleEvent } from "./lifecycle-events.js";

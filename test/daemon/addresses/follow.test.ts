@@ -3,7 +3,7 @@ import test from "ava";
 import type { AddressInterfaces, RequestedAddresses } from "../../../src/daemon/addresses/choose.js";
 import { followInterfaces, interfacesAfter } from "../../../src/daemon/addresses/follow.js";
 import type { HostInterface } from "../../../src/daemon/addresses/interfaces.js";
-import type { NodeSettings } from "../../../src/daemon/membership.js";
+import type { NodeSettings } from "../../../src/daemon/state/membership.js";
 
 const eth0 = (...addresses: string[]): readonly HostInterface[] => [
   { name: "eth0", kind: "", isUp: true, mtu: 1500, addresses },

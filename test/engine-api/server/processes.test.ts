@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
-import { localSockets } from "../../../src/api/local-sockets.js";
+import { localSockets } from "../../../src/model/local-sockets.js";
 import { withCluster } from "../../cluster/with-cluster.js";
 
 test("without an engine processes are listed as containers, inspected, read and stopped, on workers too", async (t) => {

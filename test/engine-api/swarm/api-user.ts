@@ -1,11 +1,11 @@
 /** Calls the routes of swarm mode directly, without a server. */
 import type { ExecutionContext } from "ava";
-import { localSockets } from "../../../src/api/local-sockets.js";
 import { openConnection } from "../../../src/client/connection.js";
 import { jsonText, parseJson } from "../../../src/engine-api/json.js";
 import { ApiError, type Route } from "../../../src/engine-api/route.js";
 import { NEWEST_VERSION, Router } from "../../../src/engine-api/server/router.js";
 import { swarmRoutes } from "../../../src/engine-api/swarm/routes.js";
+import { localSockets } from "../../../src/model/local-sockets.js";
 import { NodePeer } from "../../cli/node-peer.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 

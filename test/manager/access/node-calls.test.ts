@@ -7,7 +7,6 @@ import test, { type ExecutionContext } from "ava";
 import { CallServer } from "../../../src/agent/access/call-server.js";
 import { taskAccess } from "../../../src/agent/access/task-access.js";
 import type { ExecSession, ExecSpec, TaskController } from "../../../src/agent/runtime/contract.js";
-import { openChannel } from "../../../src/api/client-call.js";
 import {
   type ExecInput,
   type ExecOutput,
@@ -15,6 +14,7 @@ import {
   TaskAccessService,
 } from "../../../src/api/generated/tswarm/v1/access.js";
 import { AgentLinkService, type AgentMessage, type ManagerMessage } from "../../../src/api/generated/tswarm/v1/link.js";
+import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup, type ManagerHost } from "../manager-group.js";

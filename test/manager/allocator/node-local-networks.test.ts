@@ -1,8 +1,8 @@
 import test from "ava";
 import { Network, Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { networkOfNode } from "../../../src/api/node-local-networks.js";
 import { addNodeLocalNetworks } from "../../../src/manager/bootstrap.js";
+import { networkOfNode } from "../../../src/model/node-local-networks.js";
 import { seededBytes } from "../manual-clock.js";
 import { DOCKER, network, ports, service, task, World } from "./world.js";
 

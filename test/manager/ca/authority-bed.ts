@@ -1,7 +1,6 @@
 /** A test fixture: a leader's certificate authority on a real port, with an in-memory log and a manual clock. */
 import { type ChannelCredentials, type Client, type ServiceError, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
-import { callUnary, openChannel, type UnaryMethod } from "../../../src/api/client-call.js";
 import { CAService, NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import type { Cluster, Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -18,6 +17,7 @@ import { firstManagerCertificate, newCluster } from "../../../src/manager/ca/new
 import { isRemoved } from "../../../src/manager/ca/removed-nodes.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { RemoteServer } from "../../../src/manager/serving/remote-server.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
 import { CertificateIdentity } from "../../../src/security/identity.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { TlsIdentity, verifyingCredentials } from "../../../src/security/tls/tls-identity.js";

@@ -4,7 +4,6 @@ import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import type { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { permissionDenied, StatusError, unavailable } from "../../../src/api/status-error.js";
 import { bootstrapCluster } from "../../../src/manager/bootstrap.js";
 import { freshRoot, signingRoot } from "../../../src/manager/ca/cluster-root.js";
 import { ClusterSigner } from "../../../src/manager/ca/cluster-signer.js";
@@ -16,6 +15,7 @@ import {
 } from "../../../src/manager/ca/issue-queue.js";
 import { newCluster } from "../../../src/manager/ca/new-cluster.js";
 import { newNode } from "../../../src/manager/new-node.js";
+import { permissionDenied, StatusError, unavailable } from "../../../src/rpc/status-error.js";
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { makeCsr, readCsr } from "../../../src/security/pki/csr.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";

@@ -2,8 +2,8 @@
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { NetworkSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { StatusError } from "../../../src/api/status-error.js";
 import { checkNetworkSpec } from "../../../src/manager/control/validation/network-spec.js";
+import { StatusError } from "../../../src/rpc/status-error.js";
 
 type Config = Readonly<Record<"subnet" | "range" | "gateway", string>>;
 

@@ -1,5 +1,5 @@
 import test from "ava";
-import { SSH_PORTS_LABEL } from "../../../src/api/node-labels.js";
+import { SSH_PORTS_LABEL } from "../../../src/model/labels/node-labels.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 
 const port = (publishedPort: number, more: object = {}) => ({ targetPort: 80, publishedPort, ...more });

@@ -2,9 +2,9 @@
 import { Metadata } from "@grpc/grpc-js";
 import test from "ava";
 import { NodeDescription, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import type { CallContext } from "../../../src/api/server-call.js";
 import { Dispatcher } from "../../../src/manager/dispatcher/dispatcher.js";
 import type { LeaderLink } from "../../../src/manager/dispatcher/leader-link.js";
+import type { CallContext } from "../../../src/rpc/server-call.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock, seededBytes } from "../manual-clock.js";

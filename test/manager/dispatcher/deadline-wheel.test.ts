@@ -1,6 +1,6 @@
 import test from "ava";
 import fc from "fast-check";
-import { DeadlineWheel } from "../../../src/api/timers/deadline-wheel.js";
+import { DeadlineWheel } from "../../../src/async/deadline-wheel.js";
 
 const SLOT_MS = 100;
 

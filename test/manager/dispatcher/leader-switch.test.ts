@@ -1,10 +1,10 @@
 import test from "ava";
 import type { RefusedReport } from "../../../src/api/generated/tswarm/v1/dispatcher.js";
-import { unavailable } from "../../../src/api/status-error.js";
 import { type LeaderLink, LinkLostError } from "../../../src/manager/dispatcher/leader-link.js";
 import { LeaderSwitch } from "../../../src/manager/dispatcher/leader-switch.js";
 import type { NodeRegistration } from "../../../src/manager/dispatcher/node-registry.js";
 import type { HeldNode } from "../../../src/manager/dispatcher/node-sessions.js";
+import { unavailable } from "../../../src/rpc/status-error.js";
 import { ManualClock } from "../manual-clock.js";
 
 const PATIENCE_MS = 3000;

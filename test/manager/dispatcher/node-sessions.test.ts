@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { aborted, StatusError } from "../../../src/api/status-error.js";
 import { NodeSessions } from "../../../src/manager/dispatcher/node-sessions.js";
+import { aborted, StatusError } from "../../../src/rpc/status-error.js";
 import { ManualClock, seededBytes } from "../manual-clock.js";
 
 function sessions() {

@@ -6,9 +6,9 @@ import {
   TaskState,
   TaskStatus,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import type { StatusError } from "../../../src/api/status-error.js";
 import { LinkLostError } from "../../../src/manager/dispatcher/leader-link.js";
 import { Registrar } from "../../../src/manager/dispatcher/registrar.js";
+import type { StatusError } from "../../../src/rpc/status-error.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";

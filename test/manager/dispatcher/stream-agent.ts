@@ -1,6 +1,5 @@
 /** A fake agent on tswarm's session stream. It runs nothing, and at once reports every task as being in its desired state. */
 import type { ChannelCredentials, Client, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
-import { openChannel } from "../../../src/api/client-call.js";
 import {
   AssignmentChange_AssignmentAction as Action,
   type AssignmentsMessage,
@@ -14,6 +13,7 @@ import {
   NodeSessionService,
   type RefusedReport,
 } from "../../../src/api/generated/tswarm/v1/dispatcher.js";
+import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 
 type Stream = ClientDuplexStream<NodeReport, NodeOrder>;

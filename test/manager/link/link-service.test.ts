@@ -1,7 +1,6 @@
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { macFromAddress } from "../../../overlay/mac-address.js";
-import { openChannel } from "../../../src/api/client-call.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   AgentLinkService,
@@ -12,6 +11,7 @@ import {
   ObserveResult,
   ServiceResolution,
 } from "../../../src/api/generated/tswarm/v1/link.js";
+import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from "ava";
 import { LogStream } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { NOTICES, tailOf } from "../../../src/api/logs/log-protocol.js";
+import { NOTICES, tailOf } from "../../../src/model/logs/log-protocol.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 import { LogAgent, line } from "./log-agent.js";

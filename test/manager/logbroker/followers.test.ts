@@ -1,8 +1,8 @@
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { openChannel } from "../../../src/api/client-call.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup, type ManagerHost } from "../manager-group.js";

@@ -8,7 +8,6 @@ import type {
   ServiceError,
 } from "@grpc/grpc-js";
 import { Metadata } from "@grpc/grpc-js";
-import { openChannel } from "../../../src/api/client-call.js";
 import {
   LogBrokerService,
   LogMessage,
@@ -18,6 +17,7 @@ import {
   type SubscriptionMessage,
 } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 
 /** Builds a log message. @param second its timestamp, in seconds since the epoch */

@@ -6,7 +6,7 @@ import {
   type SubscribeLogsMessage,
   SubscribeLogsRequest,
 } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
-import { isNotice } from "../../../src/api/logs/log-protocol.js";
+import { isNotice } from "../../../src/model/logs/log-protocol.js";
 
 export class Reading {
   readonly messages: LogMessage[] = [];

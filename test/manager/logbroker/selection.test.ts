@@ -3,7 +3,6 @@ import test from "ava";
 import { LogSelector } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { taskLabel } from "../../../src/api/task-label.js";
 import {
   incomplete,
   isExhausted,
@@ -15,6 +14,7 @@ import {
   unplacedText,
   validSelector,
 } from "../../../src/manager/logbroker/selection.js";
+import { taskLabel } from "../../../src/model/labels/task-label.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";

@@ -10,7 +10,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { OUTSIDE_ENDS } from "../../../src/api/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../src/model/outside-ends.js";
 import { PRE_START_LABEL, writePreStart } from "../../../src/model/pre-start.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { admit } from "../admitted-nodes.js";

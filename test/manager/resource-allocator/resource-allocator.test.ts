@@ -1,13 +1,13 @@
 /** Tests the network attachments behind `docker run --network NAME` against a whole manager. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { callUnary, openChannel, type UnaryMethod } from "../../../src/api/client-call.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ResourceAllocatorService } from "../../../src/api/generated/docker/swarmkit/v1/resource.js";
 import { NodeSpec_Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NetworkAttachmentConfig, NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ContainerNetworksService } from "../../../src/api/generated/tswarm/v1/attachment.js";
 import { MAX_ATTACHMENTS_PER_NODE } from "../../../src/manager/resource-allocator/resource-allocator.js";
+import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { FakeAgent } from "../fake-agent.js";
 import { nodeId, TestCluster } from "../test-cluster.js";

@@ -1,9 +1,9 @@
 /** Tests that a task which names its node in its hosts file goes only to agents that know the word. */
 import test from "ava";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/api/node-labels.js";
 import { pluginAdvice } from "../../../src/manager/scheduler/advice.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
+import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 
 test("host-gateway needs an agent of this release", (t) => {
   const node = (features: string): Node =>

@@ -1,8 +1,8 @@
 /** Tests that a pinned or at-most-one slot never has two live tasks. */
 import test from "ava";
 import { UpdateConfig_UpdateOrder as Order, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { EXCLUSIVE_LABEL } from "../../../src/api/task-label.js";
 import { NodeRegistry } from "../../../src/manager/dispatcher/node-registry.js";
+import { EXCLUSIVE_LABEL } from "../../../src/model/labels/task-label.js";
 import { VolumeWorld, type Wish } from "./volume-world.js";
 
 const AT_MOST_ONE: Wish = { volumes: [], labels: { "tswarm.at-most-one": "true" } };

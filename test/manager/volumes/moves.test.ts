@@ -8,8 +8,8 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
-import { StatusError } from "../../../src/api/status-error.js";
 import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { StatusError } from "../../../src/rpc/status-error.js";
 import { on, VolumeWorld, type Wish } from "./volume-world.js";
 
 const HOUR_MS = 3_600_000;

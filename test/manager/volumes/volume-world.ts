@@ -23,9 +23,6 @@ import {
   VolumeAccessService,
   type VolumeListRequest,
 } from "../../../src/api/generated/tswarm/v1/volumes.js";
-import { FEATURES, FEATURES_LABEL } from "../../../src/api/node-labels.js";
-import { StatusError } from "../../../src/api/status-error.js";
-import { EXISTING_VOLUMES_LABEL } from "../../../src/api/task-label.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { Allocator } from "../../../src/manager/allocator/allocator.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
@@ -38,7 +35,10 @@ import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task
 import { adoptCluster } from "../../../src/manager/volumes/adoption.js";
 import { LeaderVolumes } from "../../../src/manager/volumes/leader-volumes.js";
 import { PINS } from "../../../src/manager/volumes/records.js";
+import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { volumeUses } from "../../../src/model/volume-use.js";
+import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";

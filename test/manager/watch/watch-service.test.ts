@@ -20,8 +20,8 @@ import {
   WatchRequest,
   WatchService,
 } from "../../../src/api/generated/docker/swarmkit/v1/watch.js";
-import { SERVER_OPTIONS } from "../../../src/api/transport-options.js";
 import { StoreWatch } from "../../../src/manager/watch/watch-service.js";
+import { SERVER_OPTIONS } from "../../../src/rpc/transport-options.js";
 import { WIRE_KINDS } from "../../../src/store/encoding/object-kinds.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";

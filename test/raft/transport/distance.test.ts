@@ -1,7 +1,7 @@
 /** Tests the transport over links with high latency. */
 import { connect, createServer, type Socket } from "node:net";
 import test, { type ExecutionContext } from "ava";
-import { MANAGER_WINDOW_BYTES } from "../../../src/api/transport-options.js";
+import { MANAGER_WINDOW_BYTES } from "../../../src/rpc/transport-options.js";
 import { startMember, until } from "./members.js";
 import { app, heartbeat } from "./messages.js";
 

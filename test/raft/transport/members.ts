@@ -11,11 +11,11 @@ import {
 import type { ExecutionContext } from "ava";
 import { until as untilSo } from "../../../scripts/fabric/poll.js";
 import type { Message } from "../../../src/api/generated/raftpb/raft.js";
-import { SERVER_OPTIONS, widenWindows } from "../../../src/api/transport-options.js";
 import { GrpcTransport } from "../../../src/raft/transport/grpc-transport.js";
 import type { TransportLimits } from "../../../src/raft/transport/limits.js";
 import { RaftServices } from "../../../src/raft/transport/raft-services.js";
 import type { TransportHandler } from "../../../src/raft/transport/transport.js";
+import { SERVER_OPTIONS, widenWindows } from "../../../src/rpc/transport-options.js";
 
 export interface HandlerCalls {
   readonly received: Message[];

@@ -10,8 +10,8 @@ import {
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { RaftBatch, RaftSnapshotChunk, RaftTransportService } from "../../../src/api/generated/tswarm/v1/raft.js";
-import { permissionDenied } from "../../../src/api/status-error.js";
 import { memberAuthorizer, RaftServices } from "../../../src/raft/transport/raft-services.js";
+import { permissionDenied } from "../../../src/rpc/status-error.js";
 import { openClient, serve, startMember } from "./members.js";
 import { app, heartbeat, message } from "./messages.js";
 

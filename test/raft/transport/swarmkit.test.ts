@@ -2,13 +2,13 @@
 import type { ServerReadableStream, ServerUnaryCall, ServiceError, sendUnaryData } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { callUnary } from "../../../src/api/client-call.js";
 import {
   type ProcessRaftMessageRequest,
   RaftService,
   type StreamRaftMessageRequest,
 } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
+import { callUnary } from "../../../src/rpc/client-call.js";
 import { openClient, serve, startMember, until } from "./members.js";
 import { app, heartbeat, message } from "./messages.js";
 

@@ -5,7 +5,7 @@ import { LinkClient, type OpenLink } from "../../../src/agent/link/link-client.j
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
 import type { ManagerPicker } from "../../../src/agent/session/manager-picker.js";
 import { AgentLinkService, ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
-import type { Log } from "../../../src/api/log/log.js";
+import type { Log } from "../../../src/log/log.js";
 import type { SimulatedClient } from "../simulated-grpc.js";
 
 export interface NodeLinkOptions {

@@ -7,7 +7,7 @@ import {
   VolumeTransferService,
 } from "../../../src/api/generated/tswarm/v1/volume_transfer.js";
 import { NodeVolume, VolumeAccessService } from "../../../src/api/generated/tswarm/v1/volumes.js";
-import { failedPrecondition, notFound } from "../../../src/api/status-error.js";
+import { failedPrecondition, notFound } from "../../../src/rpc/status-error.js";
 import type { SimulatedProcess } from "../../simulation/process-host.js";
 import type { SeededRandom } from "../../simulation/random.js";
 import type { ClusterWorld } from "../cluster-world.js";

@@ -1,9 +1,9 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
 import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
-import type { Privilege } from "../../../api/spec-labels.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
+import type { Privilege } from "../../../model/labels/spec-labels.js";
+import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import { forTask } from "../../volumes/contract.js";

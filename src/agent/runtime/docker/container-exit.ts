@@ -1,6 +1,7 @@
 /** Describes how a container ended, or why it could not be started. This module is pure. */
-import { formatBytes } from "../../../api/format.js";
-import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
+
+import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
+import { formatBytes } from "../../../model/text/format.js";
 import type { TaskExit } from "../contract.js";
 import { signalOfStatus } from "../process/exit-status.js";
 import type { ContainerState } from "./engine-types.js";

@@ -1,8 +1,8 @@
 /** Serves the logs of containers, which are read from the engine only while a client wants them. */
 import { type LogMessage, LogStream } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
-import type { MergeLane } from "../../../api/logs/ordered-merge.js";
-import { ResumePoint } from "../../../api/logs/resume-point.js";
 import { nanosOf } from "../../../api/time.js";
+import type { MergeLane } from "../../../model/logs/ordered-merge.js";
+import { ResumePoint } from "../../../model/logs/resume-point.js";
 import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../../logs/task-logs.js";
 import type { EngineClient } from "./engine-client.js";
 import type { EngineContainers } from "./engine-containers.js";

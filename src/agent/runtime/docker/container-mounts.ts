@@ -5,7 +5,7 @@ import {
   Mount_Type as MountType,
   Mount_BindOptions_Propagation as Propagation,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 
 export interface ContainerMount {
   readonly Type: "bind" | "volume" | "tmpfs" | "npipe" | "cluster" | "image";

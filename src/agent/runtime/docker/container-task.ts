@@ -2,12 +2,12 @@
 
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { networkOfNode } from "../../../api/node-local-networks.js";
-import { SECRETS_FOLDER } from "../../../api/process-rules.js";
-import { NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../api/spec-labels.js";
-import { taskLabel, taskName } from "../../../api/task-label.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { parseImage } from "../../../model/image-reference.js";
+import { NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../model/labels/spec-labels.js";
+import { taskLabel, taskName } from "../../../model/labels/task-label.js";
+import { networkOfNode } from "../../../model/node-local-networks.js";
+import { SECRETS_FOLDER } from "../../../model/process-rules.js";
 import { namedImages } from "../../../model/service-images.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { containerOf } from "../../../model/workload.js";

@@ -2,17 +2,17 @@
 
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { TaskSockets } from "../../../api/local-sockets.js";
-import type { Log } from "../../../api/log/log.js";
-import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../../api/node-labels.js";
+import type { Log } from "../../../log/log.js";
+import { SOCKET_PLUGIN } from "../../../model/docker-socket.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../../model/labels/node-labels.js";
 import {
   CDI_DEVICES,
   IMAGE_VOLUME_DRIVER,
   NODE_LABEL,
   PRIVILEGE_PLUGIN,
   type Privilege,
-} from "../../../api/spec-labels.js";
-import { SOCKET_PLUGIN } from "../../../model/docker-socket.js";
+} from "../../../model/labels/spec-labels.js";
+import type { TaskSockets } from "../../../model/local-sockets.js";
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../access/call-handler.js";
 import { Semaphore } from "../../concurrency.js";

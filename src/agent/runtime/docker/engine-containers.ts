@@ -1,5 +1,5 @@
 /** Manages this node's containers on its engine, and waits for their changes. */
-import { NODE_LABEL } from "../../../api/spec-labels.js";
+import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import type { Clock } from "../../worker/clock.js";
 import { TASK_LABEL } from "./container-task.js";
 import type { EngineClient } from "./engine-client.js";

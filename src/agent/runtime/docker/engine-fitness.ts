@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Log } from "../../../api/log/log.js";
-import { ENGINE_UNPROVEN } from "../../../api/node-labels.js";
+import type { Log } from "../../../log/log.js";
+import { ENGINE_UNPROVEN } from "../../../model/labels/node-labels.js";
 import type { Clock } from "../../worker/clock.js";
 import { engineFingerprint, evidentProblem, explainFailure, isSameFailure } from "./engine-problems.js";
 import type { EngineProof } from "./engine-proof.js";

@@ -8,10 +8,10 @@ import {
   ImageLookUpService,
   type FindLocalResponse_Image as LocalImage,
 } from "../../../api/generated/tswarm/v1/image_look_up.js";
-import { NODE_LABEL } from "../../../api/spec-labels.js";
-import { invalidArgument, unavailable } from "../../../api/status-error.js";
 import { type ImageReference, normalizedName, normalizedText, parseImage } from "../../../model/image-reference.js";
+import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { isImageId } from "../../../model/service-images.js";
+import { invalidArgument, unavailable } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError } from "./engine-error.js";

@@ -1,6 +1,6 @@
 /** Replaces the images of a container by the names under which the engine has them. This module is pure. */
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 
 export function withImageNames(spec: ContainerSpec, names: ReadonlyMap<string, string>): ContainerSpec {
   const nameOf = (image: string) => names.get(image) ?? image;

@@ -4,9 +4,9 @@
  */
 
 import { join } from "node:path";
-import { formatBytes } from "../../../api/format.js";
-import type { Log } from "../../../api/log/log.js";
+import type { Log } from "../../../log/log.js";
 import { familiarText, parseImage, withDigest } from "../../../model/image-reference.js";
+import { formatBytes } from "../../../model/text/format.js";
 import { Semaphore } from "../../concurrency.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";

@@ -3,7 +3,7 @@
  * that has its default driver, except for those that the container sets. So the limit may only be given when the engine has none.
  */
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { NODE_LABEL } from "../../../api/spec-labels.js";
+import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { Semaphore } from "../../concurrency.js";
 import { TASK_LABEL } from "./container-task.js";
 import type { EngineContainers } from "./engine-containers.js";

@@ -3,7 +3,7 @@
  * an image for `app:1`. Setting the tag in the engine would change what other users of that tag run.
  */
 import { readFileSync } from "node:fs";
-import type { Log } from "../../../api/log/log.js";
+import type { Log } from "../../../log/log.js";
 import { normalizedText, parseImage, withDefaultTag } from "../../../model/image-reference.js";
 import { replaceStateFileSync } from "../../state-file.js";
 

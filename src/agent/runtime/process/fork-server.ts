@@ -11,7 +11,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
-import type { Log } from "../../../api/log/log.js";
+import type { Log } from "../../../log/log.js";
 import { TaskError } from "../contract.js";
 import { STOP_SCRIPT, stopTimeout, TASK_SLICE, unitOptions } from "./task-unit.js";
 

@@ -8,8 +8,8 @@
 
 import { existsSync, type FSWatcher, watch } from "node:fs";
 import { basename, dirname } from "node:path";
-import type { Log } from "../../../api/log/log.js";
 import { unescapeMountPath } from "../../../host/cgroup-hierarchies.js";
+import type { Log } from "../../../log/log.js";
 import { MASK_SOURCE, mountTarget, NAME_SERVICE_SOCKETS, OWN_FILES } from "./mount-targets.js";
 import { isAlive, type ProcessIdentity } from "./process-identity.js";
 import type { Supervision } from "./supervision.js";

@@ -9,7 +9,7 @@
 import { execFile } from "node:child_process";
 import { stat, truncate } from "node:fs/promises";
 import { promisify } from "node:util";
-import type { Log } from "../../../api/log/log.js";
+import type { Log } from "../../../log/log.js";
 
 const run = promisify(execFile);
 /** The interval between two rounds. It trades a stat(2) of every output file against how far a fast writer can exceed its limit. */

@@ -2,8 +2,8 @@
 
 import { closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { OUTSIDE_ENDS } from "../../../api/outside-ends.js";
-import { Timeout } from "../../../api/timers/timeout.js";
+import { Timeout } from "../../../async/timeout.js";
+import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import type { Gate, Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";

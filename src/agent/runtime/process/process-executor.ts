@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Log } from "../../../api/log/log.js";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
+import type { Log } from "../../../log/log.js";
 import { Gate, Semaphore } from "../../concurrency.js";
 import { isUnitProcess } from "../../daemon-unit.js";
 import { forTask } from "../../volumes/contract.js";

@@ -1,7 +1,7 @@
 /** Reads a task of the runtime "process" into plain data: what to run, as which user, and within which limits. */
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
-import { taskLabel } from "../../../api/task-label.js";
+import { taskLabel } from "../../../model/labels/task-label.js";
 import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";

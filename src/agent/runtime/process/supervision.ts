@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { Timeout } from "../../../api/timers/timeout.js";
+import { Timeout } from "../../../async/timeout.js";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
 import { TaskError } from "../contract.js";
 import type { CgroupPlacement, ChoosePlacement } from "./cgroup-placement.js";

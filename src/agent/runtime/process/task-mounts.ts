@@ -9,7 +9,7 @@ import {
   Mount_BindOptions_Propagation as Propagation,
   Mount_Type as Type,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { fileTargetProblem, subpathProblem } from "../../../api/process-rules.js";
+import { fileTargetProblem, subpathProblem } from "../../../model/process-rules.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
 import type { VolumeDraft } from "../../volumes/contract.js";
 import { isVolume, volumeDraft } from "../../volumes/mounted-volume.js";

@@ -4,7 +4,7 @@ import { sandboxNamespace } from "../../../../overlay/names.js";
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { withPrefixLength } from "../../../model/address.js";
 import { readNetwork } from "../../network/network-facts.js";
-import { INGRESS_SANDBOX } from "../../network/node-wanted.js";
+import { INGRESS_SANDBOX } from "../../network/wanted/node-wanted.js";
 import type { PeerNetwork } from "./peer-connections.js";
 
 export function nodeIngress({ id, attachments }: Node): PeerNetwork["ingress"] {

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Log } from "../../../api/log/log.js";
+import type { Log } from "../../../log/log.js";
 import type { TlsIdentity } from "../../../security/tls/tls-identity.js";
 import { SETUP_PATH } from "../../runtime/process/fork-server.js";
 import { quote } from "../../runtime/process/launch-scripts.js";

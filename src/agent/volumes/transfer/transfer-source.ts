@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
-import { taskName } from "../../../api/task-label.js";
+import { taskName } from "../../../model/labels/task-label.js";
 import { volumeUses } from "../../../model/volume-use.js";
 import { quote } from "../../runtime/process/launch-scripts.js";
 import { LOCAL_DRIVER, type Volume, VolumeError } from "../contract.js";

@@ -1,7 +1,7 @@
 /** The steps of a transfer on the node that receives the volume. */
 import { statfs } from "node:fs/promises";
-import { formatBytes } from "../../../api/format.js";
 import type { TransferStepRequest_Receive as Receive } from "../../../api/generated/tswarm/v1/volume_transfer.js";
+import { formatBytes } from "../../../model/text/format.js";
 import { syncFolder } from "../../../security/at-rest/durable-folder.js";
 import { storeFolderOf, type Volume, VolumeError } from "../contract.js";
 import { MOVED_IN_LABEL, ownLabels, stagingName } from "./move-marks.js";

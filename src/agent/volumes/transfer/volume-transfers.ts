@@ -5,9 +5,9 @@ import {
   TransferStepResponse,
   VolumeTransferService,
 } from "../../../api/generated/tswarm/v1/volume_transfer.js";
-import { failedPrecondition, invalidArgument, unavailable } from "../../../api/status-error.js";
-import { Timeout } from "../../../api/timers/timeout.js";
+import { Timeout } from "../../../async/timeout.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
+import { failedPrecondition, invalidArgument, unavailable } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
 import { type TransferId, transferKey } from "./move-marks.js";
 import { TransferContext, type TransferNode, transfersFolder } from "./transfer-context.js";

@@ -7,11 +7,11 @@ import {
   ProbeKind,
   type ProbeResult,
 } from "../../../api/generated/tswarm/v1/probe.js";
-import { TUNNEL_ADDRESS_LABEL } from "../../../api/node-labels.js";
 import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
 import { listClusters, listNetworks, listNodes, listServices, listTasks } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
+import { TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import type { CommandDefinition } from "../../command-maker.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";

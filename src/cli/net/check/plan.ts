@@ -8,11 +8,11 @@ import {
   TaskState,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
-import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../api/node-labels.js";
-import { nodeLocalDriver } from "../../../api/node-local-networks.js";
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { bareAddress } from "../../../model/address.js";
+import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { type Encryption, encryptionOf } from "../../../model/network-encryption.js";
+import { nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { isInternalOnly } from "../../../model/service-spec.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";

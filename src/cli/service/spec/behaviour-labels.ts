@@ -1,7 +1,7 @@
 /** Reads the flags that tswarm stores as labels of the service, since SwarmKit has no fields for them. */
 
 import type { Command } from "commander";
-import { PLATFORMS_LABEL } from "../../../api/spec-labels.js";
+import { PLATFORMS_LABEL } from "../../../model/labels/spec-labels.js";
 import { PRE_START_LABEL, writePreStart } from "../../../model/pre-start.js";
 import {
   DNS_STARTING_TASKS_LABEL,

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { type ServiceSpec, ServiceSpec as ServiceSpecCodec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { hasChosenPlatforms } from "../../../api/spec-labels.js";
 import { randomName } from "../../../client/random-name.js";
+import { hasChosenPlatforms } from "../../../model/labels/spec-labels.js";
 import { processRuntime } from "../../../model/workload.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";

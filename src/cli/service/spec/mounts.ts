@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { type Mount, Mount_Type as Type } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";

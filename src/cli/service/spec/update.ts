@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasChosenPlatforms } from "../../../api/spec-labels.js";
+import { hasChosenPlatforms } from "../../../model/labels/spec-labels.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { FlagReader, nonEmpty } from "../../flag-reader.js";

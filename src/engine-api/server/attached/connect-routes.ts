@@ -1,7 +1,7 @@
 /** Routes that change which networks a standalone container is on, and under which name. */
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
-import { KeyedQueue } from "../../../api/keyed-queue.js";
-import { NODE_LABEL } from "../../../api/spec-labels.js";
+import { KeyedQueue } from "../../../async/keyed-queue.js";
+import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { ApiError } from "../../route.js";
 import { type Backends, bodyOf } from "../backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";

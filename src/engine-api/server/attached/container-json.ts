@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import type { AttachedContainer, AttachedNetwork, AttachedPort } from "../../../api/generated/tswarm/v1/attachment.js";
 import type { GatewayInterface, TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
-import { NODE_LABEL } from "../../../api/spec-labels.js";
+import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 type Labels = Readonly<Record<string, string>> | null;

@@ -16,7 +16,7 @@ import {
   PluginDescription,
   RaftMemberStatus_Reachability as Reachability,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { engineVersionOf } from "../../../api/node-labels.js";
+import { engineVersionOf } from "../../../model/labels/node-labels.js";
 import { asObject, listOf, objectCodec, valueAt } from "./codec.js";
 import { metaToJson, withAnnotations } from "./object-meta.js";
 import { resources } from "./resources.js";

@@ -5,11 +5,11 @@ import {
   LogStream,
   type LogSubscriptionOptions,
 } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
-import { LOG_SERVICES } from "../../../api/logs/log-codec.js";
-import { TAIL_ALL, tailOf } from "../../../api/logs/log-protocol.js";
-import { ResumePoint } from "../../../api/logs/resume-point.js";
+import { LOG_SERVICES } from "../../../api/log-codec.js";
 import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
 import { Status } from "../../../client/rpc/status.js";
+import { TAIL_ALL, tailOf } from "../../../model/logs/log-protocol.js";
+import { ResumePoint } from "../../../model/logs/resume-point.js";
 import { containerOf } from "../../../model/workload.js";
 import { type ApiCall, ApiError, type ApiReply } from "../../route.js";
 import { findService, findTask } from "../find.js";

@@ -1,10 +1,10 @@
 /** The networks of the swarm. Those of the node's own engine are not known here. */
 import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
-import { predefinedNetwork } from "../../../api/node-local-networks.js";
 import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { predefinedNetwork } from "../../../model/node-local-networks.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../api-errors.js";
 import { networkFromJson, networkToJson } from "../convert/network.js";

@@ -6,8 +6,8 @@
 import { randomBytes } from "node:crypto";
 import type { Cluster } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CAConfig, ExternalCA, RootCA } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../../api/log/log.js";
-import { internal, invalidArgument } from "../../../api/status-error.js";
+import type { Log } from "../../../log/log.js";
+import { internal, invalidArgument } from "../../../rpc/status-error.js";
 import { CertificateError } from "../../../security/pki/certificate-error.js";
 import { CA_NAME } from "../../../security/pki/distinguished-name.js";
 import { checkNewRoot, haveSameKey, type NewRoot } from "../../../security/pki/new-root.js";

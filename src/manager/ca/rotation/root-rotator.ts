@@ -2,7 +2,7 @@
 
 import type { Cluster } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, type RootCA } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../../api/log/log.js";
+import type { Log } from "../../../log/log.js";
 import { parseCertificatePem } from "../../../security/pki/parse-certificate.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Clock } from "../../../store/clock.js";

@@ -7,8 +7,8 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
-import { invalidArgument } from "../../../api/status-error.js";
 import { durationMs } from "../../../api/time.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 
 const CONDITIONS: readonly number[] = [RestartCondition.NONE, RestartCondition.ON_FAILURE, RestartCondition.ANY];
 const ORDERS: readonly number[] = [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST];

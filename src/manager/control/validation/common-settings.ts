@@ -2,7 +2,7 @@
 import type { ContainerSpec_Ulimit } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { HealthConfig, Mount } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
-import { invalidArgument } from "../../../api/status-error.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 
 /** The shortest duration in a health check that SwarmKit accepts. */
 const MIN_HEALTH_MS = 1;

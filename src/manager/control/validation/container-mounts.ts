@@ -1,10 +1,10 @@
 /** This module checks the mounts of containers, by the rules of Docker's engines and in the words of its agents. */
 import { normalize } from "node:path/posix";
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
-import { invalidArgument, unimplemented } from "../../../api/status-error.js";
 import { imageProblem } from "../../../model/image-reference.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
+import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { refuseSharedTargets } from "./common-settings.js";
 
 /**

@@ -13,11 +13,11 @@ import {
   type Privileges,
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { capabilityName, ULIMITS } from "../../../api/process-rules.js";
-import { invalidArgument, unimplemented } from "../../../api/status-error.js";
 import { HOST_GATEWAY } from "../../../model/extra-hosts.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { imageProblem } from "../../../model/image-reference.js";
+import { capabilityName, ULIMITS } from "../../../model/process-rules.js";
+import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { checkDuration } from "./change-policy.js";
 import { checkHealth, checkUlimit } from "./common-settings.js";
 import { checkContainerMounts } from "./container-mounts.js";

@@ -10,8 +10,8 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { SSH_PORTS_LABEL } from "../../../api/node-labels.js";
-import { invalidArgument } from "../../../api/status-error.js";
+import { SSH_PORTS_LABEL } from "../../../model/labels/node-labels.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
 
 /** A cluster port is one that the cluster itself uses. */

@@ -1,6 +1,6 @@
 import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument } from "../../../api/status-error.js";
 import { MAX_NAME_LENGTH } from "../../../model/object-name.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 
 /** Accepts letters and digits, joined by hyphens and underscores. The expressions are simple, so that no input makes the check slow. */
 function isName(name: string): boolean {

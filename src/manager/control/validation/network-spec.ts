@@ -8,8 +8,6 @@ import {
   IPAMConfig_AddressFamily as AddressFamily,
   type IPAMConfig,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { PREDEFINED_LABEL } from "../../../api/node-local-networks.js";
-import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } from "../../../api/status-error.js";
 import {
   contains,
   formatIp,
@@ -23,6 +21,8 @@ import {
   rangeAround,
 } from "../../../model/address.js";
 import { type Encryption, encryptionOf, encryptionProblem } from "../../../model/network-encryption.js";
+import { PREDEFINED_LABEL } from "../../../model/node-local-networks.js";
+import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } from "../../../rpc/status-error.js";
 import { AllocationError } from "../../allocator/allocation-error.js";
 import { readVni } from "../../allocator/network-record.js";
 import { checkName } from "./name.js";

@@ -1,8 +1,8 @@
 /** This module checks what services can do on the networks that every node has by itself. */
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { predefinedNetwork } from "../../../api/node-local-networks.js";
-import { invalidArgument, unimplemented } from "../../../api/status-error.js";
+import { predefinedNetwork } from "../../../model/node-local-networks.js";
 import { containerOf } from "../../../model/workload.js";
+import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { isAllocated } from "../../allocator/published-ports.js";
 

@@ -1,7 +1,7 @@
 /** This module checks secrets and configs. Texts are SwarmKit's. */
 import type { ConfigSpec, SecretSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument, unimplemented } from "../../../api/status-error.js";
+import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { checkPayloadTemplate } from "./templates.js";
 
 /** The limits on sizes and names are SwarmKit's, so that the same secrets and configs are valid in both. */

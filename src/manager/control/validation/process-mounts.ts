@@ -1,10 +1,10 @@
 /** This module checks the mounts of processes. */
 
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { fileTargetProblem, subpathProblem } from "../../../api/process-rules.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../api/spec-labels.js";
-import { invalidArgument, type StatusError } from "../../../api/status-error.js";
+import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
+import { fileTargetProblem, subpathProblem } from "../../../model/process-rules.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
+import { invalidArgument, type StatusError } from "../../../rpc/status-error.js";
 import { refuseSharedTargets } from "./common-settings.js";
 
 type Refuse = (reason: string) => StatusError;

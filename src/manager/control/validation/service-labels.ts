@@ -1,11 +1,12 @@
 /** Services use these labels for settings that SwarmKit has no field for. A bad value is refused, not silently ignored. */
-import { invalidArgument } from "../../../api/status-error.js";
+
 import {
   DNS_STARTING_TASKS_LABEL,
   DRAIN_TIMEOUT_FORM,
   DRAIN_TIMEOUT_LABEL,
   parseDrainTimeout,
 } from "../../../model/service-traffic.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 import { PROGRESS_DEADLINE_LABEL, parseProgressDeadline } from "../../orchestrator/progress-deadline.js";
 import { REBALANCE_LABEL } from "../../scheduler/rebalance-steps.js";
 import { isStrategy, STRATEGY_LABEL } from "../../scheduler/strategy.js";

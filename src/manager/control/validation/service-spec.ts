@@ -1,7 +1,7 @@
 /** This module checks what a service may ask for. Texts are SwarmKit's where its clients show them. */
 import type { ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { GenericResource, Resources } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument } from "../../../api/status-error.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 import { ConstraintError, parseConstraints } from "../../scheduler/constraint.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";

@@ -1,9 +1,9 @@
 /** Templates are filled in on the nodes. What would fail there is refused here, before it replaces a running task. */
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { invalidArgument } from "../../../api/status-error.js";
 import { checkPayload, checkPayloadsOf } from "../../../model/payload-template.js";
 import { checkTemplates } from "../../../model/task-template.js";
 import { TemplateError } from "../../../model/template/syntax.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 
 /**

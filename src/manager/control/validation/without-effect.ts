@@ -6,10 +6,10 @@ import {
   PortConfig_PublishMode as PublishMode,
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { predefinedNetwork } from "../../../api/node-local-networks.js";
-import { invalidArgument } from "../../../api/status-error.js";
 import { socketProblems } from "../../../model/docker-socket.js";
+import { predefinedNetwork } from "../../../model/node-local-networks.js";
 import { containerOf } from "../../../model/workload.js";
+import { invalidArgument } from "../../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../../store/tables.js";
 import { spreadLabels } from "../../scheduler/label-tree.js";
 

@@ -7,7 +7,7 @@ import { runtimePath } from "../../../../src/agent/runtime/docker/oci-runtime.js
 import { systemClock } from "../../../../src/agent/worker/clock.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { EXCLUSIVE_LABEL } from "../../../../src/api/task-label.js";
+import { EXCLUSIVE_LABEL } from "../../../../src/model/labels/task-label.js";
 import { EngineBed } from "../engine-bed.js";
 import { runs } from "../task-bed.js";
 import { ContainerWorker } from "./container-worker.js";

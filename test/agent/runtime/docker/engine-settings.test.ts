@@ -9,7 +9,7 @@ import { until } from "../../../../scripts/fabric/poll.js";
 import { type Payloads, type TaskController, TaskError } from "../../../../src/agent/runtime/contract.js";
 import type { DockerExecutor, DockerExecutorOptions } from "../../../../src/agent/runtime/docker/docker-executor.js";
 import { installRuntime, runtimePath } from "../../../../src/agent/runtime/docker/oci-runtime.js";
-import { ENGINE_UNPROVEN } from "../../../../src/api/node-labels.js";
+import { ENGINE_UNPROVEN } from "../../../../src/model/labels/node-labels.js";
 import { EngineBed, IMAGE } from "../engine-bed.js";
 import { EngineProxy } from "./engine-proxy.js";
 

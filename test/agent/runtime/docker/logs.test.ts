@@ -15,8 +15,8 @@ import {
 } from "../../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { isNotice, tailOf } from "../../../../src/api/logs/log-protocol.js";
 import { compareTimes } from "../../../../src/api/time.js";
+import { isNotice, tailOf } from "../../../../src/model/logs/log-protocol.js";
 import { EngineBed } from "../engine-bed.js";
 
 let bed: EngineBed;

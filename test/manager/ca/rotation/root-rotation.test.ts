@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { callUnary, openChannel } from "../../../../src/api/client-call.js";
 import { CAService } from "../../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService, type KeyRotation } from "../../../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Cluster } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -15,6 +14,7 @@ import {
 } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../../../src/api/generated/tswarm/v1/identity.js";
 import { tlsInfoOfNode } from "../../../../src/daemon/identity/manager-certificate.js";
+import { callUnary, openChannel } from "../../../../src/rpc/client-call.js";
 import { tlsInfoOf } from "../../../../src/security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../../../src/security/pki/csr.js";
 import { rootDigest } from "../../../../src/security/pki/join-token.js";

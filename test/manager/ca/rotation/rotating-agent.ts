@@ -1,6 +1,5 @@
 /** An agent that joins with a token, renews its certificate on request, and reports its issuer. */
 import type { Client, ClientReadableStream } from "@grpc/grpc-js";
-import { callUnary, openChannel } from "../../../../src/api/client-call.js";
 import { DispatcherService, type SessionMessage } from "../../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import {
   IssuanceStatus_State as Issuance,
@@ -9,6 +8,7 @@ import {
   NodeTLSInfo,
 } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../../../src/api/generated/tswarm/v1/identity.js";
+import { callUnary, openChannel } from "../../../../src/rpc/client-call.js";
 import type { CertificateAnswer } from "../../../../src/security/node-certificate/accept-certificate.js";
 import { tlsInfoOf } from "../../../../src/security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../../../src/security/pki/csr.js";

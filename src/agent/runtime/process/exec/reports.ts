@@ -3,7 +3,7 @@ import { closeSync, constants, openSync } from "node:fs";
 import { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { mkfifo } from "../../../../../native-bindings/libc.js";
-import { Timeout } from "../../../../api/timers/timeout.js";
+import { Timeout } from "../../../../async/timeout.js";
 
 export interface StartedCommand {
   /** The process id, on the host, of the shell that waits for the command. */

@@ -1,0 +1,103 @@
+/** The messages between the agent's main thread and its data-plane Worker. All of them can be cloned. */
+import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import type { Encryption } from "../../../model/network-encryption.js";
+import type { NetworkKey } from "../encryption/network-key-ring.js";
+import type { LocalTask } from "../local-task.js";
+import type { NetworkFacts } from "../network-facts.js";
+
+export type LoadBalancerSetting = "auto" | "ipvs" | "nftables";
+export type PacketFilterSetting = "auto" | "nftables" | "iptables-nft" | "iptables-legacy";
+
+export interface DataPlaneOptions {
+  readonly nodeId: string;
+  /** The folder in which the gateway addresses are kept. */
+  readonly stateDir: string;
+  readonly vxlanPort: number;
+  /** The address at which other nodes reach this node's tunnels; chosen by the route when absent. */
+  readonly tunnelAddress?: string;
+  /** The MTU of the link that carries VXLAN, in bytes. */
+  readonly underlayMtu: number;
+  readonly bridgeName: string;
+  readonly loadBalancer: LoadBalancerSetting;
+  readonly packetFilter: PacketFilterSetting;
+  /** The interval between two resyncs of the whole kernel state, in milliseconds. */
+  readonly lookIntervalMs: number;
+}
+
+export interface IngressFacts {
+  readonly networkId: string;
+  /** The address on the ingress network, such as "10.0.0.2/24". */
+  readonly addressPrefix: string;
+}
+
+/** What a task's sandbox takes from its container, and gives to it. */
+export interface ContainerChange {
+  /** Where an engine has mounted the namespace that is the sandbox from now on. */
+  readonly namespacePath?: string;
+  readonly files?: NameFiles;
+}
+
+/** The texts for the engine's resolv.conf and hosts of a container. */
+export interface NameFiles {
+  readonly folder: string;
+  /** When absent, the file gets the engine's text back. */
+  readonly resolvConf?: string;
+  /** When absent, the file stays as it is. */
+  readonly hosts?: string;
+}
+
+/** The changes that the data plane accepts. Each is answered by `done` with the same sequence once the kernel has it. */
+export type DataPlaneChange =
+  | { readonly kind: "rows"; readonly update: RowUpdate }
+  | { readonly kind: "networks"; readonly networks: readonly NetworkFacts[] }
+  /** No task of this node is on these networks any more. */
+  | { readonly kind: "networks-gone"; readonly networkIds: readonly string[] }
+  | { readonly kind: "ingress"; readonly ingress: IngressFacts }
+  | ({ readonly kind: "task"; readonly task: LocalTask } & ContainerChange)
+  | { readonly kind: "task-gone"; readonly taskId: string }
+  /** The keys of encrypted networks that a manager distributes. */
+  | { readonly kind: "network-keys"; readonly distributed: readonly NetworkKey[] }
+  /** All tasks that this node still has are known, so the sandboxes of others may be removed. */
+  | { readonly kind: "restored" };
+
+export type ToDataPlane =
+  | { readonly kind: "change"; readonly sequence: number; readonly change: DataPlaneChange }
+  | { readonly kind: "observe"; readonly sequence: number; readonly request: ObserveRequest }
+  | { readonly kind: "teardown"; readonly sequence: number };
+
+export interface DataPlaneFacts {
+  readonly loadBalancer: "ipvs" | "nftables" | "none";
+  /** The reasons why the other drivers were not chosen, one line each. */
+  readonly loadBalancerReasons: readonly string[];
+  readonly packetFilter: "nftables" | "iptables-nft" | "iptables-legacy" | "none";
+  readonly packetFilterReasons: readonly string[];
+  readonly gatewaySubnet: string;
+  /** Whether the kernel supports IPv6. */
+  readonly hasIpv6: boolean;
+  /** Whether the load balancer supports virtual IPv6 addresses. Without them, names resolve to the tasks themselves. */
+  readonly balancesIpv6: boolean;
+  /** The MTU of the link that carries VXLAN, in bytes. */
+  readonly underlayMtu: number;
+  /** The kinds of encryption that the node supports for its networks. */
+  readonly encryption: readonly Encryption[];
+  /** The reasons why the node does not support the other kinds, one line each: "ipsec: the kernel has no ESP". */
+  readonly encryptionReasons: readonly string[];
+  /** The node's public key for networks that WireGuard encrypts, in Base64; absent where the kernel has no WireGuard. */
+  readonly wireguardKey?: string;
+}
+
+export type FromDataPlane =
+  | { readonly kind: "ready"; readonly facts: DataPlaneFacts }
+  | { readonly kind: "failed"; readonly error: string }
+  /** Every change up to `sequence` is in the kernel; `problems` lists what the kernel refused. */
+  | { readonly kind: "done"; readonly sequence: number; readonly problems: readonly DataPlaneProblem[] }
+  /** The kernel receives with this key of encrypted networks from now on, so other nodes may use it. */
+  | { readonly kind: "network-key"; readonly lamportTime: number }
+  | { readonly kind: "observed"; readonly sequence: number; readonly result: ObserveResult }
+  | { readonly kind: "log"; readonly line: string };
+
+export interface DataPlaneProblem {
+  /** Where the problem occurred: the id of a sandbox or network, or `host`. */
+  readonly place: string;
+  readonly text: string;
+}

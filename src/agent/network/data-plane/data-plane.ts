@@ -1,0 +1,411 @@
+/**
+ * The data plane of a node: it brings the kernel to the state that the node's tasks and the cluster's rows require, and keeps it there.
+ *
+ * The order is part of the contract, so that no packet meets a half-built path. Host rules that are no longer wanted are removed first;
+ * then links, neighbours and FDB entries are created; then each sandbox's rules and services; then the host's rules. Unwanted entries
+ * and links are removed last, when nothing leads to them any more.
+ */
+import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
+import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
+import type { NodeWanted } from "../../../../overlay/wanted.js";
+import type { RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import { bareAddress } from "../../../model/address.js";
+import type { ServiceRow } from "../../cluster-view.js";
+import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
+import type { NetworkKeyStore } from "../encryption/network-key-store.js";
+import { type TunnelNeeds, usesWireguard } from "../encryption/tunnel-wanted.js";
+import type { GatewayAddresses } from "../gateway-addresses.js";
+import type { KernelPort, OverlayScope } from "../kernel/kernel-port.js";
+import { SandboxServices } from "../kernel/sandbox-services.js";
+import { changedUdpPorts, sameRules, stillWanted } from "../rules/host-rule-changes.js";
+import { INGRESS_SANDBOX, ingressAttachment } from "../wanted/node-wanted.js";
+import { ServiceMarks } from "../wanted/service-marks.js";
+import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
+import { WantedState } from "../wanted/wanted-state.js";
+import type { ContainerChange, DataPlaneChange, DataPlaneOptions, DataPlaneProblem } from "./data-plane-protocol.js";
+import { DirtyState } from "./dirty-state.js";
+
+export class DataPlane {
+  readonly wanted: WantedState;
+  readonly #nodeId: string;
+  readonly #kernel: KernelPort;
+  readonly #marks = new ServiceMarks();
+  readonly #shared: SharedDestinations;
+  readonly #encrypted: EncryptedNetworks;
+  readonly #sandboxes = new Map<string, SandboxServices>();
+  /**
+   * In "restoring", not everything that an earlier run left is known yet, so nothing may be treated as unwanted. In "down", after
+   * a teardown, nothing may be created again.
+   */
+  #phase: "restoring" | "running" | "down" = "restoring";
+  #hostRules: PacketRules = [];
+  /** The changes of containers that are still to be made, by sandbox id. */
+  readonly #containerChanges = new Map<string, ContainerChange>();
+  /** The MTU of each network's links, by network id. */
+  #localNetworks: ReadonlyMap<string, number> = new Map();
+  #dirty = new DirtyState();
+  #receivingKey = 0;
+
+  constructor(options: DataPlaneOptions, kernel: KernelPort, addresses: GatewayAddresses, keys: NetworkKeyStore) {
+    this.#nodeId = options.nodeId;
+    this.#kernel = kernel;
+    this.#encrypted = new EncryptedNetworks(kernel.ipsec);
+    this.wanted = new WantedState(options, kernel, addresses, keys);
+    this.#shared = new SharedDestinations(this.wanted.rows);
+  }
+
+  /** Accepts a change; {@link flush} applies it to the kernel. */
+  take(change: DataPlaneChange): void {
+    switch (change.kind) {
+      case "rows":
+        this.#takeRows(change.update);
+        return;
+      case "networks":
+        for (const facts of change.networks) this.wanted.networks.set(facts.id, facts);
+        return;
+      case "networks-gone":
+        for (const id of change.networkIds) this.wanted.networks.delete(id);
+        return;
+      case "ingress":
+        this.wanted.setIngress(change.ingress);
+        this.#touchSandbox(INGRESS_SANDBOX, [change.ingress.networkId]);
+        return;
+      case "task":
+        if (change.namespacePath !== undefined || change.files) {
+          this.#containerChanges.set(change.task.id, { ...this.#containerChanges.get(change.task.id), ...change });
+        }
+        this.wanted.setTask(change.task);
+        this.#touchSandbox(
+          change.task.id,
+          change.task.attachments.map((attachment) => attachment.networkId),
+        );
+        return;
+      case "task-gone":
+        this.#removeTask(change.taskId);
+        return;
+      case "network-keys":
+        this.wanted.keys.learn(change.distributed);
+        this.#dirty.networkKeys = true;
+        return;
+      case "restored":
+        if (this.#phase === "restoring") this.#phase = "running";
+        this.wanted.releaseAddresses();
+        this.#dirty.everything = true;
+    }
+  }
+
+  get isDirty(): boolean {
+    return this.#phase === "running" && this.#dirty.any;
+  }
+
+  /** Applies everything that changed since the last call to the kernel. @returns what the kernel refused, which stays dirty */
+  flush(): readonly DataPlaneProblem[] {
+    if (this.#phase !== "running") return [];
+    const dirty = this.#dirty;
+    this.#dirty = new DirtyState();
+    const problems = this.#reconcile(dirty, false);
+    if (problems.length > 0) this.#dirty.add(dirty);
+    return problems;
+  }
+
+  /** @deprecated Use {@link resyncNode}. */
+  lookAtNode(): readonly DataPlaneProblem[] {
+    return this.resyncNode();
+  }
+
+  /** @deprecated Use {@link resyncSandbox}. */
+  lookAtSandbox(sandboxId: string): readonly DataPlaneProblem[] {
+    return this.resyncSandbox(sandboxId);
+  }
+
+  /** Resyncs the node-wide state: links, FDB and neighbour entries, and the host's rules. */
+  resyncNode(): readonly DataPlaneProblem[] {
+    if (this.#phase !== "running") return [];
+    const dirty = new DirtyState();
+    dirty.everything = true;
+    return this.#reconcile(dirty, true);
+  }
+
+  /** Returns the ids of all sandboxes, each of which is resynced separately. */
+  sandboxIds(): readonly string[] {
+    return [...this.#sandboxes.keys()];
+  }
+
+  /** Resyncs the packet-filter rules and load-balancer services of one sandbox. */
+  resyncSandbox(sandboxId: string): readonly DataPlaneProblem[] {
+    if (this.#phase !== "running") return [];
+    const sandbox = this.#sandboxes.get(sandboxId);
+    return sandbox ? this.#attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
+  }
+
+  /** Repairs what keeps encrypted networks encrypted and connected: the part of a resync that cannot wait. */
+  repairEncryption(): readonly DataPlaneProblem[] {
+    if (this.#phase !== "running") return [];
+    return this.#encrypted.repair(this.wanted.ipsec());
+  }
+
+  wantedServices(sandboxId: string): readonly VirtualService[] {
+    return this.#sandboxes.get(sandboxId)?.list ?? [];
+  }
+
+  balancer(sandboxId: string): LoadBalancer | undefined {
+    return this.#sandboxes.get(sandboxId)?.balancer;
+  }
+
+  /** Returns whether callers on this node reach the service by its virtual IPv6 address. */
+  isBalanced6({ networkId, virtualAddress6 }: ServiceRow): boolean {
+    return virtualAddress6 !== "" && this.#kernel.facts.balancesIpv6 && this.wanted.carriesIpv6(networkId);
+  }
+
+  /** The Lamport time of the newest key of encrypted networks with which the kernel receives; 0 without any. */
+  get receivingKey(): number {
+    return this.#receivingKey;
+  }
+
+  /** Removes every kernel object of this node, permanently. */
+  teardown(): readonly DataPlaneProblem[] {
+    this.#phase = "down";
+    const { packetFilter, hostFirewall } = this.#kernel;
+    const problems = [packetFilter, hostFirewall].flatMap((rules) =>
+      this.#attempt("host", () => this.#kernel.inside("host", () => rules?.clear())),
+    );
+    this.#hostRules = [];
+    this.#sandboxes.clear();
+    problems.push(...this.#releaseContainers(() => false));
+    problems.push(...this.#kernel.overlay.removeAll(this.wanted.node()));
+    // The VXLAN devices of encrypted networks need what the rest removes.
+    if (problems.length > 0) return problems;
+    return [...this.#encrypted.clear(), ...this.#attempt("host", () => this.#kernel.tunnel?.trim(undefined, true))];
+  }
+
+  #takeRows(update: RowUpdate): void {
+    const gatewaysBefore = this.wanted.meshGateways();
+    const change = this.wanted.rows.apply(update, (endpoint) => endpoint.nodeId === this.#nodeId);
+    this.#shared.forget(change.serviceKeys);
+    for (const key of change.serviceKeys) this.#dirty.serviceKeys.add(key);
+    for (const networkId of change.networkIds) this.#dirty.networkIds.add(networkId);
+    if (this.wanted.meshGateways() !== gatewaysBefore) this.#touchMesh();
+  }
+
+  /**
+   * Marks the sandboxes of the mesh as dirty, because nodes joined or left: tasks on the ingress network answer through other gateways.
+   */
+  #touchMesh(): void {
+    for (const task of this.wanted.tasks.values()) {
+      if (ingressAttachment(task, this.wanted.networks)) this.#dirty.sandboxIds.add(task.id);
+    }
+    if (this.wanted.ingress) this.#dirty.sandboxIds.add(INGRESS_SANDBOX);
+  }
+
+  #touchSandbox(sandboxId: string, networkIds: readonly string[]): void {
+    this.#dirty.sandboxIds.add(sandboxId);
+    for (const networkId of networkIds) this.#dirty.networkIds.add(networkId);
+    this.#sandboxes.set(sandboxId, this.#makeSandbox(sandboxId));
+  }
+
+  #makeSandbox(sandboxId: string): SandboxServices {
+    const known = this.#sandboxes.get(sandboxId);
+    const balancer = known?.balancer ?? this.#kernel.loadBalancer(sandboxId);
+    const sources = new Map<string, string>();
+    const sources6 = new Map<string, string>();
+    for (const { networkId, addressPrefix, addressPrefix6 } of this.wanted.tasks.get(sandboxId)?.attachments ?? []) {
+      if (this.wanted.networks.get(networkId)?.ingress) continue;
+      sources.set(networkId, bareAddress(addressPrefix));
+      if (balancer?.balancesIpv6 && addressPrefix6 !== undefined && this.wanted.carriesIpv6(networkId)) {
+        sources6.set(networkId, bareAddress(addressPrefix6));
+      }
+    }
+    const meshNetworkId = sandboxId === INGRESS_SANDBOX ? this.wanted.ingress?.networkId : undefined;
+    return new SandboxServices({
+      balancer,
+      sources,
+      sources6,
+      meshNetworkId,
+      marks: this.#marks,
+      shared: this.#shared,
+      rows: this.wanted.rows,
+    });
+  }
+
+  #removeTask(taskId: string): void {
+    const task = this.wanted.tasks.get(taskId);
+    if (!task) return;
+    this.wanted.tasks.delete(taskId);
+    this.#sandboxes.delete(taskId);
+    this.#containerChanges.delete(taskId);
+    this.#dirty.sandboxIds.add(taskId);
+    for (const attachment of task.attachments) this.#dirty.networkIds.add(attachment.networkId);
+    this.#dirty.goneSandboxIds.add(taskId);
+  }
+
+  #reconcile(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
+    if (!dirty.any) return [];
+    const wanted = this.wanted.node();
+    const scope = this.#scope(dirty, wanted);
+    const problems: DataPlaneProblem[] = [...this.#attempt("gateway addresses", () => this.wanted.saveAddresses())];
+    problems.push(...this.#attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
+    const { hostFirewall, inside } = this.#kernel;
+    // Before the overlay, which would turn forwarding on without any limit.
+    problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.())));
+    const hostWanted = this.wanted.hostRules();
+    problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
+    problems.push(...this.#changeContainers(wanted));
+    const ipsec = this.wanted.ipsec();
+    // VXLAN devices of networks that WireGuard encrypts are created in the namespace of its device, and removed before it.
+    const tunnel = this.wanted.tunnel(wanted);
+    problems.push(...this.#applyTunnel("extend", wanted, tunnel, verify));
+    problems.push(
+      ...this.#encrypted.bringUpEncrypted(ipsec, wanted, verify, (node) =>
+        this.#kernel.overlay.extend(node, this.#withoutGone(scope)),
+      ),
+    );
+    if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
+    problems.push(...this.#applyHostRules(hostWanted, verify));
+    if (dirty.everything) problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
+    if (dirty.everything || dirty.goneSandboxIds.size > 0) {
+      problems.push(...this.#releaseContainers((id) => this.wanted.tasks.has(id)));
+    }
+    const trimmed = this.#kernel.overlay.trim(wanted, scope);
+    problems.push(...trimmed);
+    if (trimmed.length === 0) {
+      problems.push(...this.#encrypted.trim(ipsec, verify), ...this.#applyTunnel("trim", wanted, tunnel, verify));
+    }
+    if (dirty.goneSandboxIds.size > 0) {
+      this.wanted.releaseAddresses();
+      problems.push(...this.#attempt("gateway addresses", () => this.wanted.saveAddresses()));
+    }
+    this.#releaseMarks(dirty.serviceKeys);
+    if (!problems.some(({ place }) => place === ENCRYPTION)) this.#receivingKey = this.wanted.keys.newest;
+    return problems;
+  }
+
+  /**
+   * Returns the part of the overlay to reconcile. Networks that are added or removed are reconciled as a whole, others only where they changed.
+   */
+  #scope(dirty: DirtyState, wanted: NodeWanted): OverlayScope {
+    const before = this.#localNetworks;
+    this.#localNetworks = new Map(wanted.networks.map(({ id, mtu }) => [id, mtu]));
+    // A changed MTU concerns links everywhere, also in sandboxes.
+    const isResized = wanted.networks.some(({ id, mtu }) => (before.get(id) ?? mtu) !== mtu);
+    if (dirty.everything || isResized) return "all";
+    const networkIds = new Set([...dirty.wholeNetworkIds, ...symmetricDifference(before, this.#localNetworks)]);
+    // If the kernel refuses a part of these networks now, they are reconciled as a whole again.
+    for (const id of networkIds) dirty.wholeNetworkIds.add(id);
+    const entryNetworkIds = new Set(
+      [...dirty.networkIds].filter((id) => this.#localNetworks.has(id) && !networkIds.has(id)),
+    );
+    return { networkIds, entryNetworkIds, sandboxIds: dirty.sandboxIds };
+  }
+
+  /** Moves sandboxes into the namespaces of their containers, and writes the containers' files. */
+  #changeContainers(wanted: NodeWanted): readonly DataPlaneProblem[] {
+    const { containers, overlay } = this.#kernel;
+    const changes = [...this.#containerChanges];
+    this.#containerChanges.clear();
+    return changes.flatMap(([id, { namespacePath, files }]) =>
+      this.#attempt(id, () => {
+        if (files) containers?.writeFiles(id, files);
+        if (namespacePath === undefined || containers?.isAdopted(id, namespacePath)) return;
+        const others = { ...wanted, sandboxes: wanted.sandboxes.filter((sandbox) => sandbox.id !== id) };
+        overlay.trim(others, { networkIds: new Set(), entryNetworkIds: new Set(), sandboxIds: new Set([id]) });
+        containers?.adopt(id, namespacePath);
+        // A load balancer remembers what it has written to the earlier namespace.
+        this.#sandboxes.delete(id);
+        this.#sandboxes.set(id, this.#makeSandbox(id));
+      }),
+    );
+  }
+
+  #releaseContainers(isWanted: (sandboxId: string) => boolean): readonly DataPlaneProblem[] {
+    const { containers } = this.#kernel;
+    const unwanted = containers?.shared().filter((id) => !isWanted(id)) ?? [];
+    return unwanted.flatMap((id) => this.#attempt(id, () => containers?.release(id)));
+  }
+
+  /** Leaves out the sandboxes that are to be removed, so that nothing is created for them. */
+  #withoutGone(scope: OverlayScope): OverlayScope {
+    if (scope === "all") return scope;
+    const wanted = (id: string) => id === INGRESS_SANDBOX || this.wanted.tasks.has(id);
+    return { ...scope, sandboxIds: new Set([...scope.sandboxIds].filter(wanted)) };
+  }
+
+  #reconcileSandboxes(dirty: DirtyState): readonly DataPlaneProblem[] {
+    const problems: DataPlaneProblem[] = [];
+    for (const [sandboxId, sandbox] of this.#sandboxes) {
+      const whole = dirty.everything || dirty.sandboxIds.has(sandboxId);
+      if (!whole && !sandbox.concerns(dirty.networkIds)) continue;
+      problems.push(
+        ...this.#attempt(sandboxId, () => {
+          if (whole) {
+            sandbox.rebuild();
+            this.#repairSandbox(sandboxId, sandbox);
+          } else if (sandbox.update(dirty.serviceKeys)) {
+            this.#kernel.inside({ sandboxId }, () => sandbox.apply());
+          }
+        }),
+      );
+    }
+    return problems;
+  }
+
+  #repairSandbox(sandboxId: string, sandbox: SandboxServices): void {
+    this.#kernel.inside({ sandboxId }, () => {
+      this.#kernel.packetFilter?.apply(this.wanted.sandboxRules(sandboxId));
+      sandbox.heal();
+    });
+  }
+
+  /** Returns a problem for each network that needs the device, so that no task starts on one that it cannot use. */
+  #applyTunnel(
+    part: "extend" | "trim",
+    wanted: NodeWanted,
+    needs: TunnelNeeds | undefined,
+    verify: boolean,
+  ): readonly DataPlaneProblem[] {
+    const { tunnel } = this.#kernel;
+    const problems = this.#attempt("host", () => {
+      if (needs && !tunnel) throw new Error("the kernel has no WireGuard");
+      tunnel?.[part](needs, verify);
+    });
+    const networks = wanted.networks.filter(usesWireguard);
+    return networks.length === 0
+      ? problems
+      : networks.flatMap(({ id }) => problems.map((one) => ({ ...one, place: id })));
+  }
+
+  #applyHostRules(rules: PacketRules, verify: boolean): readonly DataPlaneProblem[] {
+    const { packetFilter } = this.#kernel;
+    if (!packetFilter || (!verify && sameRules(rules, this.#hostRules))) return [];
+    const udpPorts = changedUdpPorts(this.#hostRules, rules);
+    return this.#attempt("host", () => {
+      this.#kernel.inside("host", () => {
+        packetFilter.apply(rules);
+        if (udpPorts.size > 0) this.#kernel.forgetUdpFlows(udpPorts);
+      });
+      this.#hostRules = rules;
+    });
+  }
+
+  #attempt(place: string, work: () => void): readonly DataPlaneProblem[] {
+    try {
+      work();
+      return [];
+    } catch (error) {
+      return [{ place, text: error instanceof Error ? error.message : String(error) }];
+    }
+  }
+
+  #releaseMarks(keys: Iterable<string>): void {
+    for (const key of keys) {
+      if (this.wanted.rows.services.has(key)) continue;
+      this.#marks.release(key);
+      this.#marks.release(key6Of(key));
+    }
+  }
+}
+
+type Ids = ReadonlyMap<string, unknown>;
+
+function symmetricDifference(a: Ids, b: Ids): readonly string[] {
+  return [...[...a.keys()].filter((id) => !b.has(id)), ...[...b.keys()].filter((id) => !a.has(id))];
+}

@@ -1,0 +1,32 @@
+/** Finds out which kinds of encryption this node supports for its networks. */
+import { espFeature, wireguardFeature, xfrmInterfaceFeature } from "../../../../native-bindings/features/index.js";
+import { ENCRYPTIONS, type Encryption } from "../../../model/network-encryption.js";
+import type { DataPlaneFacts } from "../data-plane/data-plane-protocol.js";
+
+/** The kernel features that each kind of encryption needs. */
+const NEEDS = {
+  ipsec: [espFeature, xfrmInterfaceFeature],
+  wireguard: [wireguardFeature],
+} as const;
+
+const NEEDS_IPV4 = "this node's tunnels use IPv6, and only those of IPv4 are encrypted";
+
+/**
+ * Probes the kernel, in namespaces that are deleted when the probes end.
+ * @param tunnelAddress the address at which other nodes reach this node's tunnels
+ */
+export function encryptionSupport(
+  tunnelAddress: string | undefined,
+): Pick<DataPlaneFacts, "encryption" | "encryptionReasons"> {
+  if (tunnelAddress?.includes(":")) {
+    return { encryption: [], encryptionReasons: ENCRYPTIONS.map((kind) => `${kind}: ${NEEDS_IPV4}`) };
+  }
+  const encryption: Encryption[] = [];
+  const encryptionReasons: string[] = [];
+  for (const [kind, features] of Object.entries(NEEDS) as [Encryption, (typeof NEEDS)[Encryption]][]) {
+    const missing = features.map((feature) => feature.probe()).find(({ available }) => !available);
+    if (missing) encryptionReasons.push(`${kind}: ${missing.reason}`);
+    else encryption.push(kind);
+  }
+  return { encryption, encryptionReasons };
+}

@@ -1,0 +1,79 @@
+/** Implements {@link ContainerPort}. The thread must have the host's mounts, where the engine's folders can be written. */
+import {
+  closeSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  readSync,
+  rmSync,
+  symlinkSync,
+  writeSync,
+} from "node:fs";
+import { join } from "node:path";
+import { nameNamespace, namespaceExists, namespaceInode, namespacePath } from "../../../../netns/namespace.js";
+import { sandboxNamespace } from "../../../../overlay/names.js";
+import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
+import { sharedResolvConf } from "../resolver-files.js";
+import type { ContainerPort, KernelPort } from "./kernel-port.js";
+
+/** How much of a file is read. A container can write to its resolv.conf, but no real one is near this size. */
+const MAX_FILE_BYTES = 64 * 1024;
+
+export function containerPort(
+  { nodeId, stateDir }: DataPlaneOptions,
+  kernel: Pick<KernelPort, "inside" | "packetFilter" | "loadBalancer">,
+): ContainerPort {
+  // A link to the engine's folder for each shared sandbox, so that a node can be cleared without its agent.
+  const links = join(stateDir, "network", "shared");
+  const nameOf = (sandboxId: string) => sandboxNamespace(nodeId, sandboxId);
+  return {
+    isAdopted(sandboxId, source) {
+      const inode = namespaceInode(namespacePath(nameOf(sandboxId)));
+      return inode !== undefined && inode === namespaceInode(source);
+    },
+    adopt: (sandboxId, source) => nameNamespace(nameOf(sandboxId), source),
+    writeFiles(sandboxId, { folder, resolvConf, hosts }) {
+      mkdirSync(links, { recursive: true, mode: 0o700 });
+      if (!readdirSync(links).includes(sandboxId)) symlinkSync(folder, join(links, sandboxId));
+      editInPlace(join(folder, "resolv.conf"), (text) => sharedResolvConf(text, resolvConf));
+      if (hosts !== undefined) editInPlace(join(folder, "hosts"), () => hosts);
+    },
+    shared: () => unlessMissing(() => readdirSync(links)) ?? [],
+    release(sandboxId) {
+      if (namespaceExists(nameOf(sandboxId))) {
+        kernel.inside({ sandboxId }, () => {
+          kernel.packetFilter?.clear();
+          kernel.loadBalancer(sandboxId)?.clear();
+        });
+      }
+      const link = join(links, sandboxId);
+      editInPlace(join(readlinkSync(link), "resolv.conf"), (text) => sharedResolvConf(text, undefined));
+      rmSync(link);
+    },
+  };
+}
+
+/** Changes a file without replacing it, because a container has its inode mounted. A container that was removed has no file. */
+function editInPlace(path: string, edit: (text: string) => string): void {
+  const fd = unlessMissing(() => openSync(path, "r+"));
+  if (fd === undefined) return;
+  try {
+    const buffer = Buffer.alloc(MAX_FILE_BYTES);
+    const before = buffer.toString("utf8", 0, readSync(fd, buffer, 0, buffer.length, 0));
+    const after = edit(before);
+    if (after !== before) ftruncateSync(fd, writeSync(fd, after, 0));
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function unlessMissing<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,99 @@
+/** Finds the ports that programs of a sandbox listen on, from the kernel's tables of sockets. */
+import { readFileSync } from "node:fs";
+import { inNamespace, openNamespace } from "../../../../netns/index.js";
+import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
+import type { PublishedPort } from "../local-task.js";
+
+/**
+ * The states of a connection that is not finished: ESTABLISHED, SYN_RECV, CLOSE_WAIT (the client has half-closed it and waits for its answer), and
+ * FIN_WAIT1, LAST_ACK and CLOSING (the program has closed it, and the kernel still sends the answer).
+ */
+const UNFINISHED = ["01", "03", "08", "04", "09", "0B"];
+/** Matches a local address in 127.0.0.0/8, also mapped to IPv6, or ::1. */
+const LOOPBACK = /^(?:(?:0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000):/;
+/** The start of the default range of ephemeral ports. A client's unconnected UDP socket has such a port, and looks like a server's. */
+const FIRST_EPHEMERAL_PORT = 32_768;
+/** The limit on reported ports of one protocol, which keeps rows small for a program that listens on a range. */
+const MAX_SERVED_PORTS = 16;
+
+/** TCP_LISTEN and, for UDP, TCP_CLOSE of include/net/tcp_states.h: the values of `st` for a socket that accepts new flows. */
+export const LISTENING = { tcp: "0A", udp: "07" } as const;
+
+/**
+ * Checks ports of a sandbox.
+ * @returns those of `ports` that no program listens on; SCTP ports, for which the kernel keeps no such table, count as listening
+ */
+export function silentPorts(namespaceName: string, ports: readonly PublishedPort[]): readonly PublishedPort[] {
+  using namespace = openNamespace(namespaceName);
+  return inNamespace(namespace, () => {
+    const listening = { tcp: listeningPorts("tcp"), udp: listeningPorts("udp") };
+    return ports.filter(({ protocol, targetPort }) => protocol !== "sctp" && !listening[protocol].has(targetPort));
+  });
+}
+
+/** Returns the lowest ports that programs of a sandbox listen on. */
+export function servedPorts(namespaceName: string): ListeningPorts {
+  const lowest = (ports: Iterable<number>) => [...ports].sort((a, b) => a - b).slice(0, MAX_SERVED_PORTS);
+  using namespace = openNamespace(namespaceName);
+  return inNamespace(namespace, () => ({
+    tcp: lowest(listeningPorts("tcp")),
+    udp: lowest(listeningPorts("udp")).filter((port) => port < FIRST_EPHEMERAL_PORT),
+  }));
+}
+
+/** Returns whether a client is connected to a program of a sandbox that accepts connections. */
+export function isServing(namespaceName: string): boolean {
+  using namespace = openNamespace(namespaceName);
+  return inNamespace(namespace, () => {
+    const tables = ["tcp", "tcp6"].map((file) => readTable(`/proc/thread-self/net/${file}`));
+    const listening = new Set(tables.flatMap((table) => parseSockets(table, LISTENING.tcp)));
+    return tables.some((table) => parseSockets(table, ...UNFINISHED).some((port) => listening.has(port)));
+  });
+}
+
+/** Returns the ports that programs listen on in the thread's namespace. */
+export function hostListeningPorts(protocol: "tcp" | "udp" = "tcp"): ReadonlySet<number> {
+  return listeningPorts(protocol);
+}
+
+const LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range";
+
+/**
+ * Returns the TCP and UDP ports that the host's programs listen on, without the ephemeral range, which clients use only briefly.
+ * @param vxlanPort the port of the kernel's own tunnels, which come and go with networks
+ */
+export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "udp", readonly number[]>> {
+  const firstLocal = Number.parseInt(readFileSync(LOCAL_PORTS, "utf8"), 10);
+  const below = (protocol: "tcp" | "udp") => [...listeningPorts(protocol)].filter((port) => port < firstLocal);
+  return { tcp: below("tcp"), udp: below("udp").filter((port) => port !== vxlanPort) };
+}
+
+function listeningPorts(protocol: "tcp" | "udp"): ReadonlySet<number> {
+  const ports = new Set<number>();
+  for (const file of [protocol, `${protocol}6`]) {
+    for (const port of parseSockets(readTable(`/proc/thread-self/net/${file}`), LISTENING[protocol])) ports.add(port);
+  }
+  return ports;
+}
+
+/** Reads a table of sockets; a kernel without IPv6 has none for it. */
+function readTable(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
+    throw error;
+  }
+}
+
+/**
+ * Reads /proc/net/tcp and similar tables: `sl local_address rem_address st …`, with "0100007F:1F90" for 127.0.0.1:8080. Sockets
+ * that are bound to a loopback address do not count, because they cannot be reached from outside.
+ */
+export function parseSockets(table: string, ...states: readonly string[]): readonly number[] {
+  // One search skips the other lines: a busy server has tens of thousands in TIME_WAIT.
+  const line = new RegExp(`^ *\\d+: (\\w+:)(\\w+) \\S+ (?:${states.join("|")})\\b`, "gm");
+  return [...table.matchAll(line)].flatMap(([, address, port]) =>
+    LOOPBACK.test(address!) ? [] : [Number.parseInt(port!, 16)],
+  );
+}

@@ -1,0 +1,39 @@
+/** Reads from the rows what a task that starts or stops has to know of the other tasks of its service. The module is pure. */
+import { EndpointState, type ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../model/service-traffic.js";
+import type { ClusterView } from "../../cluster-view.js";
+import type { LocalTask } from "../local-task.js";
+import { serviceKey } from "./row-table.js";
+
+export interface ServicePeers {
+  /** Whether another task of the service gets new connections. */
+  readonly isAnotherServing: boolean;
+  /** The ports that the other tasks listen on; undefined when none has reported any, not even that it has none. */
+  readonly listening?: ListeningPorts;
+  /** Whether the service is gone from all of the task's networks, so that nothing leads to the task any more. */
+  readonly isRemoved: boolean;
+  readonly drainTimeoutMs: number;
+}
+
+/** The peers of a task that has no service or no network. */
+export const NO_PEERS: ServicePeers = { isAnotherServing: false, isRemoved: false, drainTimeoutMs: 0 };
+
+export function servicePeers(view: ClusterView, { id, serviceId, attachments }: LocalTask): ServicePeers {
+  if (serviceId === "" || attachments.length === 0) return NO_PEERS;
+  const networkIds = attachments.map(({ networkId }) => networkId);
+  const [row] = networkIds.flatMap((networkId) => view.services.get(serviceKey({ serviceId, networkId })) ?? []);
+  let isAnotherServing = false;
+  const reports: ListeningPorts[] = [];
+  for (const peer of view.endpoints.values()) {
+    if (peer.serviceId !== serviceId || peer.taskId === id || !networkIds.includes(peer.networkId)) continue;
+    isAnotherServing ||= peer.state === EndpointState.ENDPOINT_ACTIVE;
+    if (peer.listening) reports.push(peer.listening);
+  }
+  const all = (protocol: "tcp" | "udp") => [...new Set(reports.flatMap((report) => report[protocol]))];
+  return {
+    isAnotherServing,
+    ...(reports.length > 0 && { listening: { tcp: all("tcp"), udp: all("udp") } }),
+    isRemoved: row === undefined,
+    drainTimeoutMs: row?.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS,
+  };
+}

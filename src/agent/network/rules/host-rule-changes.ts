@@ -1,0 +1,35 @@
+/**
+ * Compares two versions of the host's rules: which rules may stay during the change, and which flows get another destination. Pure.
+ */
+import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
+
+/** Returns the rules of `before` that `after` still has, in their new form: they may stay while the others are removed. */
+export function stillWanted(before: PacketRules, after: PacketRules): PacketRules {
+  const keys = new Set(before.map((rule) => rule.key));
+  return after.filter((rule) => keys.has(rule.key)).map((rule) => narrowPorts(rule, before));
+}
+
+/** Limits a port list that grows to its old ports, until the new ones have a destination. */
+function narrowPorts(rule: PacketRule, before: PacketRules): PacketRule {
+  const old = before.find((candidate) => candidate.key === rule.key)?.match.destinationPorts;
+  const ports = rule.match.destinationPorts;
+  if (!old || !ports) return rule;
+  const common = ports.filter((port) => old.includes(port));
+  return common.length === 0 ? rule : { ...rule, match: { ...rule.match, destinationPorts: common } };
+}
+
+export function sameRules(a: PacketRules, b: PacketRules): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
+}
+
+/** Returns the UDP ports whose destination changes. */
+export function changedUdpPorts(before: PacketRules, after: PacketRules): ReadonlySet<number> {
+  const ports = (rules: PacketRules) =>
+    new Set(
+      rules
+        .filter((rule) => rule.action.kind === "dnat" && rule.match.protocol === "udp")
+        .flatMap((rule) => rule.match.destinationPorts ?? []),
+    );
+  const [old, fresh] = [ports(before), ports(after)];
+  return new Set([...old, ...fresh].filter((port) => old.has(port) !== fresh.has(port)));
+}

@@ -1,0 +1,131 @@
+/** The packet-filter rules of the host's namespace: they let published ports in and sandboxes out. */
+import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
+import type { PublishedPort } from "../local-task.js";
+
+export interface HostRulesInput {
+  readonly bridge: string;
+  /** The UDP port of the tunnels. */
+  readonly vxlanPort: number;
+  /** The subnet of the gateway bridge, such as "172.18.0.0/16". */
+  readonly bridgeSubnet: string;
+  /** The ingress sandbox's address on the bridge; absent until the sandbox exists. */
+  readonly ingressAddress?: string;
+  /** The ports that are published on every node. */
+  readonly meshPorts: readonly { readonly protocol: TransportProtocol; readonly port: number }[];
+  /** The ports that tasks of this node publish on this node alone. */
+  readonly hostPorts: readonly (PublishedPort & { readonly address: string })[];
+}
+
+export function hostRules(input: HostRulesInput): PacketRules {
+  return [
+    ...tunnels(input.vxlanPort),
+    // 127/8 is routable on the bridge so that local clients reach published ports; no packet may come from there.
+    {
+      key: "bridge/loopback",
+      hook: "prerouting",
+      match: { inInterface: input.bridge, destination: "127.0.0.0/8" },
+      action: { kind: "drop" },
+    },
+    ...input.hostPorts.flatMap((port) => hostPort(port)),
+    ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
+    ...forwarding(input),
+    {
+      key: "bridge/local-clients",
+      hook: "postrouting",
+      match: { outInterface: input.bridge, sourceLocal: true },
+      action: { kind: "masquerade" },
+    },
+    // When a task calls a published port of its own host, the answer must come back through the host.
+    {
+      key: "bridge/hairpin",
+      hook: "postrouting",
+      match: { outInterface: input.bridge, source: input.bridgeSubnet },
+      action: { kind: "masquerade" },
+    },
+    {
+      key: "bridge/egress",
+      hook: "postrouting",
+      match: { notOutInterface: input.bridge, source: input.bridgeSubnet },
+      action: { kind: "masquerade" },
+    },
+  ];
+}
+
+/**
+ * Exempts tunnels from connection tracking. The packets inside are tracked where they arrive; each flow of the tunnel would be
+ * one more connection of the host.
+ */
+function tunnels(port: number): PacketRule[] {
+  const match = { protocol: "udp", destinationPorts: [port] } as const;
+  return (["prerouting", "output"] as const).map((hook) => ({
+    key: `tunnel/untracked/${hook}`,
+    hook,
+    match,
+    action: { kind: "notrack" },
+  }));
+}
+
+function hostPort(port: PublishedPort & { readonly address: string }): PacketRule[] {
+  const { protocol, publishedPort, hostAddress } = port;
+  const destinationMatch =
+    hostAddress === undefined ? { destinationLocal: true } : { destination: `${hostAddress}/32` };
+  const match = { protocol, ...destinationMatch, destinationPorts: [publishedPort] };
+  const action = { kind: "dnat", address: port.address, port: port.targetPort } as const;
+  const name = `${protocol}/${publishedPort}${hostAddress === undefined ? "" : `/${hostAddress}`}`;
+  // The kernel drops what comes from outside for a loopback address, but only after this hook.
+  const isLoopback = hostAddress?.startsWith("127.") === true;
+  return [
+    ...(isLoopback ? [] : [{ key: `host-port/in/${name}`, hook: "prerouting", match, action } as const]),
+    { key: `host-port/local/${name}`, hook: "output", match, action },
+    {
+      key: `host-port/forward/${name}`,
+      hook: "forward",
+      match: { destination: `${port.address}/32`, protocol: port.protocol, destinationPorts: [port.targetPort] },
+      action: { kind: "accept" },
+    },
+  ];
+}
+
+function meshPorts(input: HostRulesInput, ingressAddress: string): PacketRule[] {
+  const rules: PacketRule[] = [];
+  for (const protocol of ["tcp", "udp", "sctp"] as const) {
+    const ports = input.meshPorts.filter((port) => port.protocol === protocol).map((port) => port.port);
+    if (ports.length === 0) continue;
+    const destinationPorts = ports.sort((a, b) => a - b);
+    const match = { protocol, destinationLocal: true, destinationPorts };
+    const action = { kind: "dnat", address: ingressAddress } as const;
+    rules.push({ key: `mesh/in/${protocol}`, hook: "prerouting", match, action });
+    rules.push({ key: `mesh/local/${protocol}`, hook: "output", match, action });
+    rules.push({
+      key: `mesh/forward/${protocol}`,
+      hook: "forward",
+      match: { destination: `${ingressAddress}/32`, protocol, destinationPorts },
+      action: { kind: "accept" },
+    });
+  }
+  return rules;
+}
+
+function forwarding(input: HostRulesInput): PacketRule[] {
+  return [
+    {
+      key: "forward/answers",
+      hook: "forward",
+      match: { outInterface: input.bridge, connectionState: ["established", "related"] },
+      action: { kind: "accept" },
+    },
+    {
+      key: "forward/out",
+      hook: "forward",
+      match: { inInterface: input.bridge, notOutInterface: input.bridge },
+      action: { kind: "accept" },
+    },
+    // A neighbour on the host's network could route packets to the bridge's subnet, where only published ports are open.
+    {
+      key: "forward/closed",
+      hook: "forward",
+      match: { outInterface: input.bridge },
+      action: { kind: "drop" },
+    },
+  ];
+}

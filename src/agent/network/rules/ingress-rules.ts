@@ -1,0 +1,34 @@
+/** The packet-filter rules of a node's ingress sandbox. The load balancer, not these rules, chooses a backend. */
+import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
+import { forwardedReplyRule } from "./mesh-return.js";
+
+export interface IngressRulesInput {
+  /** The interface on the ingress network. */
+  readonly overlayInterface: string;
+  readonly overlayAddress: string;
+  /** The interface on the gateway bridge. */
+  readonly gatewayInterface: string;
+  readonly gatewaySubnet: string;
+  readonly keepClientAddress: boolean;
+}
+
+export function ingressRules(input: IngressRulesInput): PacketRules {
+  const snat: PacketRule = {
+    key: "mesh/source",
+    hook: "postrouting",
+    match: {
+      outInterface: input.overlayInterface,
+      // Clients on this node appear with the gateway bridge's address. Every node has that address, so it cannot be used between nodes.
+      ...(input.keepClientAddress ? { source: input.gatewaySubnet } : { notSource: `${input.overlayAddress}/32` }),
+    },
+    action: { kind: "snat", address: input.overlayAddress },
+  };
+  // Only answers may come in from the overlay: a task must not reach the host's side through the mesh.
+  const answersOnly: PacketRule = {
+    key: "mesh/answers-only",
+    hook: "forward",
+    match: { inInterface: input.overlayInterface, connectionState: ["new", "invalid"] },
+    action: { kind: "drop" },
+  };
+  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface)];
+}

@@ -1,0 +1,119 @@
+/**
+ * Routes the answers of a published port back without rewriting the client's address.
+ *
+ * A request from outside enters at some node, whose ingress sandbox picks a task and forwards the packet with the client's own source
+ * address. The task's sandbox notes, by the MAC address of the frame, which ingress sandbox that was, and stores it as the mark of
+ * the connection. Answers carry the mark and are routed back to that ingress sandbox, which reverts its choice of destination.
+ *
+ * ```
+ *  connection mark   0x40000000 | host part of the ingress sandbox's address
+ *  routing table     the same number; default route through that ingress sandbox
+ * ```
+ * What came in through the gateway bridge, at the ingress sandbox or at a port in host mode, leaves there too: the host part of its
+ * mark is 0. A route alone would not be enough, because a client's LAN may use the addresses of a network.
+ *
+ * A task's sandbox needs one rule and one route for each node. Beyond {@link RETURN_NODES_MAX} nodes the ingress sandboxes rewrite
+ * the source instead: the mesh keeps working, but tasks see the address of the ingress sandbox instead of the client's.
+ */
+
+import type { PacketRule } from "../../../../netns/packet-filter/rules.js";
+import { readIpv4 } from "../../../../overlay/ipv4.js";
+import type { ReturnRoute } from "../../../../overlay/wanted.js";
+import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
+import type { Endpoint } from "../../cluster-view.js";
+
+/** The largest number of nodes for which client addresses are preserved. It bounds the rules and routes in each task's sandbox, which grow with every node. */
+export const RETURN_NODES_MAX = 512;
+/** The bit that identifies the mark of a return path. It lies above the 24 bits that the marks of services use. */
+const RETURN_FLAG = 0x40000000;
+
+/** Returns the ingress sandboxes of all nodes, in the order of their addresses. */
+export function ingressGateways(endpoints: Iterable<Endpoint>): readonly Endpoint[] {
+  return [...endpoints]
+    .filter((endpoint) => endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY)
+    .sort((a, b) => addressNumber(a.address) - addressNumber(b.address));
+}
+
+export function keepsClientAddress(gateways: readonly Endpoint[]): boolean {
+  return gateways.length <= RETURN_NODES_MAX;
+}
+
+/** Returns the route for answers to what came in through the gateway bridge. */
+export function gatewayReturnRoute(bridgeAddress: string, interfaceName: string): ReturnRoute {
+  return { mark: RETURN_FLAG, mask: 0xffffffff, table: RETURN_FLAG, via: bridgeAddress, interfaceName };
+}
+
+/** Marks connections from the gateway bridge in a task's sandbox, where the answers are the task's own. */
+export function gatewayMarkRule(interfaceName: string): PacketRule {
+  return {
+    key: "return/note/gateway",
+    hook: "prerouting",
+    match: { inInterface: interfaceName, connectionState: ["new"] },
+    action: { kind: "connection-mark", value: RETURN_FLAG },
+  };
+}
+
+/** Marks the answers of tasks in the ingress sandbox, which forwards them. */
+export function forwardedReplyRule(overlayInterface: string): PacketRule {
+  return {
+    key: "mesh/back",
+    hook: "prerouting",
+    match: { inInterface: overlayInterface },
+    action: { kind: "mark", value: RETURN_FLAG },
+  };
+}
+
+/** Copies the connection's mark to answers. This rule must follow the rules that set the marks. */
+export const RESTORE_MARK: PacketRule = {
+  key: "return/restore",
+  hook: "output",
+  match: { connectionMark: { value: RETURN_FLAG, mask: RETURN_FLAG } },
+  action: { kind: "restore-mark" },
+};
+
+export function returnRoutes(
+  gateways: readonly Endpoint[],
+  ingressSubnet: string,
+  interfaceName: string,
+): readonly ReturnRoute[] {
+  return gateways.slice(0, RETURN_NODES_MAX).map((gateway) => {
+    const mark = returnMark(gateway.address, ingressSubnet);
+    return { mark, mask: 0xffffffff, table: mark, via: gateway.address, interfaceName };
+  });
+}
+
+export function returnMarkRules(
+  gateways: readonly Endpoint[],
+  ingressSubnet: string,
+  interfaceName: string,
+): readonly PacketRule[] {
+  if (gateways.length === 0) return [];
+  // A load balancer in front of the nodes may send requests to two of them from the same port at once, and both may pick the same task.
+  const zoneRule: PacketRule = {
+    key: "return/zone",
+    hook: "prerouting",
+    match: { inInterface: interfaceName },
+    action: { kind: "zone" },
+  };
+  const markRules: PacketRule[] = gateways.slice(0, RETURN_NODES_MAX).map((gateway) => ({
+    key: `return/note/${gateway.address}`,
+    hook: "prerouting",
+    match: { inInterface: interfaceName, sourceMac: gateway.mac, connectionState: ["new"] },
+    action: { kind: "connection-mark", value: returnMark(gateway.address, ingressSubnet) },
+  }));
+  return [zoneRule, ...markRules];
+}
+
+function returnMark(address: string, subnet: string): number {
+  const prefixLength = Number(subnet.slice(subnet.indexOf("/") + 1));
+  const hostBits = 32 - prefixLength;
+  return RETURN_FLAG | (addressNumber(address) % 2 ** hostBits);
+}
+
+/**
+ * Converts "10.0.0.1" to 167772161; 0 for what is not an address, which the rows of other nodes may hold. This uses the kernel
+ * interface's own codec: hundreds of addresses are sorted in each pass, and ip-address takes twenty times as long (1.7 µs against 0.07).
+ */
+export function addressNumber(address: string): number {
+  return readIpv4(address) ?? 0;
+}

@@ -1,0 +1,259 @@
+/** Computes the wanted links, addresses and entries of a node, as a pure function of its tasks and of the rows. */
+
+import { BLACKHOLE_INDEX, decryptedNamespace, ENCRYPTED_SOURCE_PORT } from "../../../../ipsec/index.js";
+import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
+import { IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
+import { macFromAddress } from "../../../../overlay/mac-address.js";
+import type {
+  GatewayBridge,
+  NodeWanted,
+  OverlayInterface,
+  OverlayNetwork,
+  RemoteEndpoint,
+  ReturnRoute,
+  Sandbox,
+} from "../../../../overlay/wanted.js";
+import { tunnelNamespace } from "../../../../wireguard/wanted.js";
+import { bareAddress } from "../../../model/address.js";
+import type { LocalAttachment, LocalTask } from "../local-task.js";
+import type { NetworkFacts } from "../network-facts.js";
+import type { RowTable } from "../rows/row-table.js";
+import { gatewayReturnRoute, ingressGateways, returnRoutes } from "../rules/mesh-return.js";
+import { carriesIpv6, networkMtu } from "./ipv6-support.js";
+
+export const INGRESS_SANDBOX = "ingress";
+
+export interface NodeNetworkState {
+  readonly nodeId: string;
+  readonly bridge: GatewayBridge;
+  readonly vxlanPort: number;
+  readonly tunnelAddress?: string;
+  /** The MTU of the link that carries VXLAN, in bytes. */
+  readonly underlayMtu: number;
+  /** Whether the kernel supports IPv6. */
+  readonly hasIpv6: boolean;
+  readonly networks: ReadonlyMap<string, NetworkFacts>;
+  readonly tasks: ReadonlyMap<string, LocalTask>;
+  /** This node's ingress sandbox; absent until the manager has given it an address. */
+  readonly ingress?: { readonly networkId: string; readonly addressPrefix: string };
+  /** Addresses on the gateway bridge by sandbox id, with prefix length. */
+  readonly gatewayAddresses: ReadonlyMap<string, string>;
+}
+
+/** Sandboxes accept what policy routes deliver, and answer ARP for interface addresses only (a virtual address is a local route). */
+const SANDBOX_SYSCTLS: Readonly<Record<string, string>> = {
+  "net/ipv4/conf/all/rp_filter": "0",
+  "net/ipv4/conf/default/rp_filter": "0",
+  "net/ipv4/conf/all/arp_ignore": "1",
+  // When an address is replaced by another one of the same subnet, its removal must not remove the new one as well.
+  "net/ipv4/conf/all/promote_secondaries": "1",
+  "net/ipv4/conf/all/accept_redirects": "0",
+  "net/ipv4/conf/all/send_redirects": "0",
+  "net/ipv4/conf/default/send_redirects": "0",
+};
+
+const INGRESS_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, "net/ipv4/ip_forward": "1" };
+
+/**
+ * IPv6 is limited to a sandbox's own loopback and to links with an address of a network's IPv6 subnet: link-local addresses would
+ * bypass the rules.
+ */
+const NO_IPV6 = IPV6_OFF_FOR_NEW_LINKS;
+/** A sandbox on two networks must not forward packets from one to the other. */
+const OVERLAY_IPV6: Readonly<Record<string, string>> = { ...NO_IPV6, "net/ipv6/conf/all/forwarding": "0" };
+
+/** Programs may listen on ports below 1024 inside a sandbox without a privilege. */
+const TASK_SYSCTLS: Readonly<Record<string, string>> = {
+  ...SANDBOX_SYSCTLS,
+  "net/ipv4/ip_unprivileged_port_start": "0",
+};
+
+/**
+ * Two connections with the same addresses and ports are distinguished by a new source port on their way in. Before Linux 6.7,
+ * early demultiplexing delivers a packet to the socket of its old port, because it looks that up first.
+ */
+const PUBLISHED_SYSCTLS: Readonly<Record<string, string>> = { "net/ipv4/tcp_early_demux": "0" };
+
+export function nodeWanted(state: NodeNetworkState, rows: RowTable): NodeWanted {
+  const used = usedNetworks(state);
+  const sandboxes = [...state.tasks.values()].map((task) => taskSandbox(task, state, rows));
+  const ingress = ingressSandbox(state);
+  if (ingress) sandboxes.push(ingress);
+  return {
+    gatewayBridge: state.bridge,
+    networks: [...used].map((facts) => overlayNetwork(facts, state, rows)),
+    sandboxes,
+  };
+}
+
+/** Returns the networks that have an interface on this node. */
+export function usedNetworks(state: NodeNetworkState): ReadonlySet<NetworkFacts> {
+  const used = new Set<NetworkFacts>();
+  const add = (id: string) => {
+    const facts = state.networks.get(id);
+    if (facts) used.add(facts);
+  };
+  if (state.ingress) add(state.ingress.networkId);
+  for (const task of state.tasks.values()) for (const attachment of task.attachments) add(attachment.networkId);
+  return used;
+}
+
+export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, rows: RowTable): OverlayNetwork {
+  const hasIpv6 = carriesIpv6(facts, state);
+  return {
+    id: facts.id,
+    vni: facts.vni,
+    gatewayPrefix: facts.gatewayPrefix,
+    ...(hasIpv6 && { gatewayPrefix6: facts.gatewayPrefix6! }),
+    mtu: Math.max(networkMtu(facts, minPathMtu(facts.id, state, rows)), hasIpv6 ? IPV6_MTU_MIN : 0),
+    vxlanPort: state.vxlanPort,
+    ...(state.tunnelAddress === undefined ? {} : { tunnelSource: state.tunnelAddress }),
+    ...(facts.encryption === "ipsec" && {
+      underlay: decryptedNamespace(state.nodeId),
+      tunnelSourcePort: ENCRYPTED_SOURCE_PORT,
+      sender: { lowerIndex: BLACKHOLE_INDEX },
+    }),
+    ...(facts.encryption === "wireguard" && { underlay: tunnelNamespace(state.nodeId) }),
+    remotes: remoteEndpoints(facts.id, state.nodeId, rows, hasIpv6),
+  };
+}
+
+/** Smaller values from a node are ignored: IPv6 links have at least this MTU, and RFC 1191 finds hardly any links below it. */
+const MIN_PATH_MTU = 1280;
+
+/**
+ * Returns the smallest path MTU of a network's nodes, which all of them use. Otherwise one node would silently drop what another
+ * one sends, and what the kernel learns about the path to one task would apply to the whole service that the task belongs to.
+ */
+function minPathMtu(networkId: string, { nodeId, underlayMtu }: NodeNetworkState, rows: RowTable): number {
+  let minMtu = underlayMtu;
+  for (const { nodeId: owner, pathMtu } of rows.endpointsOf(networkId).values()) {
+    if (owner !== nodeId && pathMtu >= MIN_PATH_MTU && pathMtu < minMtu) minMtu = pathMtu;
+  }
+  return minMtu;
+}
+
+/** Returns the endpoints of a network on other nodes. @param hasIpv6 whether to include the IPv6 addresses */
+export function remoteEndpoints(
+  networkId: string,
+  nodeId: string,
+  rows: RowTable,
+  hasIpv6: boolean,
+): readonly RemoteEndpoint[] {
+  const remotes: RemoteEndpoint[] = [];
+  for (const endpoint of rows.endpointsOf(networkId).values()) {
+    if (endpoint.nodeId === nodeId) continue;
+    const { address, address6, mac, tunnelAddress } = endpoint;
+    remotes.push(
+      hasIpv6 && address6 !== "" ? { address, address6, mac, tunnelAddress } : { address, mac, tunnelAddress },
+    );
+  }
+  return remotes;
+}
+
+/** The interface names in a sandbox: the first overlay, the gateway bridge, then the other overlays. */
+export interface InterfaceNames {
+  readonly overlays: readonly string[];
+  readonly gateway?: string;
+}
+
+export function interfaceNames(overlayCount: number, hasGateway: boolean): InterfaceNames {
+  if (!hasGateway) return { overlays: Array.from({ length: overlayCount }, (_, index) => `eth${index}`) };
+  if (overlayCount === 0) return { overlays: [], gateway: "eth0" };
+  return {
+    overlays: Array.from({ length: overlayCount }, (_, index) => (index === 0 ? "eth0" : `eth${index + 1}`)),
+    gateway: "eth1",
+  };
+}
+
+/** Returns the names of a task's interfaces. An engine calls its own eth0, eth1 and so on, whatever else is in the namespace. */
+export function interfaceNamesOf({ attachments, shared }: LocalTask, hasGateway: boolean): InterfaceNames {
+  const numbers = attachments.map(({ interfaceNumber }, position) => interfaceNumber ?? position);
+  if (shared?.hasLinks)
+    return { overlays: numbers.map((number) => `ov${number}`), ...(hasGateway && { gateway: "ovgw" }) };
+  const all = interfaceNames(Math.max(-1, ...numbers) + 1, hasGateway);
+  return { ...all, overlays: numbers.map((number) => all.overlays[number]!) };
+}
+
+/** Returns whether a task reaches the outside through the gateway bridge. One whose networks are all internal does not. */
+export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
+  if (task.shared?.hasGateway) return false;
+  return task.attachments.length === 0 || task.attachments.some((one) => !networks.get(one.networkId)?.internal);
+}
+
+/** Returns the task's attachment to the ingress network, with the network. */
+export function ingressAttachment(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>) {
+  for (const attachment of task.attachments) {
+    const facts = networks.get(attachment.networkId);
+    if (facts?.ingress) return { attachment, facts };
+  }
+  return undefined;
+}
+
+export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
+  const gatewayPrefix = hasExternalAccess(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
+  const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
+  const ingress = ingressAttachment(task, state.networks);
+  const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
+  const ipv6PrefixOf = ({ networkId, addressPrefix6 }: LocalAttachment) => {
+    const facts = state.networks.get(networkId);
+    return facts && carriesIpv6(facts, state) ? addressPrefix6 : undefined;
+  };
+  const ipv6 = task.attachments.some(ipv6PrefixOf) ? OVERLAY_IPV6 : NO_IPV6;
+  const linksOfIpv4 = [...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)), names.gateway ?? []];
+  const sysctls = task.shared
+    ? sharedSysctls(state.hasIpv6 ? linksOfIpv4.flat() : [])
+    : { ...TASK_SYSCTLS, ...(state.hasIpv6 ? ipv6 : {}), ...(ingress ? PUBLISHED_SYSCTLS : {}) };
+  return {
+    id: task.id,
+    interfaces: task.attachments.map((attachment, index) =>
+      overlayInterface(attachment, names.overlays[index]!, ipv6PrefixOf(attachment)),
+    ),
+    ...(gatewayPrefix === undefined
+      ? {}
+      : {
+          gateway: {
+            name: names.gateway!,
+            addressPrefix: gatewayPrefix,
+            ...(ingress ? { sourceAddress: bareAddress(ingress.attachment.addressPrefix) } : {}),
+          },
+        }),
+    returnRoutes: [
+      ...(ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : []),
+      ...(gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [gatewayRoute(state, names)] : []),
+    ],
+    sysctls,
+  };
+}
+
+/** The engine's links in a shared sandbox may need IPv6, so it is turned off on each of ours instead of by default. */
+function sharedSysctls(linksWithoutIpv6: readonly string[]): Readonly<Record<string, string>> {
+  const off = linksWithoutIpv6.map((link) => [`net/ipv6/conf/${link}/disable_ipv6`, "1"]);
+  return { ...SANDBOX_SYSCTLS, ...Object.fromEntries(off) };
+}
+
+function ingressSandbox(state: NodeNetworkState): Sandbox | undefined {
+  const gatewayPrefix = state.gatewayAddresses.get(INGRESS_SANDBOX);
+  if (!state.ingress || gatewayPrefix === undefined) return undefined;
+  const names = interfaceNames(1, true);
+  return {
+    id: INGRESS_SANDBOX,
+    interfaces: [overlayInterface(state.ingress, names.overlays[0]!)],
+    gateway: { name: names.gateway!, addressPrefix: gatewayPrefix },
+    returnRoutes: [gatewayRoute(state, names)],
+    sysctls: state.hasIpv6 ? { ...INGRESS_SYSCTLS, ...NO_IPV6 } : INGRESS_SYSCTLS,
+  };
+}
+
+function gatewayRoute({ bridge }: NodeNetworkState, { gateway }: InterfaceNames): ReturnRoute {
+  return gatewayReturnRoute(bareAddress(bridge.addressPrefix), gateway!);
+}
+
+function overlayInterface(
+  { networkId, addressPrefix }: Pick<LocalAttachment, "networkId" | "addressPrefix">,
+  name: string,
+  addressPrefix6?: string,
+): OverlayInterface {
+  const six = addressPrefix6 === undefined ? {} : { addressPrefix6 };
+  return { networkId, name, addressPrefix, ...six, mac: macFromAddress(bareAddress(addressPrefix)) };
+}

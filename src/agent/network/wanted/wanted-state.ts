@@ -1,0 +1,209 @@
+/**
+ * The wanted state of a node's kernel: the tasks, networks and rows that are known, and the links, rules and services that follow
+ * from them. It holds no kernel state and writes none.
+ */
+import type { IpsecWanted } from "../../../../ipsec/wanted.js";
+import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
+import type { NodeWanted } from "../../../../overlay/wanted.js";
+import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
+import { bareAddress } from "../../../model/address.js";
+import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
+import { type IpsecState, ipsecWanted, keyAnnouncements } from "../encryption/ipsec-wanted.js";
+import type { NetworkKeyStore } from "../encryption/network-key-store.js";
+import { type TunnelNeeds, tunnelNeeds } from "../encryption/tunnel-wanted.js";
+import type { GatewayAddresses } from "../gateway-addresses.js";
+import type { LocalTask } from "../local-task.js";
+import type { NetworkFacts } from "../network-facts.js";
+import { RowTable } from "../rows/row-table.js";
+import { hostRules } from "../rules/host-rules.js";
+import { ingressRules } from "../rules/ingress-rules.js";
+import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
+import { sandboxRules } from "../rules/sandbox-rules.js";
+import { carriesIpv6 } from "./ipv6-support.js";
+import {
+  hasExternalAccess,
+  INGRESS_SANDBOX,
+  ingressAttachment,
+  interfaceNames,
+  interfaceNamesOf,
+  nodeWanted,
+} from "./node-wanted.js";
+import { transportProtocol } from "./virtual-services.js";
+
+/** The capabilities of the kernel that influence the wanted state. */
+export interface KernelTraits {
+  readonly facts: Pick<DataPlaneFacts, "hasIpv6">;
+  canIsolatePorts(): boolean;
+}
+
+export class WantedState {
+  readonly rows = new RowTable();
+  readonly networks = new Map<string, NetworkFacts>();
+  readonly tasks = new Map<string, LocalTask>();
+  ingress: IngressFacts | undefined;
+  /** The keys of encrypted networks. */
+  readonly keys: NetworkKeyStore;
+  readonly #options: DataPlaneOptions;
+  readonly #traits: KernelTraits;
+  readonly #addresses: GatewayAddresses;
+
+  constructor(options: DataPlaneOptions, traits: KernelTraits, addresses: GatewayAddresses, keys: NetworkKeyStore) {
+    this.#options = options;
+    this.#traits = traits;
+    this.#addresses = addresses;
+    this.keys = keys;
+  }
+
+  setIngress(ingress: IngressFacts): void {
+    this.ingress = ingress;
+    this.#addresses.take(INGRESS_SANDBOX);
+  }
+
+  setTask(task: LocalTask): void {
+    this.tasks.set(task.id, task);
+    if (hasExternalAccess(task, this.networks)) this.#addresses.take(task.id);
+  }
+
+  /** Releases the gateway addresses of sandboxes that were removed. */
+  releaseAddresses(): void {
+    this.#addresses.keepOnly(new Set([...this.tasks.keys(), INGRESS_SANDBOX]));
+  }
+
+  /**
+   * Saves the gateway addresses; this must happen before anything is created that uses one of them. @throws Error of the file system
+   */
+  saveAddresses(): void {
+    this.#addresses.save();
+  }
+
+  node(): NodeWanted {
+    return nodeWanted(
+      {
+        nodeId: this.#options.nodeId,
+        bridge: {
+          name: this.#options.bridgeName,
+          addressPrefix: this.#addresses.bridgePrefix,
+          mtu: this.#options.underlayMtu,
+          isolated: this.#traits.canIsolatePorts(),
+        },
+        hasIpv6: this.#traits.facts.hasIpv6,
+        vxlanPort: this.#options.vxlanPort,
+        ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
+        underlayMtu: this.#options.underlayMtu,
+        networks: this.networks,
+        tasks: this.tasks,
+        ...(this.ingress ? { ingress: this.ingress } : {}),
+        gatewayAddresses: this.#addresses.bySandbox,
+      },
+      this.rows,
+    );
+  }
+
+  /**
+   * Chooses the keys of encrypted networks by what the other nodes have announced, and saves those that are new; this must happen before the
+   * node announces one. @param nowMs the monotonic time @throws Error of the file system
+   */
+  chooseKeys(nowMs: number): void {
+    this.keys.follow(keyAnnouncements(this.#ipsecState, this.rows), nowMs);
+    this.keys.save();
+  }
+
+  /** Returns what the node's encrypted networks need of IPsec, with the keys as they were last chosen. */
+  ipsec(): IpsecWanted {
+    return ipsecWanted(this.#ipsecState, this.rows);
+  }
+
+  /** Returns what the node's networks need of WireGuard; undefined when none is encrypted by it. */
+  tunnel(node: NodeWanted = this.node()): TunnelNeeds | undefined {
+    return tunnelNeeds(node, this.rows, this.#options);
+  }
+
+  hostRules(): PacketRules {
+    return hostRules({
+      bridge: this.#options.bridgeName,
+      vxlanPort: this.#options.vxlanPort,
+      bridgeSubnet: this.#addresses.subnet,
+      ingressAddress: this.ingress && bareAddress(this.#addresses.bySandbox.get(INGRESS_SANDBOX) ?? ""),
+      meshPorts: this.#meshPorts(),
+      // A task whose networks are all internal has no address on the gateway bridge: nothing can lead to it from outside.
+      hostPorts: [...this.tasks.values()].flatMap((task) => {
+        const prefix = this.#addresses.bySandbox.get(task.id);
+        return prefix === undefined ? [] : task.hostPorts.map((port) => ({ ...port, address: bareAddress(prefix) }));
+      }),
+    });
+  }
+
+  sandboxRules(sandboxId: string): PacketRules {
+    return sandboxId === INGRESS_SANDBOX ? this.#ingressSandboxRules() : this.#taskSandboxRules(sandboxId);
+  }
+
+  /** Returns whether tasks of this node have IPv6 addresses on a network. */
+  carriesIpv6(networkId: string): boolean {
+    const facts = this.networks.get(networkId);
+    const { underlayMtu } = this.#options;
+    return facts !== undefined && carriesIpv6(facts, { hasIpv6: this.#traits.facts.hasIpv6, underlayMtu });
+  }
+
+  /** Returns the addresses of all ingress sandboxes as text: when it changes, tasks of the mesh answer through other gateways. */
+  meshGateways(): string {
+    if (!this.ingress) return "";
+    let text = "";
+    for (const endpoint of this.rows.endpointsOf(this.ingress.networkId).values()) {
+      if (endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY) text += `${endpoint.address} ${endpoint.mac};`;
+    }
+    return text;
+  }
+
+  get #ipsecState(): IpsecState {
+    const { nodeId, vxlanPort, tunnelAddress } = this.#options;
+    return { nodeId, vxlanPort, tunnelAddress, networks: this.networks, ring: this.keys.ring };
+  }
+
+  #taskSandboxRules(sandboxId: string): PacketRules {
+    const task = this.tasks.get(sandboxId);
+    if (!task) return [];
+    const gatewayPrefix = hasExternalAccess(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
+    const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
+    const ingress = ingressAttachment(task, this.networks);
+    return sandboxRules({
+      ...(ingress && {
+        ingress: {
+          interfaceName: names.overlays[0]!,
+          address: bareAddress(ingress.attachment.addressPrefix),
+          subnet: ingress.facts.subnet,
+        },
+      }),
+      ...(gatewayPrefix === undefined
+        ? {}
+        : {
+            gateway: {
+              interfaceName: names.gateway!,
+              address: bareAddress(gatewayPrefix),
+              subnet: this.#addresses.subnet,
+            },
+          }),
+      ingressPorts: task.ingressPorts,
+      hostPorts: task.hostPorts,
+      gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
+    });
+  }
+
+  #ingressSandboxRules(): PacketRules {
+    if (!this.ingress) return [];
+    const names = interfaceNames(1, true);
+    return ingressRules({
+      overlayInterface: names.overlays[0]!,
+      overlayAddress: bareAddress(this.ingress.addressPrefix),
+      gatewayInterface: names.gateway!,
+      gatewaySubnet: this.#addresses.subnet,
+      keepClientAddress: keepsClientAddress(ingressGateways(this.rows.endpointsOf(this.ingress.networkId).values())),
+    });
+  }
+
+  #meshPorts() {
+    if (!this.ingress) return [];
+    return [...this.rows.servicesOf(this.ingress.networkId).values()].flatMap((row) =>
+      row.ports.map((port) => ({ protocol: transportProtocol(port.protocol), port: port.publishedPort })),
+    );
+  }
+}

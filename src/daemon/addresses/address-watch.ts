@@ -1,0 +1,62 @@
+/** Watches for changes of the address at which this host is reached, and of its MTU. */
+import { isDeepStrictEqual } from "node:util";
+import type { Log } from "../../log/log.js";
+import type { HostAddresses } from "./host-addresses.js";
+
+export interface AddressWatchOptions {
+  /** Returns the current addresses of the host. @throws Error when no address fits */
+  readonly find: () => Promise<HostAddresses>;
+  /** Called when the host's addresses or MTU have changed. */
+  readonly onMoved: (addresses: HostAddresses) => void;
+  readonly log: Log;
+  readonly pollIntervalMs?: number;
+}
+
+/** The poll interval. A change must be seen twice, so it takes effect within four seconds, and a shorter flap than one interval is ignored. */
+const POLL_INTERVAL_MS = 2000;
+
+export class AddressWatch {
+  readonly #options: AddressWatchOptions;
+  #current: HostAddresses;
+  /** Addresses that were seen only once. They have to be seen twice, so that an address which is lost for just a moment changes nothing. */
+  #candidate: HostAddresses | undefined;
+  #problem = "";
+  #timer: NodeJS.Timeout | undefined;
+  #isStopped = false;
+
+  constructor(present: HostAddresses, options: AddressWatchOptions) {
+    this.#current = present;
+    this.#options = options;
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+  }
+
+  #schedule(): void {
+    this.#timer = setTimeout(() => void this.#poll(), this.#options.pollIntervalMs ?? POLL_INTERVAL_MS);
+  }
+
+  async #poll(): Promise<void> {
+    const { find, onMoved, log } = this.#options;
+    let found: HostAddresses | undefined;
+    try {
+      found = await find();
+      this.#problem = "";
+    } catch (error) {
+      const problem = (error as Error).message;
+      if (problem !== this.#problem) log(`other nodes may not reach this one: ${problem}`, "warning");
+      this.#problem = problem;
+    }
+    if (this.#isStopped) return;
+    const isSteady = found !== undefined && isDeepStrictEqual(found, this.#candidate);
+    this.#candidate = found;
+    if (found && isSteady && !isDeepStrictEqual(found, this.#current)) {
+      this.#current = found;
+      onMoved(found);
+    }
+    this.#schedule();
+  }
+}

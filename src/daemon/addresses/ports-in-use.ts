@@ -1,0 +1,64 @@
+/** Says which ports of this node are in use: by services, by tasks, and by the host's own programs. */
+import type { TakenPorts } from "../../agent/attachments/node-ports.js";
+import type { ClusterView } from "../../agent/cluster-view.js";
+import { hostListeningPorts, hostServicePorts } from "../../agent/network/kernel/listening-ports.js";
+import type { LocalTask } from "../../agent/network/local-task.js";
+import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
+import { formatListeners } from "../../model/host-listeners.js";
+
+export interface PortSources {
+  readonly view: () => ClusterView;
+  readonly tasks: () => readonly LocalTask[];
+  /** Returns the ports of the proxy for IPv6 clients, which is not one of the host's own programs. */
+  readonly proxied: () => Readonly<Record<"tcp" | "udp", readonly number[]>>;
+  readonly dataPathPort: number;
+}
+
+export class PortsInUse {
+  readonly #sources: PortSources;
+
+  constructor(sources: PortSources) {
+    this.#sources = sources;
+  }
+
+  /** The ports that tasks and services have published. */
+  get published(): TakenPorts["published"] {
+    const { view, tasks } = this.#sources;
+    const services = [...view().services.values()].flatMap(({ ports }) => ports);
+    const mesh = services.map(({ protocol, publishedPort }) => ({
+      protocol: transportProtocol(protocol),
+      publishedPort,
+    }));
+    return [...mesh, ...tasks().flatMap(({ hostPorts }) => hostPorts)];
+  }
+
+  /** The ports that a standalone container cannot publish. */
+  get taken(): TakenPorts {
+    const own = (protocol: "tcp" | "udp") => new Set(this.#withoutProxied(protocol, hostListeningPorts(protocol)));
+    return { published: this.published, listening: { tcp: own("tcp"), udp: own("udp") } };
+  }
+
+  /** The ports on which the host's own programs listen, as the node reports them. */
+  get hostListeners(): string {
+    const { tcp, udp } = hostServicePorts(this.#sources.dataPathPort);
+    return formatListeners({ tcp: this.#withoutProxied("tcp", tcp), udp: this.#withoutProxied("udp", udp) });
+  }
+
+  /** Returns a line for each published port that hides a program of the host. @param serviceId "" for all services */
+  hidden(serviceId: string): readonly string[] {
+    const listening = new Set(this.hostListeners.split(","));
+    return [...this.#sources.view().services.values()]
+      .filter((row) => serviceId === "" || row.serviceId === serviceId)
+      .flatMap(({ ports }) => ports)
+      .filter(({ protocol, publishedPort }) => listening.has(`${protocol.toLowerCase()}/${publishedPort}`))
+      .map(
+        ({ protocol, publishedPort }) =>
+          `:${publishedPort}/${protocol.toLowerCase()} → the host's own program at this port gets nothing`,
+      );
+  }
+
+  #withoutProxied(protocol: "tcp" | "udp", ports: Iterable<number>): number[] {
+    const proxied = this.#sources.proxied()[protocol];
+    return [...ports].filter((port) => !proxied.includes(port));
+  }
+}

@@ -1,0 +1,40 @@
+/** Finds the ports by which people log in to this host over SSH. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { hostListeningPorts } from "../../agent/network/kernel/listening-ports.js";
+
+const FOLDER = "/etc/ssh";
+const DEFAULT_PORT = 22;
+
+/** Returns the ports that sshd_config(5) names and on which some program listens; that may be systemd instead of sshd. */
+export function sshPorts(): readonly number[] {
+  const listening = hostListeningPorts();
+  return configuredPorts([read(join(FOLDER, "sshd_config")), ...snippets()].join("\n")).filter((port) =>
+    listening.has(port),
+  );
+}
+
+/** Returns the ports in the text of an sshd configuration, or the default port. Pure. */
+export function configuredPorts(text: string): readonly number[] {
+  const ports = [...text.matchAll(/^[ \t]*port[ \t=]+(\d{1,5})[ \t]*$/gim)].map(([, port]) => Number(port));
+  return ports.length > 0 ? [...new Set(ports)].sort((a, b) => a - b) : [DEFAULT_PORT];
+}
+
+function snippets(): readonly string[] {
+  const folder = join(FOLDER, "sshd_config.d");
+  try {
+    return readdirSync(folder)
+      .filter((name) => name.endsWith(".conf"))
+      .map((name) => read(join(folder, name)));
+  } catch {
+    return [];
+  }
+}
+
+function read(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

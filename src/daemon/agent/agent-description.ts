@@ -1,0 +1,67 @@
+/** Builds the description with which an agent registers its node. */
+import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { hostRoutes } from "../../../overlay/underlay.js";
+import type { DataPlaneFacts } from "../../agent/network/data-plane/data-plane-protocol.js";
+import { ipv6Support } from "../../agent/network/wanted/ipv6-support.js";
+import type { Executor } from "../../agent/runtime/contract.js";
+import { describeNode } from "../../agent/session/node-description.js";
+import type { NodeDescription, NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  DISK_PRESSURE_LABEL,
+  ENCRYPTION_LABEL,
+  ENCRYPTION_PROBLEM_LABEL,
+  FEATURES,
+  FEATURES_LABEL,
+  IPV6_LABEL,
+  LISTENERS_LABEL,
+  LOAD_BALANCER_LABEL,
+  PACKET_FILTER_LABEL,
+  ROUTES_LABEL,
+  SSH_PORTS_LABEL,
+  TUNNEL_ADDRESS_LABEL,
+} from "../../model/labels/node-labels.js";
+import { formatRoutes } from "../../model/subnet-clash.js";
+import { sshPorts } from "../addresses/ssh-ports.js";
+
+export interface AgentFacts {
+  readonly hostname: string;
+  readonly version: string;
+  readonly tunnelAddress: string;
+  readonly tlsInfo: NodeTLSInfo;
+  readonly facts: DataPlaneFacts;
+  readonly executors: readonly Executor[];
+  /** The value of {@link LISTENERS_LABEL}. */
+  readonly listeners: string;
+  /** The value of {@link DISK_PRESSURE_LABEL}; undefined while the disk has room. */
+  readonly diskPressure: string | undefined;
+}
+
+export function describeAgent(agent: AgentFacts): NodeDescription {
+  const { hostname, version, tunnelAddress, tlsInfo, facts, executors, listeners, diskPressure } = agent;
+  const ports = sshPorts();
+  const runtimes = executors.map((executor) => ({ name: executor.runtime, ...executor.describe() }));
+  return describeNode({
+    hostname,
+    engineVersion: version,
+    engineLabels: {
+      [LOAD_BALANCER_LABEL]: facts.loadBalancer,
+      [PACKET_FILTER_LABEL]: facts.packetFilter,
+      [FEATURES_LABEL]: FEATURES.join(),
+      [IPV6_LABEL]: ipv6Support(facts),
+      [ENCRYPTION_LABEL]: facts.encryption.join() || "none",
+      ...(facts.encryptionReasons.length === 0
+        ? {}
+        : { [ENCRYPTION_PROBLEM_LABEL]: facts.encryptionReasons.join("; ") }),
+      [TUNNEL_ADDRESS_LABEL]: tunnelAddress,
+      [LISTENERS_LABEL]: listeners,
+      [ROUTES_LABEL]: formatRoutes(hostRoutes(GATEWAY_BRIDGE)),
+      ...(diskPressure === undefined ? {} : { [DISK_PRESSURE_LABEL]: diskPressure }),
+      ...(ports.length === 0 ? {} : { [SSH_PORTS_LABEL]: ports.join() }),
+      ...Object.assign({}, ...runtimes.map(({ labels }) => labels)),
+    },
+    runtimes: runtimes.flatMap(({ name, problem }) => (problem === undefined ? [name] : [])),
+    plugins: [{ type: "Network", name: "overlay" }, ...runtimes.flatMap(({ plugins }) => plugins)],
+    generic: runtimes.flatMap(({ generic }) => generic ?? []),
+    tlsInfo,
+  });
+}

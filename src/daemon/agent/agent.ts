@@ -1,0 +1,466 @@
+/**
+ * Assembles a node's agent from its parts: the data plane, endpoint rows, the name server, the task executors and the connection to a
+ * manager.
+ */
+
+import { hostname } from "node:os";
+import { namespacePath } from "../../../netns/index.js";
+import { GATEWAY_BRIDGE, sandboxNamespace } from "../../../overlay/names.js";
+import { hostRoutes } from "../../../overlay/underlay.js";
+import { CallServer } from "../../agent/access/call-server.js";
+import { LocalTasks } from "../../agent/access/local-tasks.js";
+import { taskAccess } from "../../agent/access/task-access.js";
+import { attachmentCalls } from "../../agent/attachments/attachment-calls.js";
+import { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
+import { ContainerRecords } from "../../agent/attachments/container-records.js";
+import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
+import { isUnitProcess } from "../../agent/daemon-unit.js";
+import { NameServer } from "../../agent/dns/name-server.js";
+import { imageAccess, namedImagesCall } from "../../agent/images/image-calls.js";
+import { DEFAULT_IMAGE_THRESHOLDS } from "../../agent/images/thresholds.js";
+import { Ipv6Clients } from "../../agent/ipv6-clients/ipv6-clients.js";
+import { LinkClient } from "../../agent/link/link-client.js";
+import { RelayDirectory } from "../../agent/link/relay-directory.js";
+import { FileLogs } from "../../agent/logs/file-logs.js";
+import { LogListener } from "../../agent/logs/log-listener.js";
+import { OutputRecorder } from "../../agent/logs/output-recorder.js";
+import { AgentNetwork } from "../../agent/network/agent-network.js";
+import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
+import type {
+  DataPlaneFacts,
+  LoadBalancerSetting,
+  PacketFilterSetting,
+} from "../../agent/network/data-plane/data-plane-protocol.js";
+import { type AnswersByName, dnsItems } from "../../agent/network/inspect/dns-items.js";
+import { isServing, servedPorts, silentPorts } from "../../agent/network/kernel/listening-ports.js";
+import { encryptionsOf } from "../../agent/network/network-facts.js";
+import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
+import { probeAccess } from "../../agent/probe/probes.js";
+import type { Executor } from "../../agent/runtime/contract.js";
+import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
+import { announceAgent, attachedFolder } from "../../agent/runtime/docker/oci-runtime.js";
+import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
+import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
+import type { ManagerList } from "../../agent/session/manager-picker.js";
+import { Managers } from "../../agent/session/managers.js";
+import { describeNode } from "../../agent/session/node-description.js";
+import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
+import { nodeIngress } from "../../agent/volumes/transfer/node-ingress.js";
+import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.js";
+import { VolumeTransfers } from "../../agent/volumes/transfer/volume-transfers.js";
+import { volumeAccess } from "../../agent/volumes/volume-calls.js";
+import { systemClock } from "../../agent/worker/clock.js";
+import { Worker } from "../../agent/worker/worker.js";
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { NodeDescription, NodeTLSInfo, WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Log } from "../../log/log.js";
+import type { Encryption } from "../../model/network-encryption.js";
+import { describeClash, formatRoutes, subnetClashes } from "../../model/subnet-clash.js";
+import { expandTask, type TemplateNode } from "../../model/task-template.js";
+import { runtimeName } from "../../model/workload.js";
+import type { TlsIdentity } from "../../security/tls/tls-identity.js";
+import type { Underlay } from "../addresses/host-addresses.js";
+import { PortsInUse } from "../addresses/ports-in-use.js";
+import type { ContainerSettings } from "../options.js";
+import { startThread } from "../v8-settings.js";
+import { describeAgent } from "./agent-description.js";
+import { DiskPressure } from "./disk-pressure.js";
+
+/** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
+const RESYNC_INTERVAL_MS = 4000;
+/** The managers' name for the keys of encrypted networks. */
+const IPSEC_KEYS = "networking:ipsec";
+
+export interface AgentSettings {
+  readonly stateDir: string;
+  readonly hostname: string;
+  /** The UDP port for VXLAN, which is the same in the whole cluster. */
+  readonly dataPathPort: number;
+  readonly loadBalancer: LoadBalancerSetting;
+  readonly packetFilter: PacketFilterSetting;
+  readonly containers: ContainerSettings;
+}
+
+export interface AgentOptions {
+  readonly nodeId: string;
+  /** The TLS identity of this agent. */
+  readonly identity: TlsIdentity;
+  /** Returns what the node reports about its certificates. */
+  readonly tlsInfo: () => NodeTLSInfo;
+  /** A folder on a file system in memory. */
+  readonly runDir: string;
+  readonly settings: AgentSettings;
+  readonly underlay: Underlay;
+  /** The known managers. The code that starts the agent keeps this list up to date. */
+  readonly managers: ManagerList;
+  /** Called with the node's object as the managers see it. */
+  readonly onNode: (node: Node) => void;
+  readonly onManagers: (managers: readonly WeightedPeer[]) => void;
+  /** Called with the root certificates that the cluster trusts, in PEM. */
+  readonly onRoots: (rootPem: string) => void;
+  /** Called when the node's registration with a dispatcher begins or ends. */
+  readonly onRegistered: (registered: boolean) => void;
+  /** Called with the reason why no dispatcher has registered the node. */
+  readonly onBroken: (reason: string) => void;
+  readonly version: string;
+  readonly log: Log;
+  /** Called when the data plane cannot continue. */
+  readonly onFailure: (error: Error) => void;
+}
+
+export class Agent {
+  /** The tasks of this node, for callers on its own host. */
+  readonly tasks: LocalTasks;
+  /** The containers that users have started with `docker run` on networks of the cluster; undefined for a node without an engine. */
+  readonly attachments: ContainerAttachments | undefined;
+  readonly #options: AgentOptions;
+  readonly #dataPlane: DataPlaneClient;
+  readonly #managers: Managers;
+  readonly #names: NameServer;
+  readonly #directory: RelayDirectory;
+  readonly #network: AgentNetwork;
+  readonly #processes: ProcessExecutor;
+  readonly #containers: DockerExecutor | undefined;
+  readonly #volumes: NodeVolumes;
+  readonly #transfers: VolumeTransfers;
+  readonly #worker: Worker;
+  readonly #session: DispatcherSession;
+  readonly #calls: CallServer;
+  readonly #link: LinkClient;
+  readonly #outputs: OutputRecorder;
+  readonly #ipv6Clients: Ipv6Clients;
+  readonly #ports: PortsInUse;
+  readonly #logs: LogListener;
+  readonly #disk: DiskPressure;
+
+  /** Starts the agent. @throws Error with a message of one line when the kernel lacks what a node needs */
+  static async start(options: AgentOptions): Promise<Agent> {
+    const { settings, underlay, nodeId, log } = options;
+    const underlayMtu = effectiveMtu(underlay);
+    const { client, facts } = await startThread(() =>
+      DataPlaneClient.start(
+        {
+          nodeId,
+          stateDir: settings.stateDir,
+          vxlanPort: settings.dataPathPort,
+          tunnelAddress: underlay.address,
+          underlayMtu,
+          bridgeName: GATEWAY_BRIDGE,
+          loadBalancer: settings.loadBalancer,
+          packetFilter: settings.packetFilter,
+          lookIntervalMs: RESYNC_INTERVAL_MS,
+        },
+        log,
+        options.onFailure,
+      ),
+    );
+    log(
+      `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlays by ${underlay.address} (${underlay.linkName})`,
+    );
+    for (const reason of [...facts.loadBalancerReasons, ...facts.packetFilterReasons]) log(`not used: ${reason}`);
+    const blocker = ipv6Blocker({}, facts);
+    if (blocker) log(`no IPv6 on overlays: ${blocker}`);
+    for (const reason of facts.encryptionReasons) log(`networks are not encrypted by ${reason}`);
+    const agent = new Agent(options, client, facts);
+    await agent.#begin();
+    return agent;
+  }
+
+  private constructor(options: AgentOptions, dataPlane: DataPlaneClient, facts: DataPlaneFacts) {
+    const { nodeId, settings, underlay, log } = options;
+    this.#options = options;
+    this.#dataPlane = dataPlane;
+    const owner = {
+      nodeId,
+      tunnelAddress: underlay.address,
+      pathMtu: effectiveMtu(underlay),
+      ...(facts.wireguardKey && { wireguardKey: Buffer.from(facts.wireguardKey, "base64") }),
+    };
+    this.#directory = new RelayDirectory({ ...owner, hostname: settings.hostname }, async (request) => {
+      const result = await dataPlane.observe(request);
+      const answers: AnswersByName["answers"] = (...question) => this.#names.answers(...question);
+      const known = { networks: this.#network.networks, answers };
+      const names = dnsItems(this.#directory.view(), known, facts.balancesIpv6, request);
+      return {
+        ...result,
+        items: [...result.items, ...names],
+        paths: [...result.paths, ...this.#ports.hidden(request.serviceId)],
+      };
+    });
+    this.#names = new NameServer({ directory: this.#directory, balancesIpv6: facts.balancesIpv6, log });
+    const templateNode = this.#templateNode();
+    this.#network = new AgentNetwork({
+      owner,
+      stateDir: settings.stateDir,
+      dataPlane,
+      facts,
+      directory: this.#directory,
+      names: this.#names,
+      namespacePath: (sandboxId) => namespacePath(sandboxNamespace(nodeId, sandboxId)),
+      isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
+      silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
+      servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
+      expand: (task) => expandTask(task, templateNode),
+      now: Date.now,
+      log,
+    });
+    this.#ipv6Clients = new Ipv6Clients({
+      view: () => this.#directory.view(),
+      tasks: () => this.#network.tasks,
+      log,
+    });
+    this.#ports = new PortsInUse({
+      view: () => this.#directory.view(),
+      tasks: () => this.#network.tasks,
+      proxied: () => this.#ipv6Clients.ports,
+      dataPathPort: settings.dataPathPort,
+    });
+    const { stateDir, containers } = settings;
+    this.#disk = new DiskPressure(stateDir);
+    const { runDir } = options;
+    this.#volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: containers.engineSocket });
+    const volumes = this.#volumes;
+    this.#processes = new ProcessExecutor({ stateDir, runDir, nodeId, volumes, log });
+    if (containers.engineSocket !== undefined) {
+      const { engineSocket: socketPath, allowed, apiSockets } = containers;
+      const onRemoved = (id: string) => this.attachments?.removed(id);
+      const imageCleanUp = {
+        thresholds: containers.imageThresholds ?? DEFAULT_IMAGE_THRESHOLDS,
+        tasks: () => this.#worker.tasks(),
+        listNamed: namedImagesCall(() => this.#managers.ofSession()),
+      };
+      const node = { nodeId, stateDir, runDir, apiSockets, log, needsProof: true };
+      this.#containers = new DockerExecutor({ ...node, socketPath, allowed, volumes, onRemoved, imageCleanUp });
+      this.#containers.onChange(() => this.describeAnew());
+      this.attachments = this.#attachmentsOf(this.#containers);
+    }
+    this.#worker = new Worker({
+      stateDir: settings.stateDir,
+      executors: [...this.#executors, ...(this.attachments ? [this.attachments.executor] : [])],
+      node: templateNode,
+      network: withoutAttachments(this.#network),
+      report: (taskId, status) => {
+        this.#session.report(taskId, status);
+        this.#logs.tasksChanged();
+        this.tasks.tasksChanged();
+        this.attachments?.tasksChanged();
+      },
+      log,
+    });
+    this.#managers = new Managers({
+      identity: options.identity,
+      list: options.managers,
+      random: Math.random,
+      now: systemClock.steady,
+      onSilent: (address) => this.#link.leave(address),
+    });
+    let ingress: PeerNetwork["ingress"];
+    this.#transfers = new VolumeTransfers({
+      ...{ nodeId, stateDir, runDir, volumes, log, identity: options.identity, isUnit: isUnitProcess() },
+      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#ports.published }),
+      tasks: () => this.#worker.tasks(),
+      fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
+    });
+    this.#session = new DispatcherSession({
+      connect: () => this.#managers.session(),
+      describe: () => this.#describe(facts),
+      assignments: this.#worker,
+      onNode: (node) => {
+        this.#network.onNode(node);
+        this.tasks.networks.onNode(node);
+        ingress = nodeIngress(node);
+        options.onNode(node);
+      },
+      onManagers: options.onManagers,
+      onNetworkKeys: (keys) => this.#network.onNetworkKeys(keys.filter(({ subsystem }) => subsystem === IPSEC_KEYS)),
+      onRootCa: (roots) => options.onRoots(Buffer.from(roots).toString()),
+      onRegistered: (registered) => {
+        // A cloned machine, which no manager accepts as this node, must not publish endpoints for its tasks either.
+        if (registered) this.#link.start();
+        const { sessionAddress } = this.#managers;
+        if (registered && sessionAddress !== undefined) this.#logs.follow(sessionAddress);
+        options.onRegistered(registered);
+      },
+      onBroken: options.onBroken,
+      log,
+    });
+    const tasks = taskAccess((taskId) => this.#worker.controller(taskId));
+    this.#calls = new CallServer(
+      [
+        ...tasks,
+        ...volumeAccess(volumes),
+        ...imageAccess(this.#containers?.nodeImages),
+        ...this.#transfers.handlers,
+        ...probeAccess(nodeId),
+        ...(this.#containers?.lookUps ?? []),
+      ],
+      log,
+    );
+    this.#link = new LinkClient({
+      directory: this.#directory,
+      calls: this.#calls,
+      open: () => this.#managers.link(),
+      random: Math.random,
+      log,
+    });
+    const { outputFolder, keptOutputBytes } = this.#processes;
+    this.#outputs = new OutputRecorder({ folder: outputFolder, keptBytes: keptOutputBytes, log });
+    const processLogs = new FileLogs(this.#outputs);
+    const containerLogs = this.#containers?.logs;
+    const logsOf = (task: Task) => (isContainer(task) && containerLogs ? containerLogs : processLogs);
+    this.tasks = new LocalTasks({
+      ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => this.#directory.view() },
+      tasks: () => this.#worker.tasks(),
+      controller: (taskId) => this.#worker.controller(taskId),
+      logsOf,
+    });
+    this.#logs = new LogListener({
+      nodeId,
+      connect: () => this.#managers.ofSession(),
+      tasks: () => this.#worker.tasks(),
+      logsOf,
+      clock: systemClock,
+      random: Math.random,
+      log,
+    });
+  }
+
+  /** The labels with which the node describes its Docker Engine. */
+  get engineLabels(): Readonly<Record<string, string>> {
+    return this.#containers?.describe().labels ?? {};
+  }
+
+  /** The tunnel addresses of the other nodes that this node shares networks with. */
+  get tunnelPeers(): ReadonlySet<string> {
+    const { nodeId } = this.#options;
+    const peers = new Set<string>();
+    for (const endpoint of this.#directory.view().endpoints.values()) {
+      if (endpoint.nodeId !== nodeId) peers.add(endpoint.tunnelAddress);
+    }
+    return peers;
+  }
+
+  /** Whether the node is attached to at least one network of the cluster. */
+  get isNetworked(): boolean {
+    return this.#network.networks.size > 0;
+  }
+
+  /** What the networks of this node's tasks, and ingress, are encrypted with. */
+  get encryptions(): ReadonlySet<Encryption> {
+    return encryptionsOf(this.#network.networks.values());
+  }
+
+  /** Conflicts between overlay subnets and the host's routes, which keep tasks from reaching other machines; one line each. */
+  get networkProblems(): readonly string[] {
+    const subnets = [...this.#network.networks.values()].map(({ name, subnet, ingress }) => ({
+      network: name,
+      subnet,
+      isIngress: ingress,
+    }));
+    return subnetClashes(formatRoutes(hostRoutes(GATEWAY_BRIDGE)), subnets).map(describeClash);
+  }
+
+  /** Reports the node's description again, since it may have changed. */
+  describeAnew(): void {
+    this.#session.describeAnew();
+  }
+
+  /** Connects to the manager of the session. @throws Error before the first session */
+  connectManager(): ReturnType<Managers["ofSession"]> {
+    return this.#managers.ofSession();
+  }
+
+  /** Takes all tasks of this node out of DNS and load balancing. */
+  async drain(): Promise<void> {
+    await this.#network.drainAll();
+  }
+
+  /** Stops the agent and releases its resources. Tasks keep running, and the network state in the kernel stays. */
+  async stop(): Promise<void> {
+    this.attachments?.stop();
+    this.#session.stop();
+    this.#link.stop();
+    await this.#ipv6Clients.stop();
+    await this.#calls.stop();
+    await this.#transfers.stop();
+    await this.#logs.stop();
+    await this.#worker.stop();
+    await this.#network.stop();
+    await this.#names.stop();
+    await this.#processes.stop();
+    await this.#containers?.stop();
+    this.#volumes.close();
+    await this.#outputs.stop();
+    this.#directory.close();
+    await this.#dataPlane.stop();
+    this.#managers.close();
+  }
+
+  async #begin(): Promise<void> {
+    await this.#network.start();
+    this.#transfers.start();
+    this.#processes.start();
+    this.#containers?.start();
+    await this.#outputs.start();
+    await this.#worker.start();
+    const taskIds = this.#worker.tasks().map((task) => task.id);
+    await this.#network.keepOnly(new Set([...taskIds, ...(this.attachments?.sandboxIds ?? [])]));
+    // So a new node is ready for containers once it is ready. One with tasks must not risk being taken for dead.
+    if (taskIds.length === 0) await this.#containers?.settled();
+    this.#session.start();
+    this.#ipv6Clients.start();
+    this.attachments?.start();
+  }
+
+  get #executors(): readonly Executor[] {
+    return [this.#processes, ...(this.#containers ? [this.#containers] : [])];
+  }
+
+  #attachmentsOf({ containers }: DockerExecutor): ContainerAttachments {
+    const { runDir, settings, underlay, log } = this.#options;
+    announceAgent(settings.stateDir);
+    return new ContainerAttachments({
+      records: new ContainerRecords(attachedFolder(settings.stateDir)),
+      runDir,
+      containers,
+      calls: attachmentCalls(() => this.#managers.ofSession()),
+      network: this.#network,
+      tasks: () => this.#worker.tasks(),
+      takenPorts: () => this.#ports.taken,
+      closePorts: () => this.#ipv6Clients.update(),
+      nodeAddress: underlay.address,
+      clock: systemClock,
+      random: Math.random,
+      log,
+    });
+  }
+
+  #describe(facts: DataPlaneFacts): NodeDescription {
+    const { settings, version, underlay, tlsInfo } = this.#options;
+    return describeAgent({
+      ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
+      ...{ executors: this.#executors, listeners: this.#ports.hostListeners, diskPressure: this.#disk.check() },
+    });
+  }
+
+  #templateNode(): TemplateNode {
+    const { platform } = describeNode({ engineVersion: "", engineLabels: {}, runtimes: [] });
+    return {
+      id: this.#options.nodeId,
+      hostname: this.#options.settings.hostname || hostname(),
+      architecture: platform?.architecture ?? "",
+      os: platform?.os ?? "",
+    };
+  }
+}
+
+/** MTUs are calculated for tunnels over IPv4; the header of IPv6 is this much longer. */
+const IPV6_EXTRA_HEADER_BYTES = 20;
+
+function effectiveMtu({ address, mtu }: Underlay): number {
+  return address.includes(":") ? mtu - IPV6_EXTRA_HEADER_BYTES : mtu;
+}
+
+function isContainer(task: Task): boolean {
+  return runtimeName(task.spec) === "container";
+}

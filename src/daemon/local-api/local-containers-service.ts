@@ -1,0 +1,61 @@
+/** Serves the containers that users start with `docker run` on networks of the cluster, on the daemon's own socket. */
+
+import { attachedNetworks } from "../../agent/access/local-networks.js";
+import { AttachmentRequestError } from "../../agent/attachments/attached-container.js";
+import { AttachmentError } from "../../agent/attachments/attachment-calls.js";
+import type { ContainerAttachments, ListedContainer } from "../../agent/attachments/container-attachments.js";
+import { TaskError } from "../../agent/runtime/contract.js";
+import { EngineError } from "../../agent/runtime/docker/engine-error.js";
+import { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  AttachedContainer,
+  LocalContainersService,
+  type SetNetworksRequest,
+} from "../../api/generated/tswarm/v1/attachment.js";
+import type { Log } from "../../log/log.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
+import type { LocalService } from "./local-server.js";
+
+/**
+ * Returns the gRPC service that lists standalone containers and sets their networks.
+ * @param attachments returns undefined while the node is in no cluster, or has no engine
+ */
+export function localContainersService(attachments: () => ContainerAttachments | undefined, log: Log): LocalService {
+  const handlers = {
+    setNetworks: unary(
+      async ({ containerId, networkMode: mode, networks: configs, known, engineConnects }: SetNetworksRequest) => {
+        const here = attachments();
+        if (!here) throw failedPrecondition("this node attaches no containers to networks");
+        const networks = configs.map(({ target, aliases, addresses }) => ({ target, aliases, addresses }));
+        try {
+          await here.setNetworks(containerId, { mode, networks, known, isEngineConnecting: engineConnects === true });
+        } catch (error) {
+          const isRefusal = [AttachmentRequestError, AttachmentError, TaskError].some((kind) => error instanceof kind);
+          if (isRefusal) throw invalidArgument((error as Error).message);
+          throw error instanceof EngineError ? unavailable(error.message) : error;
+        }
+        return {};
+      },
+      log,
+    ),
+    list: unary(async () => ({ containers: (attachments()?.list() ?? []).map(toMessage) }), log),
+  };
+  return { definition: LocalContainersService, implementation: partialService(LocalContainersService, handlers, log) };
+}
+
+function toMessage({ container, attachments }: ListedContainer): AttachedContainer {
+  const { id: containerId, name, mode: networkMode, networks, ports, known = [] } = container;
+  return AttachedContainer.fromPartial({
+    containerId,
+    name,
+    networkMode,
+    networks: networks.map(({ target, aliases, addresses }) =>
+      NetworkAttachmentConfig.fromPartial({ target, aliases: [...aliases], addresses: [...addresses] }),
+    ),
+    attached: attachments.flatMap(attachedNetworks),
+    known: [...known],
+    ports: [...ports],
+  });
+}

@@ -1,0 +1,256 @@
+/** Runs the manager of a node while the cluster wants one there: its folders, its process, and the service that the daemon offers to it. */
+import { closeSync, fchownSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
+import type { Log } from "../../log/log.js";
+import type { LocalSockets } from "../../model/local-sockets.js";
+import type { IssuedCertificate } from "../identity/renew-certificate.js";
+import { type LocalServer, serveLocally } from "../local-api/local-server.js";
+import type { ManagerStart } from "../node/start-plan.js";
+import type { RunFlags } from "../options.js";
+import type { StateDirectory } from "../state/state-directory.js";
+import { linkedSocket } from "./linked-socket.js";
+import { ManagerClient } from "./manager-client.js";
+import { MANAGER_PROGRAM } from "./manager-process.js";
+import { type ManagerRunner, managerFlags } from "./manager-runner.js";
+import { ManagerSupervisor } from "./manager-supervisor.js";
+import { managerSupportService } from "./manager-support.js";
+import { ENABLED_FILE, ManagerUnit } from "./manager-unit.js";
+import {
+  allowTraversal,
+  DEFAULT_MANAGER_USER,
+  ensureOwnedFolder,
+  inaccessibleAncestor,
+  type ManagerUser,
+  ManagerUserError,
+} from "./manager-user.js";
+
+/** The parts of the daemon that a node and its manager are created with, whichever cluster the node enters. */
+export interface NodeContext {
+  readonly state: StateDirectory;
+  readonly flags: RunFlags;
+  readonly sockets: LocalSockets;
+  /** The user that the manager runs as; undefined for this process's own user. */
+  readonly managerUser: ManagerUser | undefined;
+  readonly log: Log;
+  /** The log for the lines that the manager writes. */
+  readonly managerLog: Log;
+  /** Called when the agent cannot continue. */
+  readonly onFailure: (reason: string) => void;
+}
+
+export interface NodeManagerOptions extends NodeContext {
+  readonly nodeId: string;
+  readonly listenAddress: () => string;
+  readonly advertiseAddress: () => string;
+  readonly dataPathPort: () => number;
+  /** Returns the options for a restart, without one-time actions such as bootstrapping. */
+  readonly restart: () => ManagerStart;
+  /** Requests a manager's certificate for this node, with the agent's identity. @throws StatusError */
+  readonly issue: (csr: Buffer) => Promise<IssuedCertificate>;
+  /** Called when the manager begins or ceases to serve other nodes. */
+  readonly onOpen: (isOpen: boolean) => void;
+  /** Called when the manager was removed from the cluster's managers. */
+  readonly onRemoved: () => void;
+}
+
+/** The mode of the manager's state folder, which holds keys and so is private to its user. */
+const STATE_MODE = 0o700;
+/** The mode of the control socket's folder, which the manager's group may enter too. */
+const RUNTIME_MODE = 0o750;
+const BOOTSTRAP_FILE = "bootstrap";
+/** The poll interval while the manager is locked: short enough that the agent follows an unlock without a noticeable delay. */
+const UNLOCKED_POLL_MS = 300;
+
+export class NodeManager {
+  readonly client: ManagerClient;
+  readonly #options: NodeManagerOptions;
+  readonly #runner: ManagerRunner;
+  #support: LocalServer | undefined;
+  #serving = new AbortController();
+  #hasWarnedOfRoot = false;
+  /** The path of the control socket on which the manager listens. */
+  #controlSocket: string;
+
+  constructor(options: NodeManagerOptions) {
+    const { flags, managerUser, sockets, state, log, managerLog } = options;
+    this.#options = options;
+    this.#controlSocket = sockets.control;
+    this.client = new ManagerClient(sockets.control);
+    this.#serving.abort();
+    const common = {
+      flags: (start: ManagerStart) => this.#flags(start),
+      restart: options.restart,
+      onServing: (serving: boolean) => this.#onServing(serving),
+      onRemoved: () => options.onRemoved(),
+      log,
+    };
+    this.#runner = flags.managerUnit
+      ? new ManagerUnit({
+          ...common,
+          unit: flags.managerUnit,
+          folder: state.managerPath,
+          user: managerUser,
+          look: () => this.client.condition(),
+        })
+      : new ManagerSupervisor({
+          ...common,
+          program: MANAGER_PROGRAM,
+          ...(managerUser ? { user: managerUser } : {}),
+          managerLog,
+        });
+  }
+
+  /** Whether the manager's control socket answers. */
+  get isServing(): boolean {
+    return !this.#serving.signal.aborted;
+  }
+
+  /** Whether the manager runs or is meant to run. */
+  get isKept(): boolean {
+    return this.#runner.isKept;
+  }
+
+  /** Creates the manager's folders, and starts the service that the daemon offers to it. @throws Error with a message of one line */
+  async prepare(): Promise<void> {
+    const { sockets, managerUser, issue, log } = this.#options;
+    for (const path of [MANAGER_PROGRAM, process.execPath]) {
+      const closed = inaccessibleAncestor(path, managerUser);
+      if (closed === undefined) continue;
+      throw new ManagerUserError(
+        `the manager's user ${managerUser?.name} may not enter ${closed}, where ${path} is: install it elsewhere, or chmod o+x ${closed}`,
+      );
+    }
+    const folder = dirname(sockets.control);
+    // Only a folder of the manager's own is given to its user; any other folder keeps its owner.
+    if (dirname(sockets.node) !== folder) ensureOwnedFolder(folder, managerUser, RUNTIME_MODE);
+    else this.#controlSocket = linkedSocket(sockets.control, managerUser);
+    this.#support ??= await serveLocally(sockets.support, [managerSupportService(issue, log)], managerUser, log);
+  }
+
+  /**
+   * Starts the manager.
+   * @param bootstrap describes the cluster that the manager is to initialize
+   * @throws Error with the manager's own error message when it does not come up
+   */
+  async begin(start: ManagerStart, bootstrap?: InitClusterRequest): Promise<void> {
+    this.#prepareStateFolder();
+    if (!bootstrap) return this.#runner.begin(start);
+    const file = this.#writeBootstrap(bootstrap);
+    try {
+      await this.#runner.begin({ ...start, bootstrap: file });
+    } finally {
+      rmSync(file, { force: true });
+    }
+  }
+
+  /** Starts the manager on a node that becomes one while it runs. Failures are retried. */
+  promote(start: ManagerStart): void {
+    this.#prepareStateFolder();
+    this.#runner.promote(start);
+  }
+
+  /** Tells the manager that this node is reached at another address from now on. */
+  async addressChanged(): Promise<void> {
+    this.#runner.flagsChanged();
+    if (this.isServing) await this.#sendAddress();
+  }
+
+  /** Stops the manager. Resolves when it has exited and will not be restarted. */
+  async stop(): Promise<void> {
+    await this.#runner.stop();
+  }
+
+  /** Releases the manager when the daemon exits. */
+  async release(): Promise<void> {
+    await this.#runner.release();
+    this.#serving.abort();
+    await this.#support?.close();
+    this.#support = undefined;
+  }
+
+  /** Removes the manager's state, including its certificates. */
+  dropState(): void {
+    this.#options.state.dropManager();
+  }
+
+  #prepareStateFolder(): void {
+    const { state, managerUser, log } = this.#options;
+    if (!managerUser && !this.#hasWarnedOfRoot) {
+      this.#hasWarnedOfRoot = true;
+      log(
+        `the manager runs as root: with a user ${DEFAULT_MANAGER_USER}, or another (--manager-user), it has no rights`,
+      );
+    }
+    allowTraversal(state.path, managerUser);
+    ensureOwnedFolder(state.managerPath, managerUser, STATE_MODE);
+  }
+
+  #flags(start: ManagerStart): readonly string[] {
+    const { nodeId, state, sockets, listenAddress, advertiseAddress, dataPathPort, flags } = this.#options;
+    return managerFlags(
+      {
+        nodeId,
+        stateDir: state.managerPath,
+        sockets: { ...sockets, control: this.#controlSocket },
+        listenAddress: listenAddress(),
+        advertiseAddress: advertiseAddress(),
+        dataPathPort: dataPathPort(),
+        heartbeatPeriodMs: flags.heartbeatPeriodMs,
+        election: flags.election,
+        ...(flags.managerUnit ? { enabledFile: join(state.managerPath, ENABLED_FILE) } : {}),
+      },
+      start,
+    );
+  }
+
+  /** Writes the request that describes the new cluster. It may contain the key of a root, so only the manager can read the file. */
+  #writeBootstrap(request: InitClusterRequest): string {
+    const { state, managerUser } = this.#options;
+    const path = join(state.managerPath, BOOTSTRAP_FILE);
+    rmSync(path, { force: true });
+    const file = openSync(path, "wx", 0o600);
+    try {
+      if (managerUser) fchownSync(file, managerUser.uid, managerUser.gid);
+      writeFileSync(file, InitClusterRequest.encode(request).finish());
+    } finally {
+      closeSync(file);
+    }
+    return path;
+  }
+
+  #onServing(serving: boolean): void {
+    this.#serving.abort();
+    if (!serving) {
+      this.#options.onOpen(false);
+      return;
+    }
+    this.#serving = new AbortController();
+    void this.#untilUnlocked(this.#serving.signal);
+  }
+
+  async #sendAddress(): Promise<void> {
+    const { advertiseAddress, log } = this.#options;
+    try {
+      await this.client.setAddress(advertiseAddress());
+    } catch (error) {
+      log(`the manager was not told of its address ${advertiseAddress()}: ${(error as Error).message}`, "warning");
+    }
+  }
+
+  /** Waits until the manager is unlocked, since a locked manager does not listen for nodes. */
+  async #untilUnlocked(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const condition = await this.client.condition();
+      if (signal.aborted) return;
+      if (condition === "running") {
+        // The manager may have been started before the address changed.
+        await this.#sendAddress();
+        if (!signal.aborted) this.#options.onOpen(true);
+        return;
+      }
+      await sleep(UNLOCKED_POLL_MS, undefined, { ref: false });
+    }
+  }
+}

@@ -1,0 +1,65 @@
+/** Ends a node's tasks and removes its networks from the kernel, while neither its agent nor its manager runs. */
+
+import { existsSync } from "node:fs";
+import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
+import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
+import { hasRuntime, rememberedEngine } from "../../agent/runtime/docker/oci-runtime.js";
+import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
+import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
+import type { Log } from "../../log/log.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { removeRunFolder, runFolder } from "../state/run-folder.js";
+import { startThread } from "../v8-settings.js";
+
+/**
+ * Ends the node's tasks and removes its networks. Its membership in the cluster is kept, so a daemon that starts later continues with it.
+ */
+export async function clearHost(stateDir: string, nodeId: string, log: Log): Promise<void> {
+  const runDir = runFolder(nodeId);
+  const executor = new ProcessExecutor({ stateDir, runDir, nodeId, log });
+  const taskIds = await executor.list();
+  await Promise.all(taskIds.map((id) => executor.purge(id)));
+  await executor.stop();
+  await clearContainers(stateDir, nodeId, log);
+  const { client } = await startThread(() =>
+    DataPlaneClient.start(
+      {
+        nodeId,
+        stateDir,
+        vxlanPort: DEFAULT_DATA_PATH_PORT,
+        underlayMtu: 1500,
+        bridgeName: GATEWAY_BRIDGE,
+        loadBalancer: "auto",
+        packetFilter: "auto",
+        lookIntervalMs: 2 ** 30,
+      },
+      log,
+      (error) => log(error.message, "warning"),
+    ),
+  );
+  await client.teardown();
+  await client.stop();
+  removeRunFolder(nodeId);
+}
+
+/** How long to wait for the Docker Engine. One that its supervisor restarts is back by then. */
+const ENGINE_TIMEOUT_MS = 10_000;
+
+async function clearContainers(stateDir: string, nodeId: string, log: Log): Promise<void> {
+  const socketPath = rememberedEngine(stateDir);
+  if (socketPath === undefined || (!hasRuntime(stateDir) && !existsSync(socketPath))) return;
+  const runDir = runFolder(nodeId);
+  const volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: socketPath });
+  const containers = new DockerExecutor({ socketPath, nodeId, stateDir, runDir, allowed: [], volumes, log: () => {} });
+  containers.start();
+  try {
+    await containers.clear(ENGINE_TIMEOUT_MS);
+    await volumes.releaseAll();
+  } catch (error) {
+    log((error as Error).message, "warning");
+  } finally {
+    await containers.stop();
+    volumes.close();
+  }
+}

@@ -1,0 +1,57 @@
+/** Takes a node out of its cluster: ends its tasks, and removes what the daemon has made in the kernel and in the state folder. */
+
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { unlinkNode } from "../../agent/runtime/docker/oci-runtime.js";
+import { PINNED_IMAGES } from "../../agent/runtime/docker/pinned-images.js";
+import { TASK_VOLUMES } from "../../agent/volumes/node-volumes.js";
+import type { Log } from "../../log/log.js";
+import { type Membership, otherManagers, removeMembership, unmarkJoining } from "../state/membership.js";
+import type { StateDirectory } from "../state/state-directory.js";
+import { clearHost } from "./clear-host.js";
+
+/** The parts of the state folder that belong to the membership in a cluster. Volumes do not: they are the users' data. */
+const PARTS = ["worker", "tasks", TASK_VOLUMES, "network", "manager", "certificates", PINNED_IMAGES];
+const REMOVAL_TRIES = 10;
+
+/**
+ * Checks that a node whose daemon does not run may leave.
+ * @throws Error with a message of one line for a manager that others count on: without it they may have no quorum
+ */
+export function checkLeave(membership: Membership | undefined): void {
+  if (membership?.role !== "manager") return;
+  const others = membership.managers.filter((manager) => manager.nodeId !== membership.nodeId);
+  if (others.length === 0 && otherManagers(membership).length === 0) return;
+  throw new Error(
+    `this node is one of the cluster's ${others.length + 1} managers: start it and run "tsctl leave" on it first; --force leaves all the same, and the others then count it as dead`,
+  );
+}
+
+/**
+ * Takes a node out of its cluster while its agent and manager do not run. If the host joins again it is a new node, since the cluster never
+ * takes back an id.
+ */
+export async function leaveCluster(state: StateDirectory, { nodeId }: Membership, log: Log) {
+  await clearHost(state.path, nodeId, log);
+  removeClusterState(state);
+}
+
+/**
+ * Removes everything in the state folder that belongs to a cluster. The node's id goes last, since it is part of the names in the kernel.
+ */
+export function removeClusterState(state: StateDirectory): void {
+  for (const part of PARTS) removeFolder(join(state.path, part));
+  unlinkNode(state.path);
+  removeMembership(state.path);
+  unmarkJoining(state.path);
+}
+
+/** The manager of a daemon that was killed outlives it for a moment, and may add a file while its folder is removed. */
+function removeFolder(path: string, triesLeft = REMOVAL_TRIES): void {
+  try {
+    rmSync(path, { recursive: true, force: true });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOTEMPTY" || triesLeft === 1) throw error;
+    removeFolder(path, triesLeft - 1);
+  }
+}

@@ -1,0 +1,375 @@
+/** The node that the daemon runs: a member of a cluster, or one that waits for an init or a join. */
+import { readFileSync } from "node:fs";
+import { hostRoutes } from "../../../overlay/underlay.js";
+import type { LocalTasks } from "../../agent/access/local-tasks.js";
+import type { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { ManagerState } from "../../api/generated/tswarm/v1/manager.js";
+import {
+  type InitClusterRequest,
+  type InitClusterResponse,
+  InitClusterRequest as InitRequests,
+  type JoinRequest,
+  JoinRequest as JoinRequests,
+  type JoinResponse,
+  LocalNodeState,
+  type NodeInfoResponse,
+} from "../../api/generated/tswarm/v1/node.js";
+import { Timeout } from "../../async/timeout.js";
+import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
+import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
+import { addressesToInit, addressesToJoin, type NodeAddresses, type RequestedAddresses } from "../addresses/choose.js";
+import { interfacesAfter } from "../addresses/follow.js";
+import { hostInterfaces } from "../addresses/interfaces.js";
+import { checkAddressPools, checkDataPathPort, freePool } from "../addresses/pools.js";
+import { managerAddress } from "../flag-values.js";
+import { joinCluster } from "../identity/join-cluster.js";
+import type { LocalNodeHost } from "../local-api/local-node-service.js";
+import { nodeInfo } from "../local-api/node-info.js";
+import type { NodeContext } from "../manager/node-manager.js";
+import { withoutAbsent } from "../options.js";
+import {
+  isMarkedJoining,
+  type Membership,
+  markJoining,
+  type NodeSettings,
+  otherManagers,
+  readMembership,
+} from "../state/membership.js";
+import { randomId } from "../state/state-directory.js";
+import { applySettings, checkFixedSettings } from "./forced-settings.js";
+import { leaveCluster, removeClusterState } from "./leave.js";
+import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
+import { ClusterNode } from "./node.js";
+import { forceNewCluster, planStart, type ResumePlan } from "./start-plan.js";
+
+/** Docker waits this long until a node that has joined has established its session. */
+const READY_TIMEOUT_MS = 20_000;
+/** How long a join waits for the node's ingress attachment. It is short, because the wait only serves to warn of subnet conflicts. */
+const NETWORKED_TIMEOUT_MS = 2000;
+const READY_TEXT =
+  'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "tsctl info" command to see the current swarm state of your node.';
+/** The timeout for leaving the Raft group, which may need a leadership transfer before the membership change commits. */
+const LEAVE_MANAGERS_TIMEOUT_MS = 10_000;
+/** The timeout for leaving the Raft group with `--force`. It is short, because the node leaves whatever the answer is. */
+const FORCED_LEAVE_TIMEOUT_MS = 3000;
+
+export class LocalNode implements LocalNodeHost {
+  readonly #context: NodeContext;
+  #node: ClusterNode | undefined;
+  /** The node while it enters a cluster, which may still fail. */
+  #entering: ClusterNode | undefined;
+  #isPending = false;
+  #onPlanned: () => void = () => {};
+  /** Resolves once the node knows from its state folder whether it is a member: callers may be faster than the start. */
+  readonly #planned = new Promise<void>((resolve) => {
+    this.#onPlanned = resolve;
+  });
+  #onStarted: (started: Promise<unknown>) => void = () => {};
+  /** The last request that changes the node; the next one waits for it, and the first one for the start, which may resume a cluster. */
+  #lastRequest: Promise<unknown> = new Promise((resolve) => {
+    this.#onStarted = resolve;
+  });
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  get isMember(): boolean {
+    return this.#node !== undefined;
+  }
+
+  get attachments(): ContainerAttachments | undefined {
+    return this.#node?.attachments;
+  }
+
+  connectManager(): ReturnType<ClusterNode["connectManager"]> {
+    return this.#node?.connectManager();
+  }
+
+  get tasks(): LocalTasks | undefined {
+    return this.#node?.tasks;
+  }
+
+  /** Initializes, joins or resumes what the flags and the state folder say. @throws Error with a message of one line */
+  start(): Promise<void> {
+    const started = this.#start();
+    this.#onStarted(started.catch(() => undefined));
+    return started;
+  }
+
+  async #start(): Promise<void> {
+    const { state, flags } = this.#context;
+    const membership = readMembership(state.path);
+    if (isMarkedJoining(state.path)) this.#cleanUp(membership);
+    const plan = planStart(flags.start, { path: state.path, membership, hasManagerLog: state.hasManagerLog });
+    this.#onPlanned();
+    if (plan.kind === "wait") return;
+    if (plan.kind === "init") return void (await this.#init(this.#initByFlags()));
+    if (plan.kind === "join") return void (await this.#join(this.#joinByFlags(plan.addresses, plan.tokenFile)));
+    const settings = this.#settingsOf(flags.addresses, plan.membership.settings);
+    const resumed = { ...plan.membership, settings: { ...plan.membership.settings, ...settings } };
+    await this.#resume({ ...plan, membership: resumed });
+  }
+
+  /** Stops the agent and the manager; tasks keep running. */
+  async stop(): Promise<void> {
+    await (this.#node ?? this.#entering)?.stop();
+  }
+
+  async info(): Promise<NodeInfoResponse> {
+    await this.#planned;
+    const state = this.#isPending ? LocalNodeState.NODE_PENDING : LocalNodeState.NODE_ACTIVE;
+    return nodeInfo(this.#context, this.#node, { state, error: "" });
+  }
+
+  init(request: InitClusterRequest): Promise<InitClusterResponse> {
+    return this.#serialize(() => this.#ready(this.#init(request)));
+  }
+
+  join(request: JoinRequest): Promise<JoinResponse> {
+    return this.#serialize(async () => {
+      const joined = await this.#ready(this.#join(request));
+      await this.#node!.untilNetworked(NETWORKED_TIMEOUT_MS);
+      return { ...joined, networkProblems: [...this.#node!.networkProblems] };
+    });
+  }
+
+  leave(isForced: boolean): Promise<void> {
+    return this.#serialize(() => this.#leave(isForced));
+  }
+
+  async #init(request: InitClusterRequest): Promise<InitClusterResponse> {
+    if (request.forceNewCluster) return this.#forceNewCluster(request);
+    if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
+    checkAddressPools(request.defaultAddrPool, request.defaultAddrPoolMaskLength);
+    checkDataPathPort(request.dataPathPort);
+    const addresses = addressesToInit(this.#requestedAddresses(request), hostInterfaces());
+    const { settings } = this.#context.flags.start;
+    const dataPathPort = request.dataPathPort || settings.dataPathPort;
+    const pool = request.defaultAddrPool.length > 0 ? undefined : freePool(hostRoutes());
+    const notes = pool
+      ? [`networks get addresses of ${pool}, since this host has routes to others of ${DEFAULT_ADDRESS_POOL}`]
+      : [];
+    for (const note of notes) this.#context.log(note);
+    await this.#enterCluster(
+      newMembership(randomId(), "manager", {
+        ...settings,
+        ...addressSettings(addresses),
+        ...withoutAbsent<NodeSettings>({ dataPathPort }),
+      }),
+      (node) =>
+        node.beginCluster({
+          ...request,
+          dataPathPort: dataPathPort ?? 0,
+          defaultAddrPool: pool ? [pool] : request.defaultAddrPool,
+        }),
+    );
+    return this.#initAnswer(notes);
+  }
+
+  async #forceNewCluster(request: InitClusterRequest): Promise<InitClusterResponse> {
+    const { listenAddr, advertiseAddr, dataPathAddr } = request;
+    const node = this.#node;
+    if (!node) throw failedPrecondition(NOT_MEMBER);
+    if (node.membership.role !== "manager") {
+      throw failedPrecondition("This node is not a swarm manager: a cluster is begun anew from a manager's log");
+    }
+    checkFixedSettings(request, await node.manager.client.cluster().catch(() => undefined));
+    const requested = { listen: listenAddr, advertise: advertiseAddr, dataPath: dataPathAddr };
+    const plan = forceNewCluster(node.membership, this.#settingsOf(requested, node.membership.settings));
+    await node.stopForGood();
+    try {
+      await this.#resume(plan);
+    } catch (error) {
+      await this.#node?.stopForGood();
+      // The node resumes as it was before; its tasks have kept running.
+      const manager = { join: otherManagers(node.membership), forceNewCluster: false };
+      await this.#resume({ ...plan, membership: node.membership, manager });
+      throw error;
+    }
+    await applySettings(this.#node!.manager.client, node.membership.nodeId, request);
+    return this.#initAnswer();
+  }
+
+  async #join(request: JoinRequest): Promise<Omit<JoinResponse, "networkProblems">> {
+    if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
+    const { flags, log } = this.#context;
+    const addresses = request.remoteAddrs.map((text) => managerAddress(text));
+    if (addresses.length === 0) throw invalidArgument("at least 1 RemoteAddr is required to join");
+    const wrong = request.remoteAddrs[addresses.indexOf(undefined)];
+    if (wrong !== undefined) throw invalidArgument(`invalid remote address "${wrong}": HOST:PORT is due`);
+    const settings = {
+      ...flags.start.settings,
+      ...addressSettings(addressesToJoin(this.#requestedAddresses(request), hostInterfaces())),
+    };
+    this.#isPending = true;
+    try {
+      const { nodeId, role, certificate, managers } = await joinCluster({
+        token: request.joinToken.trim(),
+        addresses: addresses as readonly string[],
+        availability: request.availability,
+        random: Math.random,
+        log,
+      });
+      const known = { joinAddresses: addresses as readonly string[], managers };
+      const roleName = role === NodeRole.MANAGER ? "manager" : "worker";
+      await this.#enterCluster({ ...newMembership(nodeId, roleName, settings), ...known }, (node) =>
+        node.enter(certificate),
+      );
+      return { nodeId, role };
+    } finally {
+      this.#isPending = false;
+    }
+  }
+
+  async #resume(plan: ResumePlan): Promise<void> {
+    this.#node = new ClusterNode(this.#context, plan.membership);
+    await this.#node.resume(plan);
+  }
+
+  /** Enters a cluster as a new node. When that fails, everything that it has left is removed. */
+  async #enterCluster(membership: Membership, enter: (node: ClusterNode) => Promise<void>): Promise<void> {
+    const { state, log } = this.#context;
+    const node = new ClusterNode(this.#context, membership);
+    this.#isPending = true;
+    this.#entering = node;
+    markJoining(state.path);
+    try {
+      await enter(node);
+    } catch (error) {
+      const hasEntered = readMembership(state.path) !== undefined;
+      await node.stopForGood();
+      if (hasEntered) await leaveCluster(state, membership, log);
+      else removeClusterState(state);
+      throw error;
+    } finally {
+      this.#isPending = false;
+      this.#entering = undefined;
+    }
+    this.#node = node;
+  }
+
+  /** Removes what is left of an init or a join that a crash has interrupted. */
+  #cleanUp(membership: Membership | undefined): void {
+    if (membership === undefined) {
+      this.#context.log("an init or a join did not come to its end: what it left is removed", "warning");
+      removeClusterState(this.#context.state);
+    }
+  }
+
+  async #initAnswer(notes: readonly string[] = []): Promise<InitClusterResponse> {
+    const { manager, membership, advertiseAddress } = this.#node!;
+    const cluster = await manager.client.cluster();
+    const unlockKey = cluster.spec?.encryptionConfig?.autoLockManagers ? await manager.client.unlockKey() : "";
+    return {
+      nodeId: membership.nodeId,
+      managerAddr: advertiseAddress,
+      workerJoinToken: cluster.rootCa?.joinTokens?.worker ?? "",
+      managerJoinToken: cluster.rootCa?.joinTokens?.manager ?? "",
+      unlockKey,
+      notes,
+    };
+  }
+
+  /** Answers the caller only once the cluster has registered this node. */
+  async #ready<T>(entering: Promise<T>): Promise<T> {
+    const answer = await entering;
+    const timeout = new Timeout(READY_TIMEOUT_MS);
+    const timedOut = timeout.expired.then(() => Promise.reject(unavailable(READY_TEXT)));
+    try {
+      await Promise.race([this.#node!.registered, timedOut]);
+    } finally {
+      timeout.cancel();
+    }
+    return answer;
+  }
+
+  async #leave(isForced: boolean): Promise<void> {
+    const node = this.#node;
+    if (!node) throw failedPrecondition(NOT_MEMBER);
+    if (node.membership.role === "manager") await this.#leaveManagers(node, isForced);
+    const { state, log } = this.#context;
+    // The node's tasks end when it leaves, and would get requests until the other nodes notice; so they are drained first.
+    await node.drain();
+    await node.stopForGood();
+    this.#node = undefined;
+    await leaveCluster(state, node.membership, log);
+    log("this node has left its cluster");
+  }
+
+  async #leaveManagers(node: ClusterNode, isForced: boolean): Promise<void> {
+    const { client } = node.manager;
+    const status = await client.status();
+    const refusal = leaveRefusal(status, otherManagers(node.membership).length > 0);
+    if (refusal !== undefined && !isForced) throw failedPrecondition(refusal);
+    if (status?.state !== ManagerState.MANAGER_RUNNING || isAlone(status)) return;
+    try {
+      await client.leaveManagers(isForced, isForced ? FORCED_LEAVE_TIMEOUT_MS : LEAVE_MANAGERS_TIMEOUT_MS);
+    } catch (error) {
+      const { code, details } = error as { code: number; details: string };
+      if (!isForced) throw new StatusError(code, details);
+      this.#context.log(`the other managers still count on this one: ${details}`);
+    }
+  }
+
+  #requestedAddresses({
+    listenAddr,
+    advertiseAddr,
+    dataPathAddr,
+  }: Pick<JoinRequest, "listenAddr" | "advertiseAddr" | "dataPathAddr">) {
+    const { listen, advertise, dataPath } = this.#context.flags.addresses;
+    return { listen: listenAddr || listen, advertise: advertiseAddr || advertise, dataPath: dataPathAddr || dataPath };
+  }
+
+  /** Returns the requested addresses as settings, which replace the remembered ones. */
+  #settingsOf(requested: RequestedAddresses, known: NodeSettings): NodeSettings {
+    const { listen, advertise, dataPath, interfaces } = addressesToJoin(requested, hostInterfaces());
+    return withoutAbsent<NodeSettings>({
+      listenAddress: requested.listen ? listen : undefined,
+      advertiseAddress: requested.advertise ? advertise : undefined,
+      dataPathAddress: dataPath,
+      interfaces: interfacesAfter(known.interfaces, requested, interfaces),
+    });
+  }
+
+  #initByFlags(): InitClusterRequest {
+    const { addressPools, addressPoolMaskLength } = this.#context.flags;
+    return InitRequests.fromPartial({
+      defaultAddrPool: [...addressPools],
+      defaultAddrPoolMaskLength: addressPoolMaskLength,
+    });
+  }
+
+  #joinByFlags(addresses: readonly string[], tokenFile: string): JoinRequest {
+    return JoinRequests.fromPartial({ remoteAddrs: [...addresses], joinToken: readToken(tokenFile) });
+  }
+
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#lastRequest.then(work, work);
+    this.#lastRequest = done.catch(() => undefined);
+    return done;
+  }
+}
+
+function newMembership(nodeId: string, role: Membership["role"], settings: NodeSettings): Membership {
+  return { nodeId, role, isExpelled: false, joinAddresses: [], managers: [], settings };
+}
+
+function addressSettings({ listen, advertise, dataPath, interfaces }: NodeAddresses): NodeSettings {
+  return withoutAbsent<NodeSettings>({
+    listenAddress: listen,
+    advertiseAddress: advertise,
+    dataPathAddress: dataPath,
+    interfaces,
+  });
+}
+
+/** Reads the join token from a file. @throws Error whose message quotes nothing from the file */
+function readToken(path: string): string {
+  try {
+    return readFileSync(path, "utf8").trim();
+  } catch (error) {
+    throw new Error(`--join-token-file: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,436 @@
+/** Runs a node of a cluster: its agent, its manager where the cluster wants one here, and what the node knows of the cluster. */
+
+import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { LocalTasks } from "../../agent/access/local-tasks.js";
+import type { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
+import { ManagerList } from "../../agent/session/manager-picker.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { taskSockets } from "../../model/local-sockets.js";
+import type { Encryption } from "../../model/network-encryption.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
+import { CertificateStore } from "../../security/node-certificate/certificate-store.js";
+import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
+import { AddressWatch } from "../addresses/address-watch.js";
+import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort } from "../addresses/choose.js";
+import { describeAddressChange, findHostAddresses, type HostAddresses } from "../addresses/host-addresses.js";
+import { InterfaceCache } from "../addresses/interface-cache.js";
+import { type HostInterface, hostInterfaces } from "../addresses/interfaces.js";
+import { Agent, type AgentSettings } from "../agent/agent.js";
+import { AgentIdentity, systemRenewerClock } from "../identity/agent-identity.js";
+import { readManagerCertificate, tlsInfoOfNode } from "../identity/manager-certificate.js";
+import { firstCertificate } from "../identity/renew-certificate.js";
+import { type NodeContext, NodeManager } from "../manager/node-manager.js";
+import { version } from "../options.js";
+import { type Membership, otherManagers, unmarkJoining, writeMembership } from "../state/membership.js";
+import { openRunFolder } from "../state/run-folder.js";
+import { onRemovedFromRaft, onRole } from "./role.js";
+import type { ManagerStart, ResumePlan } from "./start-plan.js";
+
+/** The text with which managers reject every request of a node that was removed. */
+const REMOVED_TEXT = /was removed from swarm/;
+const REMOVED = 'the cluster has removed this node: "tsctl leave" ends its tasks, and it may join again with a token';
+
+/** The poll interval of the wait for the first network. It is short, because a user waits for the join and the check only reads memory. */
+const NETWORKED_POLL_MS = 20;
+
+export class ClusterNode {
+  readonly manager: NodeManager;
+  readonly #context: NodeContext;
+  readonly #managers: ManagerList;
+  readonly #store: CertificateStore;
+  #membership: Membership;
+  #addresses: HostAddresses | undefined;
+  #watch: AddressWatch | undefined;
+  #interfaces: InterfaceCache | undefined;
+  #identity: AgentIdentity | undefined;
+  #agent: Agent | undefined;
+  /** The version of the node object that was received last. A manager that lags behind may send an older one. */
+  #nodeVersion = 0;
+  /** The last change to the agent or the manager; changes are made one after the other. */
+  #changes: Promise<void> = Promise.resolve();
+  /** Whether the manager on this node serves other nodes. */
+  #isManaging = false;
+  #isStopping = false;
+  #sessionError: string | undefined;
+  #onRegistered: () => void = () => {};
+  /** Resolves when a dispatcher has registered the node for the first time since the daemon started. */
+  readonly registered: Promise<void>;
+
+  constructor(context: NodeContext, membership: Membership) {
+    this.#context = context;
+    this.#membership = membership;
+    this.#managers = new ManagerList(membership.joinAddresses);
+    this.#store = CertificateStore.at(context.state.certificatesPath);
+    this.registered = new Promise((resolve) => {
+      this.#onRegistered = resolve;
+    });
+    this.manager = new NodeManager({
+      ...context,
+      nodeId: membership.nodeId,
+      listenAddress: () => this.#listenAddress,
+      advertiseAddress: () => this.advertiseAddress,
+      dataPathPort: () => this.dataPathPort,
+      restart: () => this.#managerStart(),
+      issue: (csr) => {
+        if (!this.#identity) throw failedPrecondition("this node has no certificate to ask with yet");
+        return this.#identity.issueManagerCertificate(csr);
+      },
+      onOpen: (isOpen) => this.#onManager(isOpen),
+      onRemoved: () => {
+        this.manager.dropState();
+        this.#saveMembership(onRemovedFromRaft(this.#membership));
+      },
+    });
+  }
+
+  get membership(): Membership {
+    return this.#membership;
+  }
+
+  get identity(): AgentIdentity | undefined {
+    return this.#identity;
+  }
+
+  /** The "HOST:PORT" that is advertised to other nodes. */
+  get advertiseAddress(): string {
+    return this.#addresses?.advertiseAddress ?? this.#membership.settings.advertiseAddress ?? "";
+  }
+
+  get hostname(): string {
+    return this.#membership.settings.hostname ?? hostname();
+  }
+
+  /**
+   * Starts the node as the first manager of a new cluster.
+   * @throws Error with a message of one line; what was already started has to be ended by {@link stop}
+   */
+  async beginCluster(request: InitClusterRequest): Promise<void> {
+    await this.#initAddresses();
+    await this.manager.prepare();
+    await this.manager.begin({ join: [], forceNewCluster: false }, request);
+    const { nodeId } = this.#membership;
+    await this.#enter(await firstCertificate(this.#context.sockets.control, nodeId));
+  }
+
+  /** Starts the node with the certificate that a cluster has just given to it. @throws as {@link beginCluster} */
+  async enter(certificate: NodeCertificate): Promise<void> {
+    await this.#initAddresses();
+    await this.manager.prepare();
+    await this.#enter(certificate, () =>
+      this.#membership.role === "manager" ? this.manager.begin(this.#managerStart()) : undefined,
+    );
+  }
+
+  /** Starts the node as its state folder describes it. @throws Error with a message of one line when the agent cannot start */
+  async resume(plan: ResumePlan): Promise<void> {
+    const { state, log } = this.#context;
+    const certificate = await this.#store.load();
+    if (!certificate) {
+      throw new Error(
+        `${state.certificatesPath} holds no certificate: put back a copy of it, or leave ("tswarmd leave") and join again`,
+      );
+    }
+    await this.#initAddresses();
+    await this.manager.prepare();
+    this.#createIdentity(certificate);
+    if (plan.dropsManagerState) this.manager.dropState();
+    if (plan.manager?.forceNewCluster) await this.manager.begin(plan.manager);
+    writeMembership(state.path, this.#membership);
+    // The agent does not wait for the manager, which may have to wait for other managers.
+    if (plan.manager && !plan.manager.forceNewCluster) this.manager.promote(plan.manager);
+    this.#identity!.start();
+    await this.#startAgent();
+    log(`node ${this.#membership.nodeId} (${this.hostname}) runs`);
+  }
+
+  /** Stops the node and releases its resources. Tasks keep running, and the network state in the kernel stays. */
+  async stop(): Promise<void> {
+    await this.#end(() => this.manager.release());
+  }
+
+  /** Drains the node's endpoints, so that other nodes send no new connections to its tasks. */
+  async drain(): Promise<void> {
+    await this.#agent?.drain();
+  }
+
+  /** Stops the node and its manager, also where the manager is not a child of this process. */
+  async stopForGood(): Promise<void> {
+    await this.#end(async () => {
+      await this.manager.stop();
+      await this.manager.release();
+    });
+  }
+
+  async #end(endManager: () => Promise<void>): Promise<void> {
+    this.#isStopping = true;
+    this.#watch?.stop();
+    this.#interfaces?.[Symbol.dispose]();
+    await this.#agent?.stop();
+    await endManager();
+    await this.#changes;
+    await this.#identity?.stop();
+  }
+
+  async #enter(certificate: NodeCertificate, more: () => Promise<void> | undefined = () => undefined): Promise<void> {
+    const { state, log } = this.#context;
+    await this.#store.save(certificate);
+    // From here on the node is a member, and a start after a crash continues from this state.
+    writeMembership(state.path, this.#membership);
+    unmarkJoining(state.path);
+    this.#createIdentity(certificate);
+    this.#identity!.start();
+    const parts = await Promise.allSettled([more(), this.#startAgent()]);
+    for (const part of parts) if (part.status === "rejected") throw part.reason;
+    log(`node ${this.#membership.nodeId} (${this.hostname}) runs as a ${this.#membership.role}`);
+  }
+
+  #createIdentity(certificate: NodeCertificate): void {
+    this.#identity = new AgentIdentity(certificate, {
+      store: this.#store,
+      localManager: () => (this.manager.isServing ? this.#context.sockets.control : undefined),
+      managers: () => otherManagers(this.#membership),
+      clock: systemRenewerClock,
+      random: Math.random,
+      log: this.#context.log,
+    });
+    this.#identity.tls.onChange(() => this.#agent?.describeAnew());
+    this.#updateManagerList();
+  }
+
+  async #startAgent(): Promise<void> {
+    const { log, onFailure } = this.#context;
+    this.#interfaces ??= new InterfaceCache();
+    const interfaces = this.#interfaces;
+    this.#watch ??= new AddressWatch(this.#addresses!, {
+      find: () => this.#currentAddresses(interfaces.read()),
+      onMoved: (addresses) => this.#onAddressChange(addresses),
+      log,
+    });
+    this.#agent = await Agent.start({
+      nodeId: this.#membership.nodeId,
+      identity: this.#identity!.tls,
+      tlsInfo: () => tlsInfoOfNode(this.#identity!.certificate, this.managerCertificate),
+      runDir: openRunFolder(this.#membership.nodeId, log),
+      settings: this.#agentSettings,
+      underlay: this.#addresses!.underlay,
+      managers: this.#managers,
+      onNode: (node) => this.#onNode(node),
+      onManagers: (managers) => this.#onManagers(managers),
+      onRoots: (rootPem) => this.#identity?.onRoots(rootPem),
+      onRegistered: (isRegistered) => {
+        if (!isRegistered) return;
+        this.#sessionError = undefined;
+        this.#onRegistered();
+      },
+      onBroken: (reason) => this.#onSessionError(reason),
+      version: version(),
+      log,
+      onFailure: (error) => onFailure(`the data plane ended: ${error.message}`),
+    });
+  }
+
+  /** The tasks of this node; undefined until the agent has started. */
+  get tasks(): LocalTasks | undefined {
+    return this.#agent?.tasks;
+  }
+
+  /** The containers that users have started with `docker run` on networks of the cluster; undefined where no engine runs any. */
+  get attachments(): ContainerAttachments | undefined {
+    return this.#agent?.attachments;
+  }
+
+  /** Connects to the manager of the agent's session; undefined until the agent has started. @throws Error before the first session */
+  connectManager(): ReturnType<Agent["connectManager"]> | undefined {
+    return this.#agent?.connectManager();
+  }
+
+  /** The labels with which the node describes its Docker Engine; empty until the agent has started. */
+  get engineLabels(): Readonly<Record<string, string>> {
+    return this.#agent?.engineLabels ?? {};
+  }
+
+  /** What this node's networks are encrypted with. */
+  get encryptions(): ReadonlySet<Encryption> {
+    return this.#agent?.encryptions ?? new Set();
+  }
+
+  get networkProblems(): readonly string[] {
+    return this.#agent?.networkProblems ?? [];
+  }
+
+  /** Resolves once the node is on some network of the cluster, or when the time has run out. */
+  async untilNetworked(timeoutMs: number): Promise<void> {
+    const end = performance.now() + timeoutMs;
+    while (!this.#agent?.isNetworked && performance.now() < end) await sleep(NETWORKED_POLL_MS);
+  }
+
+  /** What keeps this node from working with its cluster, in words that are shown to people; undefined when nothing does. */
+  get problem(): string | undefined {
+    return this.#identity?.problem ?? this.#sessionError;
+  }
+
+  /** Whether the cluster has removed this node. A removed node can only join again as a new one. */
+  get isRemoved(): boolean {
+    return this.#sessionError === REMOVED;
+  }
+
+  #onSessionError(reason: string): void {
+    const isRemoved = REMOVED_TEXT.test(reason);
+    if (isRemoved && !this.isRemoved) this.#context.log(REMOVED);
+    this.#sessionError = isRemoved ? REMOVED : reason;
+  }
+
+  /** The certificate of this node's manager; undefined while the node has none. */
+  get managerCertificate() {
+    if (this.#membership.role !== "manager") return undefined;
+    return readManagerCertificate(this.#context.state.managerCertificatesPath);
+  }
+
+  async #initAddresses(): Promise<void> {
+    this.#setAddresses(await this.#currentAddresses(hostInterfaces()));
+  }
+
+  #currentAddresses(interfaces: readonly HostInterface[]): Promise<HostAddresses> {
+    return findHostAddresses({
+      interfaces,
+      settings: this.#membership.settings,
+      managerAddresses: otherManagers(this.#membership),
+      peers: this.#agent?.tunnelPeers ?? [],
+      ...(this.#addresses ? { present: this.#addresses } : {}),
+    });
+  }
+
+  #setAddresses(addresses: HostAddresses): void {
+    this.#addresses = addresses;
+    this.#membership = { ...this.#membership, settings: { ...this.#membership.settings, ...addresses.told } };
+  }
+
+  /** Applies a change of address or MTU: the agent restarts with the new values and other nodes learn of them, while tasks keep running. */
+  #onAddressChange(addresses: HostAddresses): void {
+    const { log, state } = this.#context;
+    log(`this node's way to the others has changed: ${describeAddressChange(this.#addresses!, addresses)}`);
+    const listenedAt = this.#listenAddress;
+    this.#setAddresses(addresses);
+    this.#updateLocalManager();
+    writeMembership(state.path, this.#membership);
+    this.#serialize(async () => {
+      await this.#agent?.stop();
+      if (this.#isStopping) return;
+      if (this.#membership.role === "manager") {
+        if (this.#listenAddress === listenedAt) await this.manager.addressChanged();
+        else {
+          await this.manager.stop();
+          this.manager.promote(this.#managerStart());
+        }
+      }
+      await this.#startAgent();
+    });
+  }
+
+  get #listenAddress(): string {
+    return this.#membership.settings.listenAddress ?? DEFAULT_LISTEN;
+  }
+
+  /** The UDP port of the overlays. */
+  get dataPathPort(): number {
+    return this.#membership.settings.dataPathPort ?? DEFAULT_DATA_PATH_PORT;
+  }
+
+  get #agentSettings(): AgentSettings {
+    const { state, flags, sockets } = this.#context;
+    const { loadBalancer, packetFilter, containers, engineApi } = flags;
+    return {
+      stateDir: state.path,
+      hostname: this.hostname,
+      dataPathPort: this.dataPathPort,
+      loadBalancer,
+      packetFilter,
+      containers: { ...containers, apiSockets: engineApi.isOn ? taskSockets(sockets) : undefined },
+    };
+  }
+
+  #onManager(isOpen: boolean): void {
+    this.#isManaging = isOpen;
+    this.#updateLocalManager();
+    if (isOpen)
+      this.#context.log(
+        `managing the cluster: control API at ${this.#context.sockets.control}, nodes join at ${this.advertiseAddress}`,
+      );
+  }
+
+  #updateLocalManager(): void {
+    const { host, port } = parseHostPort(this.#listenAddress)!;
+    const own = formatHostPort(isUnspecified(host) ? this.#addresses!.underlay.address : host, port!);
+    this.#managers.setLocal(this.#isManaging ? own : undefined);
+  }
+
+  #onManagers(peers: readonly WeightedPeer[]): void {
+    const managers = peers.flatMap(({ peer }) => (peer ? [{ nodeId: peer.nodeId, address: peer.addr }] : []));
+    managers.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+    this.#saveMembership({ ...this.#membership, managers });
+  }
+
+  #onNode(node: Node): void {
+    const nodeVersion = node.meta?.version?.index ?? 0;
+    if (nodeVersion < this.#nodeVersion) return;
+    this.#nodeVersion = nodeVersion;
+    this.#identity?.onNode(node);
+    const [step, membership] = onRole(this.#membership, node.role === NodeRole.MANAGER ? "manager" : "worker");
+    this.#saveMembership(membership);
+    if (step === "promote") this.#promote();
+    if (step === "demote") this.#demote();
+    if (node.VXLANUDPPort && node.VXLANUDPPort !== this.dataPathPort) this.#moveDataPath(node.VXLANUDPPort);
+  }
+
+  #promote(): void {
+    this.#context.log("this node is a manager from now on");
+    this.#serialize(async () => {
+      if (this.#membership.role === "manager") this.manager.promote(this.#managerStart());
+    });
+  }
+
+  #demote(): void {
+    this.#context.log("this node is no manager from now on; its tasks go on");
+    this.#serialize(async () => {
+      await this.manager.stop();
+      if (this.#membership.role === "worker") this.manager.dropState();
+    });
+  }
+
+  /** Moves the overlays to the UDP port that the whole cluster uses, which a node learns after it has joined. */
+  #moveDataPath(dataPathPort: number): void {
+    const { settings } = this.#membership;
+    this.#saveMembership({ ...this.#membership, settings: { ...settings, dataPathPort } });
+    this.#context.log(`the cluster's overlays are carried by UDP port ${dataPathPort}`);
+    this.#serialize(async () => {
+      await this.#agent?.stop();
+      if (!this.#isStopping) await this.#startAgent();
+    });
+  }
+
+  #serialize(change: () => Promise<void>): void {
+    this.#changes = this.#changes
+      .then(() => (this.#isStopping ? undefined : change()))
+      .catch((error: unknown) => this.#context.onFailure((error as Error).message));
+  }
+
+  #managerStart(): ManagerStart {
+    return { join: otherManagers(this.#membership), forceNewCluster: false };
+  }
+
+  #saveMembership(membership: Membership): void {
+    const before = this.#membership;
+    this.#membership = membership;
+    this.#updateManagerList();
+    if (JSON.stringify(before) !== JSON.stringify(membership)) writeMembership(this.#context.state.path, membership);
+  }
+
+  /** Updates the list of the other managers. The local manager has an address of its own in it. */
+  #updateManagerList(): void {
+    this.#managers.setKnown(otherManagers({ ...this.#membership, joinAddresses: [] }));
+  }
+}

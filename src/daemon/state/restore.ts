@@ -1,0 +1,68 @@
+/** `tswarmd restore FILE` restores a manager's folder from a backup, into a state folder that holds no node. */
+import { readFileSync, renameSync, rmSync } from "node:fs";
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
+import { KEK_BYTES, parseUnlockKey } from "../../security/at-rest/unlock-key.js";
+import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
+import { readMembership } from "./membership.js";
+
+/** The folder in the state folder that holds the unpacked files until all of them are there. */
+const SCRATCH = "restore";
+const STANDARD_INPUT = 0;
+
+export interface RestoreFlags {
+  readonly backup: string;
+  /** The file with the key of the backup; "-" for standard input. */
+  readonly keyFile: string;
+}
+
+/**
+ * Restores the backup into the state folder.
+ * @returns the text that is shown to the user
+ * @throws Error with a message of one line; the folder is then as it was before
+ */
+export async function restore(stateDir: string, { backup, keyFile }: RestoreFlags): Promise<string> {
+  if (readMembership(stateDir)) {
+    throw new Error(
+      `${stateDir} holds a node of a cluster: a backup takes the place of none ("tswarmd leave --force -d ${stateDir}" removes it)`,
+    );
+  }
+  const key = readKey(keyFile);
+  const scratch = join(stateDir, SCRATCH);
+  rmSync(scratch, { recursive: true, force: true });
+  try {
+    await unpackArchive(backup, key, scratch);
+    const membership = readMembership(scratch);
+    if (!membership) throw new ArchiveError("it holds no manager");
+    // The file with the node's identity is moved last: until then the folder holds no node.
+    const names = (await readdir(scratch)).sort((a, b) => Number(a.endsWith(".json")) - Number(b.endsWith(".json")));
+    for (const name of names) {
+      rmSync(join(stateDir, name), { recursive: true, force: true });
+      renameSync(join(scratch, name), join(stateDir, name));
+    }
+    return [
+      `Manager ${membership.settings.hostname ?? membership.nodeId} is back in ${stateDir}. If the other managers of its cluster are lost, begin the cluster anew:`,
+      `\n    tswarmd -d ${stateDir} --force-new-cluster\n`,
+      'Under systemd: "systemctl start tswarmd", then "tsctl init --force-new-cluster". Never start the machine that the backup is of again with its old folder.',
+    ].join("\n");
+  } catch (error) {
+    if (error instanceof ArchiveError) throw new Error(`${backup} cannot be restored: ${error.message}`);
+    throw error;
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
+
+/** Reads the key of a backup from a file or from standard input. @throws Error whose message quotes nothing of what was read */
+function readKey(path: string): Buffer {
+  let text: string;
+  try {
+    text = readFileSync(path === "-" ? STANDARD_INPUT : path, "utf8").trim();
+  } catch (error) {
+    throw new Error(`--key-file: ${(error as Error).message}`);
+  }
+  const key = parseUnlockKey(text);
+  if (key.length !== KEK_BYTES) throw new Error("--key-file: it holds no key of a backup");
+  return key;
+}

@@ -1,0 +1,75 @@
+/**
+ * Manages the node's folder for state that need not outlive a reboot. It is in memory, since it holds the environments of tasks, and every
+ * start of a task creates a dozen files there. Where /run itself is on a disk, the folder gets a file system of its own.
+ */
+
+import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import {
+  MNT_DETACH,
+  MS_NODEV,
+  MS_NOEXEC,
+  MS_NOSUID,
+  mount,
+  UMOUNT_NOFOLLOW,
+  umount2,
+} from "../../../native-bindings/libc.js";
+import type { Log } from "../../log/log.js";
+import { RUNTIME_FOLDER } from "../../model/local-sockets.js";
+
+/** The file system types that statfs reports for tmpfs and ramfs: TMPFS_MAGIC and RAMFS_MAGIC of include/uapi/linux/magic.h. */
+const IN_MEMORY: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
+
+export function runFolder(nodeId: string): string {
+  return join(RUNTIME_FOLDER, nodeId.slice(0, 8));
+}
+
+/** Creates the folder. @throws the error of mkdir */
+export function openRunFolder(nodeId: string, log: Log): string {
+  const folder = runFolder(nodeId);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  // A mount would hide the files of running tasks, which are read from here.
+  if (isInMemory(folder) || holdsAnything(folder)) return folder;
+  try {
+    mount("tswarm", folder, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=0700");
+    if (!isSeenByHost(folder)) {
+      umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW);
+      log(`${folder} stays on a disk: this daemon has mounts of its own, which the next one would not find`, "warning");
+    }
+  } catch (error) {
+    log(`${folder} stays on a disk: ${(error as Error).message}`, "warning");
+  }
+  return folder;
+}
+
+/** Removes the folder and everything in it. A folder that does not exist is not an error. */
+export function removeRunFolder(nodeId: string): void {
+  const folder = runFolder(nodeId);
+  if (isMount(folder)) umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW);
+  rmSync(folder, { recursive: true, force: true });
+}
+
+/** Whether the mount exists in the host's mount namespace. Tasks outlive the daemon, but a mount that only the daemon sees does not. */
+function isSeenByHost(folder: string): boolean {
+  try {
+    const mounts = readFileSync("/proc/1/mountinfo", "utf8").split("\n");
+    return mounts.some((line) => line.split(" ")[4] === folder);
+  } catch {
+    // Under systemd the daemon may not read this file, but there /run is in memory.
+    return true;
+  }
+}
+
+function isMount(folder: string): boolean {
+  const found = statSync(folder, { throwIfNoEntry: false });
+  return found !== undefined && found.dev !== statSync(dirname(folder)).dev;
+}
+
+function isInMemory(folder: string): boolean {
+  return IN_MEMORY.has(statfsSync(folder).type);
+}
+
+/** Whether the folder holds any file; empty folders do not count. */
+function holdsAnything(folder: string): boolean {
+  return readdirSync(folder, { withFileTypes: true, recursive: true }).some((entry) => !entry.isDirectory());
+}

@@ -1,0 +1,59 @@
+/** The engine labels by which tswarm's agents describe their nodes. Other engines have none of them. */
+import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
+
+/** The driver that balances load: ipvs, nftables or none. Every tswarm agent reports it. */
+export const LOAD_BALANCER_LABEL = "tswarm.load-balancer";
+/** The back-end that writes the packet filter's rules. */
+export const PACKET_FILTER_LABEL = "tswarm.packet-filter";
+/** How the node supports IPv6: balanced, unbalanced or none. Agents from before there was IPv6 do not report it. */
+export const IPV6_LABEL = "tswarm.ipv6";
+/** What the node can encrypt networks with: "ipsec", "ipsec,wireguard" or "none". Agents from before there was encryption do not report it. */
+export const ENCRYPTION_LABEL = "tswarm.encryption";
+/** Why the node cannot encrypt with the others: "wireguard: the kernel has no WireGuard"; absent where it can with all. */
+export const ENCRYPTION_PROBLEM_LABEL = "tswarm.encryption.problem";
+/** The address of the node's VXLAN tunnel endpoint. */
+export const TUNNEL_ADDRESS_LABEL = "tswarm.tunnel-address";
+/** The engine that runs containers, "docker 28.5.2"; absent where none answers. */
+export const ENGINE_LABEL = "tswarm.engine";
+/** Why the node runs no containers, with what to do about it; absent where it does, or was told to run none. */
+export const ENGINE_PROBLEM_LABEL = "tswarm.engine.problem";
+/** Its value until the node's first test container has run. */
+export const ENGINE_UNPROVEN = "the Docker Engine has not run a test container yet";
+
+/** What the node's disk has left, "less than 64 MiB free", while that is too little for tasks to start; absent otherwise. */
+export const DISK_PRESSURE_LABEL = "tswarm.disk-pressure";
+
+/** The TCP ports by which the host's sshd is reached, "22" or "22,2222"; absent where there are none. */
+export const SSH_PORTS_LABEL = "tswarm.ssh-ports";
+
+/** The ports on which programs of the host listen, "tcp/22,udp/53". A service that publishes such a port takes it from them. */
+export const LISTENERS_LABEL = "tswarm.listeners";
+/** The destinations of the host's routes, "10.0.0.0/16,192.168.1.0/24". No network should have such addresses. */
+export const ROUTES_LABEL = "tswarm.routes";
+
+/** What the node's tswarm can do that earlier releases ignore, separated by commas; see {@link Feature}. */
+export const FEATURES_LABEL = "tswarm.features";
+export const FEATURES = [
+  "volume-pins",
+  "pre-start",
+  "host-gateway",
+  "image-look-up",
+  "image-access",
+  "task-sockets",
+] as const;
+export type Feature = (typeof FEATURES)[number];
+
+export function hasFeature(description: NodeDescription | undefined, feature: Feature): boolean {
+  return description?.engine?.labels[FEATURES_LABEL]?.split(",").includes(feature) ?? false;
+}
+
+/** Whether the node's agent is tswarm's. */
+export function isTswarmAgent(description: NodeDescription | undefined): boolean {
+  return description?.engine?.labels[LOAD_BALANCER_LABEL] !== undefined;
+}
+
+/** Returns the version of the node's container engine; without one that of its agent, which the description has in the engine's place. */
+export function engineVersionOf(description: NodeDescription | undefined): string {
+  const { labels = {}, engineVersion = "" } = description?.engine ?? {};
+  return labels[ENGINE_LABEL]?.split(" ")[1] ?? engineVersion;
+}

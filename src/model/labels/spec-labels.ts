@@ -1,0 +1,42 @@
+/**
+ * Labels that carry what SwarmKit's specifications have no field for. All but the label for platforms are set on the container, not on the service,
+ * so that a change of them replaces the tasks.
+ */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+
+/** The value "true" gives a container all capabilities and devices of the host, as `docker run --privileged` does. */
+export const PRIVILEGED_LABEL = "com.tswarm.privileged";
+/** The devices of the host that a container gets, separated by commas: `/dev/fuse`, `/dev/sda:/dev/xvda:r`. */
+export const DEVICES_LABEL = "com.tswarm.devices";
+/** The GPUs that a container gets: `all`, a number, or `device=` and ids separated by commas, as `docker run --gpus` has them. */
+export const GPUS_LABEL = "com.tswarm.gpus";
+/**
+ * When a node pulls the image: `always`, `missing` or `never`. Without this label it does so when it has no image of that name or digest.
+ */
+export const PULL_LABEL = "com.tswarm.pull";
+
+/**
+ * The volume driver that represents the mount of an image; the source of the volume is the image. A node lists the driver among its plugins
+ * when its engine can mount images, so that such tasks run only there.
+ */
+export const IMAGE_VOLUME_DRIVER = "com.tswarm.image";
+
+/** The node that a container belongs to: several agents may share an engine, and one may run a Docker Swarm of its own. */
+export const NODE_LABEL = "com.tswarm.node";
+
+/** Docker's own label for the task that a container belongs to, such as `web.1.k3…`. */
+export const TASK_NAME_LABEL = "com.docker.swarm.task.name";
+
+/** The type of the plugins that say what a node permits containers beyond Docker's defaults. Each plugin is named after the label. */
+export const PRIVILEGE_PLUGIN = "Privilege";
+export type Privilege = "privileged" | "devices" | "gpus";
+/** The plugin of that type of a node that allows devices, and whose engine finds them by their names in the Container Device Interface. */
+export const CDI_DEVICES = "cdi-devices";
+
+/** The service label that records platforms chosen by the user, which are not replaced by those of a new image. */
+export const PLATFORMS_LABEL = "tswarm.placement.platforms";
+
+/** Returns whether the user chose the platforms, which then take precedence over those of the image. */
+export function hasChosenPlatforms({ annotations }: ServiceSpec): boolean {
+  return annotations?.labels[PLATFORMS_LABEL] !== undefined;
+}

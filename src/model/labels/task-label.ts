@@ -1,0 +1,35 @@
+/** Builds the names of a task, for people and among the names of its networks, and defines the labels that tasks get from managers. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
+/** The label of a task that was evicted from its node although it ran well; its value is the reason. */
+export const EVICTED_LABEL = "tswarm.evicted";
+/** The label of a task that was not replaced because its slot has no restart attempts left; its value says so. */
+export const NOT_RESTARTED_LABEL = "tswarm.not-restarted";
+/** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */
+export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
+/** A task has this label when its replacement starts as soon as it is reported to have ended, and must never run beside it. */
+export const EXCLUSIVE_LABEL = "tswarm.exclusive";
+
+/**
+ * Returns a name such as `web.1`. For a task of a global service the node's id replaces the slot; a task without a service is named by its
+ * id.
+ */
+export function taskLabel(task: Task): string {
+  const service = task.serviceAnnotations?.name;
+  return service ? `${service}.${task.slot || task.nodeId || task.id}` : task.id;
+}
+
+/**
+ * Returns a name such as `web.1.<task id>`, which no other task ever has. For a task of a global service the node's id replaces the slot.
+ */
+export function taskName(task: Task): string {
+  const service = task.serviceAnnotations?.name;
+  return task.annotations?.name || (service ? `${service}.${task.slot || task.nodeId}.${task.id}` : task.id);
+}
+
+/** Returns a task's error. That its slot was given up comes first, because lists cut the text short. */
+export function errorOf({ annotations, status }: Task): string {
+  const err = status?.err ?? "";
+  const reason = annotations?.labels[NOT_RESTARTED_LABEL];
+  return reason === undefined ? err : `not restarted: ${reason}${err && ` (${err})`}`;
+}

@@ -1,0 +1,27 @@
+import test from "ava";
+import { pause, Timeout } from "../../src/async/timeout.js";
+
+const LONG_MS = 60_000;
+
+test("a pause ends after its time", async (t) => {
+  const begunMs = performance.now();
+  await pause(20);
+  // Node's timers may fire a millisecond early.
+  t.true(performance.now() - begunMs >= 19);
+});
+
+test("a pause ends without an error as soon as its signal is aborted, and at once when it was before", async (t) => {
+  const stop = new AbortController();
+  const paused = pause(LONG_MS, stop.signal);
+  stop.abort();
+  await paused;
+  await pause(LONG_MS, stop.signal);
+  t.pass();
+});
+
+test("a timeout expires after its time, unless it was cancelled", async (t) => {
+  const cancelled = new Timeout(1);
+  cancelled.cancel();
+  const expired = new Timeout(10).expired.then(() => "expired");
+  t.is(await Promise.race([cancelled.expired.then(() => "cancelled"), expired]), "expired");
+});

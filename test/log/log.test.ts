@@ -1,0 +1,119 @@
+import { spawnSync } from "node:child_process";
+import { closeSync, fstatSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "ava";
+import { isJournal, logTo } from "../../src/log/log.js";
+
+function sink(isRead: boolean) {
+  const lines: string[] = [];
+  const clock = { now: Date.UTC(2026, 0, 2) };
+  const output = { write: (text: string) => lines.push(text) > 0 };
+  return { lines, clock, ...logTo(output, { part: "tswarmd", isJournal: isRead, now: () => clock.now }) };
+}
+
+test("for the journal a line has its priority, and no time; for a file time and program", (t) => {
+  const journal = sink(true);
+  journal.log("a node");
+  journal.log("a disk\n  that is full", "warning");
+  journal.log("over", "err");
+  t.deepEqual(journal.lines, ["<6>a node\n", "<4>a disk that is full\n", "<3>over\n"]);
+  const file = sink(false);
+  file.log("a node", "warning");
+  t.deepEqual(file.lines, ["2026-01-02T00:00:00.000Z tswarmd: a node\n"]);
+  journal.end();
+  file.end();
+});
+
+test("a repeated warning is logged once, and its count when it stops", (t) => {
+  const { log, lines, clock, end } = sink(true);
+  const step = (ms: number) => {
+    clock.now += ms;
+  };
+  for (let at = 0; at < 1800; at++, step(333)) log(`no manager: next try in ${at % 900} ms`, "warning");
+  t.deepEqual(lines, ["<4>no manager: next try in 0 ms\n"]);
+  log("another line");
+  step(61_000);
+  log("a third one");
+  t.deepEqual(lines.slice(1), [
+    "<6>another line\n",
+    "<4>no manager: next try in 899 ms (1799 more times, over 10 min)\n",
+    "<6>a third one\n",
+  ]);
+  log("no manager: next try in 5 ms", "warning");
+  t.is(lines.length, 5, "what comes again is news");
+  end();
+  t.is(lines.length, 5, "nothing was held back");
+});
+
+test("warnings that differ only in the task id are deduplicated; those of another service are not", (t) => {
+  const { log, lines, end } = sink(true);
+  const task = (letter: string) => `task ${letter.repeat(25)}: prepare failed`;
+  for (const letter of "abc") log(`${task(letter)}: web.1: no such command`, "warning");
+  log(`${task("d")}: shop.1: no such command`, "warning");
+  end();
+  t.deepEqual(lines, [
+    `<4>${task("a")}: web.1: no such command\n`,
+    `<4>${task("d")}: shop.1: no such command\n`,
+    `<4>${task("c")}: web.1: no such command (2 more times, over 1 min)\n`,
+  ]);
+});
+
+test("an informational line is always logged, and resets the warnings with the same subject", (t) => {
+  const { log, lines, end } = sink(true);
+  for (let time = 0; time < 2; time++) {
+    log("containers: no engine", "warning");
+    log("containers: no engine", "warning");
+    log("another: goes on", "warning");
+    log("containers: an engine is there");
+  }
+  t.deepEqual(lines, [
+    "<4>containers: no engine\n",
+    "<4>another: goes on\n",
+    "<4>containers: no engine (1 more times, over 1 min)\n",
+    "<6>containers: an engine is there\n",
+    "<4>containers: no engine\n",
+    "<4>containers: no engine (1 more times, over 1 min)\n",
+    "<6>containers: an engine is there\n",
+  ]);
+  end();
+});
+
+test("a lasting warning is repeated hourly, and suppressed counts are flushed at the end", (t) => {
+  const { log, lines, clock, end } = sink(true);
+  for (let second = 0; second <= 7500; second += 30, clock.now += 30_000) log("no disk", "warning");
+  t.deepEqual(lines, [
+    "<4>no disk\n",
+    "<4>no disk (119 more times, over 60 min)\n",
+    "<4>no disk (120 more times, over 120 min)\n",
+  ]);
+  end();
+  t.is(lines.at(-1), "<4>no disk (11 more times, over 125 min)\n");
+});
+
+test("no more lines are remembered than a thousand", (t) => {
+  const { log, lines, end } = sink(true);
+  for (let round = 0; round < 2; round++) for (let at = 0; at < 1500; at++) log(`line ${at}`, "warning");
+  t.is(lines.length, 2000);
+  end();
+  t.is(lines.length, 3000);
+});
+
+test("the journal is detected by JOURNAL_STREAM", (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-log-"));
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const fd = openSync(join(folder, "log"), "w");
+  t.teardown(() => closeSync(fd));
+  const { dev, ino } = fstatSync(fd);
+  t.true(isJournal(fd, { JOURNAL_STREAM: `${dev}:${ino}` }));
+  t.false(isJournal(fd, { JOURNAL_STREAM: `${dev}:${ino + 1}` }), "standard error was sent elsewhere");
+  t.false(isJournal(fd, {}));
+});
+
+test("a sink keeps no process alive", (t) => {
+  const module = new URL("../../src/log/log.js", import.meta.url).href;
+  const script = `const { logTo } = await import(${JSON.stringify(module)}); logTo(process.stderr, { part: "p", isJournal: true }).log("x");`;
+  const run = spawnSync(process.execPath, ["--input-type=module", "-e", script], { timeout: 20_000, encoding: "utf8" });
+  t.is(run.status, 0);
+  t.is(run.stderr, "<6>x\n");
+});
