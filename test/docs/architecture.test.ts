@@ -4,8 +4,7 @@ import { dirname, join } from "node:path";
 import test from "ava";
 import { PROJECT, projectFiles, sourceText } from "../sources.js";
 
-/** The lists of claims in test/docs are left out: they quote pages of docs/ verbatim, where their links are checked. */
-const PAGES = projectFiles().filter((path) => path.endsWith(".md") && !path.startsWith("test/docs/"));
+const PAGES = projectFiles().filter((path) => path.endsWith(".md"));
 const DESIGN_PAGES = PAGES.filter((path) => path.startsWith("docs/design/"));
 
 /** Returns the first capture group of each match in a page, ignoring fenced code blocks. */

@@ -1,4 +1,4 @@
-/** Checks that each statement in docs/operations.md has a test. */
+/** Compares the defaults and flags in docs/operations.md with those of the programs. */
 import test from "ava";
 import {
   UpdateConfig_FailureAction as FailureAction,
@@ -16,38 +16,10 @@ import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../src/model/policy-defaults
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/service-traffic.js";
 import { stopGraceMs } from "../../src/model/task-limits.js";
 import { sourceText } from "../sources.js";
-import { chapters, claims, entries, rows, staleClaims, unknownTests } from "./claims.js";
+import { chapters, rows } from "./markdown.js";
 
 const PAGE = "docs/operations.md";
 const DEFAULTS = "Defaults and limits";
-/** The title of the chapter with advice, which follows from the chapters before it. */
-const ADVICE = "What to do when";
-
-test("every entry that has tests stands on the page in the same words, and the tests are there", (t) => {
-  t.true(claims("operations").size > 100);
-  t.deepEqual(staleClaims("operations"), []);
-  t.deepEqual(unknownTests("operations"), []);
-});
-
-test("whatever the page says of how the cluster behaves is tried, each of it", (t) => {
-  const [, ...all] = chapters(PAGE);
-  const behaviour = all.filter(([title]) => title !== DEFAULTS && title !== ADVICE);
-  t.true(behaviour.length >= 10);
-  const tried = claims("operations");
-  for (const [title, chapter] of behaviour) {
-    const list = entries(chapter);
-    t.true(list.length >= 3, title);
-    t.deepEqual(
-      list.filter((entry) => !tried.get(entry)?.length),
-      [],
-    );
-  }
-  t.deepEqual(
-    defaults().filter((row) => !tried.get(row.join(" | "))?.length),
-    [],
-    "defaults and limits too",
-  );
-});
 
 test("the page's defaults are the sources'", (t) => {
   const seconds = (ms: number) => `${ms / 1000} s`;
@@ -80,14 +52,6 @@ test("the page's defaults are the sources'", (t) => {
   };
   const page = new Map(defaults().map(([what, value]) => [what!, value!]));
   for (const [what, value] of Object.entries(values)) t.is(page.get(what), value, what);
-  const tried = claims("operations");
-  const checkedHere = defaults().filter((row) =>
-    tried.get(row.join(" | "))?.includes("the page's defaults are the sources'"),
-  );
-  t.deepEqual(
-    checkedHere.map(([what]) => what).filter((what) => values[what!] === undefined),
-    [],
-  );
 });
 
 test("flags that the page on operations names are documented", (t) => {

@@ -3,7 +3,7 @@ import test from "ava";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import type { Stack } from "../../src/stacks/stack.js";
 import { sourceText } from "../sources.js";
-import { chapters, rows } from "./claims.js";
+import { chapters, rows } from "./markdown.js";
 
 const PAGE = "docs/stacks.md";
 

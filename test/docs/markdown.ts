@@ -1,0 +1,13 @@
+/** Reads the chapters and tables of a page. */
+import { sourceText } from "../sources.js";
+
+/** Returns the rows of a chapter's tables, without the outer bars. */
+export function rows(chapter: string): readonly string[] {
+  return chapter.split("\n").flatMap((line) => (line.startsWith("| ") ? [line.slice(2, -2)] : []));
+}
+
+/** A page's chapters, by their titles. */
+export function chapters(path: string): ReadonlyMap<string, string> {
+  const parts = sourceText(path).split(/^(?=## )/m);
+  return new Map(parts.map((part) => [part.split("\n")[0]!.replace(/^## /, ""), part]));
+}
