@@ -35,13 +35,13 @@ const figures: Figure[] = [];
 takeAndRelease(0, 20_000, "10.0.0.0/16");
 
 const floor = rate(ROUNDS, () => mapFloor());
-figures.push({ what: "floor: numbers into a Set and out, in a second of CPU", value: floor });
+figures.push({ what: "baseline: numbers into a Set and out, in a second of CPU", value: floor });
 for (const percent of [1, 50, 90]) {
   const value = rate(ROUNDS, () => takeAndRelease(percent, OPERATIONS, "10.0.0.0/16"));
   figures.push({
     what: `addresses taken and given back in a second of CPU, /16 ${percent} % full`,
     value,
-    beside: "bar ≥ 200,000",
+    beside: "target ≥ 200,000",
   });
 }
 figures.push({
@@ -132,7 +132,10 @@ async function withStore(): Promise<readonly Figure[]> {
       what: `${count(NEW)} new tasks beside them, to PENDING with an address each, ms of CPU; ms`,
       value: `${of(({ cpuMs: ms }) => ms)}; ${of(({ wallMs }) => wallMs)}`,
     },
-    { what: `floor: ${count(NEW)} tasks changed in the store by nobody's decision, ms of CPU`, value: spread(floors) },
+    {
+      what: `baseline: ${count(NEW)} tasks changed in the store by nobody's decision, ms of CPU`,
+      value: spread(floors),
+    },
   ];
 }
 

@@ -1,12 +1,14 @@
 /**
- * Creates, updates and removes a service on an overlay network of three nodes, in turn with tswarm and with Docker Swarm on the same engines. Both get the
- * same requests of the Engine API. Arguments: the number of containers (60) and of runs (3). TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
+ * Creates, updates and removes a service on an overlay network of three managers, and then disconnects the leader's host, in turn with tswarm and with
+ * Docker Swarm on the same engines. Both get the same requests of the Engine API.
+ * Arguments: the number of containers (60) and of runs (3). TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
  */
 import { readFileSync } from "node:fs";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { EngineClient } from "../src/agent/runtime/docker/engine-client.js";
 import { localSockets } from "../src/model/local-sockets.js";
+import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-loss.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";
 import { SwarmPeer } from "./containers/swarm-peer.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
@@ -22,7 +24,7 @@ if (![count, runs].every((number) => Number.isInteger(number) && number > 0)) {
   process.exit(2);
 }
 
-const cluster = Cluster.prepare({ tag: `b${process.pid % 10000}`, hosts: HOSTS, engines: {} });
+const cluster = Cluster.prepare({ tag: `b${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, engines: {} });
 const leave = () => void cluster.remove().then(() => process.exit(130));
 process.once("SIGINT", leave);
 process.once("SIGTERM", leave);
@@ -40,9 +42,9 @@ try {
 
 async function measure(): Promise<readonly Figure[]> {
   const engines = HOSTS.map((name) => new EngineClient(cluster.engines.of(name).socket));
-  const api = new EngineClient(localSockets(cluster.socket).docker);
-  const peer = await SwarmPeer.begin(cluster);
-  const tswarm = await ServiceLife.begin(api, engines, IMAGE, "ours");
+  const apis = HOSTS.map((name) => new EngineClient(localSockets(cluster.socketOf(name)).docker));
+  const peer = await SwarmPeer.begin(cluster, "Manager");
+  const tswarm = await ServiceLife.begin(apis[0]!, engines, IMAGE, "ours");
   const docker = await ServiceLife.begin(engines[0]!, engines, IMAGE, "theirs");
   // A first container on each node loads the programs and the image.
   for (const side of [tswarm, docker]) await side.play(HOSTS.length);
@@ -57,30 +59,46 @@ async function measure(): Promise<readonly Figure[]> {
     ownCpuMs.push((cpuMs() - beforeMs) / (2 * count));
     theirs.push(await docker.play(count));
   }
+  const losses = { ours: [] as LossTimes[], theirs: [] as LossTimes[] };
+  const byHost = (clients: readonly EngineClient[]) => new Map(HOSTS.map((name, at) => [name, clients[at]!]));
+  for (let run = 0; run < runs; run++) {
+    losses.ours.push(await loseLeader(cluster, byHost(apis), IMAGE));
+    losses.theirs.push(await loseLeader(cluster, byHost(engines), IMAGE));
+  }
+  await untilHealthy(engines[0]!);
   const { Version } = await engines[0]!.json<{ readonly Version: string }>({ path: "/version" });
   await peer.end();
-  for (const client of [api, ...engines]) client.close();
+  for (const client of [...apis, ...engines]) client.close();
 
-  const of = (all: readonly LifeTimes[], phase: keyof LifeTimes) => all.map((times) => times[phase]);
-  const ratio = (phase: keyof LifeTimes, others: readonly number[]) =>
-    (median(of(ours, phase)) / median(others)).toFixed(2);
-  const rows = (phase: keyof LifeTimes, what: string, bar: string): Figure[] => [
-    { what: `${what}, s`, value: spread(of(ours, phase), 2), beside: `Docker Swarm ${spread(of(theirs, phase), 2)}` },
-    { what: "of Docker Swarm's time", value: ratio(phase, of(theirs, phase)), beside: bar },
-  ];
+  const compared = <Phase extends string>(
+    sides: Readonly<Record<"ours" | "theirs", readonly Readonly<Record<Phase, number>>[]>>,
+    phase: Phase,
+    what: string,
+    target = "",
+  ): Figure[] => {
+    const own = sides.ours.map((times) => times[phase]);
+    const other = sides.theirs.map((times) => times[phase]);
+    return [
+      { what: `${what}, s`, value: spread(own, 2), beside: `Docker Swarm ${spread(other, 2)}` },
+      { what: "of Docker Swarm's time", value: (median(own) / median(other)).toFixed(2), beside: target },
+    ];
+  };
+  const ofAlone = median(ours.map(({ create }) => create)) / median(alone);
   return [
-    { what: `floor: ${count} containers by three engines ${Version} alone, s`, value: spread(alone, 2) },
-    ...rows("create", "create until all run", "bar < 1"),
-    { what: "of the engines' time", value: ratio("create", alone), beside: "bar ≤ 1.15" },
-    ...rows("update", `rolling update, ${PARALLELISM} at a time`, "bar ≤ 0.4"),
-    ...rows("remove", "remove", "bar ≤ 0.4"),
-    { what: "CPU time of agents and manager for the life of a container, ms", value: spread(ownCpuMs, 0) },
+    { what: `baseline: ${count} containers by three engines ${Version} alone, s`, value: spread(alone, 2) },
+    ...compared({ ours, theirs }, "create", "create until all run", "target < 1"),
+    { what: "of the engines' time", value: ofAlone.toFixed(2), beside: "target ≤ 1.15" },
+    ...compared({ ours, theirs }, "update", `rolling update, ${PARALLELISM} at a time`, "target ≤ 0.4"),
+    ...compared({ ours, theirs }, "remove", "remove", "target ≤ 0.4"),
+    ...compared(losses, "write", "the leader's host is lost, until the next write"),
+    ...compared(losses, "tasks", "until its tasks run elsewhere"),
+    { what: "CPU time of agents and managers for the life of a container, ms", value: spread(ownCpuMs, 0) },
   ];
 }
 
-/** Returns the CPU time that the daemons and the manager have used. */
+/** Returns the CPU time that the daemons and the managers have used. */
 function cpuMs(): number {
-  const pids = [...HOSTS.map((name) => cluster.pid(name)), cluster.managerPid(HOSTS[0]!)];
+  const pids = HOSTS.flatMap((name) => [cluster.pid(name), cluster.managerPid(name)]);
   return pids.reduce<number>((sum, pid) => {
     const [user, system] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ").slice(11, 13);
     return sum + (Number(user) + Number(system)) * TICK_MS;

@@ -33,21 +33,21 @@ try {
   for (let run = 0; run < RUNS; run++) createMs.push(await createToAnswer(8080 + run));
   const full = await manyTasks("host2");
   printFigures([
-    { what: "floor: a Node HTTP server, start to first answer, ms", value: spread(nodeStartMs, 0) },
+    { what: "baseline: a Node HTTP server, start to first answer, ms", value: spread(nodeStartMs, 0) },
     { what: "tswarmd in no cluster, start to first answer, ms", value: spread(starts.ms, 0) },
     { what: "CPU of that, ms", value: spread(starts.cpuMs, 0) },
     {
       what: "service create (API) → every node answers, 3 replicas, ms",
       value: spread(createMs, 0),
-      beside: "bar ≤ 1000",
+      beside: "target ≤ 1000",
     },
-    { what: "agent RSS, idle, MB", value: idleMb.toFixed(0), beside: "bar ≤ 90" },
+    { what: "agent RSS, idle, MB", value: idleMb.toFixed(0), beside: "target ≤ 90" },
     { what: `agent RSS with ${TASKS} tasks, MB`, value: full.agentMb.toFixed(0) },
     { what: `what holds ${TASKS} tasks (PSS, without their commands), MB`, value: full.holdersMb.toFixed(0) },
     {
       what: `agent and holders of ${TASKS} tasks together, MB`,
       value: (full.agentMb + full.holdersMb).toFixed(0),
-      beside: "bar ≤ 280",
+      beside: "target ≤ 280",
     },
     { what: `${TASKS} tasks on one node: create → all running, ms`, value: full.startMs.toFixed(0) },
   ]);

@@ -82,9 +82,13 @@ async function start(_: Cluster, operator: Operator): Promise<readonly Figure[]>
   // The first run is a warm-up.
   const [engineOnly, whole] = [own.slice(1), ours.slice(1)];
   return [
-    { what: "floor: the engine's create + start, ms", value: spread(engineOnly, 0) },
+    { what: "baseline: the engine's create + start, ms", value: spread(engineOnly, 0) },
     { what: "ASSIGNED → RUNNING, ms", value: spread(whole, 0) },
-    { what: "beyond the engine's own, ms", value: (median(whole) - median(engineOnly)).toFixed(0), beside: "bar ≤ 60" },
+    {
+      what: "beyond the engine's own, ms",
+      value: (median(whole) - median(engineOnly)).toFixed(0),
+      beside: "target ≤ 60",
+    },
   ];
 }
 
@@ -100,7 +104,7 @@ async function memory(_: Cluster, operator: Operator): Promise<readonly Figure[]
   const grown = rssMib() - before;
   await operator.remove(id);
   await when(async () => (await operator.tasks(id)).length === 0);
-  return [{ what: `the agent's memory for ${TASKS} containers, MiB`, value: grown.toFixed(1), beside: "bar ≤ 30" }];
+  return [{ what: `the agent's memory for ${TASKS} containers, MiB`, value: grown.toFixed(1), beside: "target ≤ 30" }];
 }
 
 /** Measures following the log of a container that writes at full speed. For comparison, docker reads the same log afterwards. */
@@ -117,9 +121,9 @@ async function logs(_: Cluster, operator: Operator): Promise<readonly Figure[]> 
   const theirs = await readLines(cluster.spawn(host, ["docker", "-H", socket, "logs", "-f", container]));
   await operator.remove(id);
   return [
-    { what: "log lines a second to `service logs -f`", value: ours.perSecond.toFixed(0), beside: "bar ≥ 50,000" },
-    { what: "lines lost", value: String(LOG_LINES + 1 - ours.lines), beside: "bar 0" },
-    { what: "floor: `docker logs` of the same, lines a second", value: theirs.perSecond.toFixed(0) },
+    { what: "log lines a second to `service logs -f`", value: ours.perSecond.toFixed(0), beside: "target ≥ 50,000" },
+    { what: "lines lost", value: String(LOG_LINES + 1 - ours.lines), beside: "target 0" },
+    { what: "baseline: `docker logs` of the same, lines a second", value: theirs.perSecond.toFixed(0) },
   ];
 }
 

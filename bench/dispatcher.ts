@@ -65,12 +65,20 @@ async function createAndRemove(
       remove.push(await cluster.remove(`web${run}`));
       removeCpu.push(((await cluster.cpuMs())[0]! - after) / tasks);
     }
-    note("create → all RUNNING, s", spread(create, 2), `bar ≤ ${bars.create}${managers === 1 ? "; SwarmKit 20" : ""}`);
-    note("the leader's CPU for each task, ms", spread(createCpu, 3), managers === 1 ? "bar ≤ 0.3; SwarmKit 1.17" : "");
+    note(
+      "create → all RUNNING, s",
+      spread(create, 2),
+      `target ≤ ${bars.create}${managers === 1 ? "; SwarmKit 20" : ""}`,
+    );
+    note(
+      "the leader's CPU for each task, ms",
+      spread(createCpu, 3),
+      managers === 1 ? "target ≤ 0.3; SwarmKit 1.17" : "",
+    );
     if (managers > 1) note("the other managers' CPU for each task, ms", spread(othersCpu, 3));
     note("the leader's event loop, p99.9, ms", spread(p999, 1));
-    note("RSS of a manager, MB", spread(rss, 0), managers === 1 ? "bar ≤ 300; SwarmKit 371" : "");
-    const bar = bars.remove === undefined ? "" : `bar ≤ ${bars.remove}; SwarmKit 21.7`;
+    note("RSS of a manager, MB", spread(rss, 0), managers === 1 ? "target ≤ 300; SwarmKit 371" : "");
+    const bar = bars.remove === undefined ? "" : `target ≤ ${bars.remove}; SwarmKit 21.7`;
     note("removed, s", spread(remove, 2), bar);
     note("the leader's CPU for each task that is removed, ms", spread(removeCpu, 3));
   } finally {
@@ -100,7 +108,7 @@ async function eventLoop(agents: number, tasks: number): Promise<void> {
         1,
       );
     note("event loop, p99, ms", each("p99Ms"));
-    note("event loop, p99.9, ms", each("p999Ms"), "bar ≤ 20");
+    note("event loop, p99.9, ms", each("p999Ms"), "target ≤ 20");
     const turns = delays.flatMap(({ longest }) => longest);
     for (const [what, part] of TURN_PARTS) {
       note(
@@ -127,7 +135,7 @@ async function idle(agents: number): Promise<void> {
     await pause(IDLE_SECONDS);
     const [after = 0] = await cluster.cpuMs();
     const share = (after - before) / (IDLE_SECONDS * 10);
-    figures.push({ what: `${agents} idle agents, % of a core`, value: share.toFixed(1), beside: "bar ≤ 25" });
+    figures.push({ what: `${agents} idle agents, % of a core`, value: share.toFixed(1), beside: "target ≤ 25" });
     const [rss = 0] = await cluster.rssMb();
     figures.push({ what: `${agents} idle agents: RSS of the manager, MB`, value: rss.toFixed(0) });
     const { counts } = await cluster.ask({ kind: "counts" });

@@ -133,12 +133,12 @@ try {
   const resolver = { port: 53, names: services.map((index) => `service${index}`), seconds: SECONDS };
   const taskSets = { ...resolver, names: services.map((index) => `tasks.service${index}`) };
   const loads: readonly (readonly [string, Load])[] = [
-    ["floor: UDP echo", { ...resolver, port: ECHO_PORT, outstanding: OUTSTANDING }],
+    ["baseline: UDP echo", { ...resolver, port: ECHO_PORT, outstanding: OUTSTANDING }],
     ["virtual address", { ...resolver, outstanding: OUTSTANDING }],
     ["three tasks", { ...taskSets, outstanding: OUTSTANDING }],
-    ["floor: UDP echo, one at a time", { ...resolver, port: ECHO_PORT, outstanding: 1 }],
+    ["baseline: UDP echo, one at a time", { ...resolver, port: ECHO_PORT, outstanding: 1 }],
     ["virtual address, one at a time", { ...resolver, outstanding: 1 }],
-    [`floor: UDP echo, ${PACED} a second`, { ...resolver, port: ECHO_PORT, perSecond: PACED }],
+    [`baseline: UDP echo, ${PACED} a second`, { ...resolver, port: ECHO_PORT, perSecond: PACED }],
     [`virtual address, ${PACED} a second`, { ...resolver, perSecond: PACED }],
   ];
   const whileProgramming = `virtual address, ${CALM} a second, while 5,000 services are programmed`;
@@ -149,20 +149,20 @@ try {
   }
   printFigures(
     [...results].flatMap(([what, rounds]) => {
-      const isFloor = what.startsWith("floor");
+      const isFloor = what.startsWith("baseline");
       const of = (pick: (round: Round) => number, digits: number) => spread(rounds.map(pick), digits);
       return [
         {
           what: `${what}: answers/s`,
           value: of((round) => round.answers / round.seconds, 0),
-          beside: isFloor || what === whileProgramming ? "" : "bar ≥ 20,000 on one core",
+          beside: isFloor || what === whileProgramming ? "" : "target ≥ 20,000 on one core",
         },
         { what: "  CPU of the resolver's process, µs each", value: of((round) => round.cpuUs, 1) },
         { what: "  p50, ms", value: of((round) => round.p50Ms, 3) },
         {
           what: "  p99, ms",
           value: of((round) => round.p99Ms, 3),
-          beside: isFloor ? "" : `bar ≤ ${what === whileProgramming ? 5 : 2}`,
+          beside: isFloor ? "" : `target ≤ ${what === whileProgramming ? 5 : 2}`,
         },
         { what: "  lost", value: of((round) => round.lost, 0) },
       ];

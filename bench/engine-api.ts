@@ -94,7 +94,7 @@ async function memory(): Promise<readonly Figure[]> {
   const added = HOSTS.map((name, at) => rssMb(name) - before[at]!);
   return [
     { what: "RSS of tswarmd, nobody has used the API, MB", value: spread(before, 0) },
-    { what: "what its use adds, MB", value: spread(added), beside: "bar ≤ 15" },
+    { what: "what its use adds, MB", value: spread(added), beside: "target ≤ 15" },
   ];
 }
 
@@ -103,14 +103,14 @@ async function events(theirs: string): Promise<readonly Figure[]> {
   const docker = await eventTimes(theirs, LISTENERS, EVENT_RUNS);
   return [
     {
-      what: "floor: a config created, ms",
+      what: "baseline: a config created, ms",
       value: spread(own.answeredMs),
       beside: `dockerd ${spread(docker.answeredMs)}`,
     },
     {
       what: `the same until ${LISTENERS} listeners have the event, ms`,
       value: spread(own.heardMs),
-      beside: `bar ≤ 50; dockerd ${spread(docker.heardMs)}`,
+      beside: `target ≤ 50; dockerd ${spread(docker.heardMs)}`,
     },
   ];
 }
@@ -128,7 +128,7 @@ async function lists(theirs: string, peerHost: string): Promise<readonly Figure[
   await simulate({ peer: "docker", address, token: tokens.Worker, count: OBJECTS });
   const clientMs: number[] = [];
   for (let at = 0; at < LIST_RUNS; at++) clientMs.push(await docker(ours, "--version"));
-  const rows: Figure[] = [{ what: "floor: docker --version, ms", value: spread(clientMs, 0) }];
+  const rows: Figure[] = [{ what: "baseline: docker --version, ms", value: spread(clientMs, 0) }];
   for (const kind of ["service", "node"]) {
     const own: number[] = [];
     const other: number[] = [];
@@ -144,7 +144,7 @@ async function lists(theirs: string, peerHost: string): Promise<readonly Figure[
         value: spread(own, 0),
         beside: `dockerd ${spread(other, 0)}`,
       },
-      { what: "of dockerd's time", value: (median(own) / median(other)).toFixed(2), beside: "bar ≤ 1.2" },
+      { what: "of dockerd's time", value: (median(own) / median(other)).toFixed(2), beside: "target ≤ 1.2" },
     );
   }
   return rows;
@@ -174,7 +174,7 @@ async function creates(theirs: string): Promise<readonly Figure[]> {
     {
       what: "services created a second, 8 connections × 16 in flight",
       value: spread(rates(own), 0),
-      beside: `bar ≥ 1,500; dockerd ${spread(rates(other), 0)}`,
+      beside: `target ≥ 1,500; dockerd ${spread(rates(other), 0)}`,
     },
     {
       what: "p50 / p99, ms",

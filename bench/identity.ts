@@ -115,8 +115,8 @@ function floors(): Figure[] {
   const text = Buffer.alloc(100);
   const signature = sign("sha256", text, key);
   return [
-    { what: "floor: one ECDSA signature", value: timeOf(1000, () => sign("sha256", text, key)) },
-    { what: "floor: one verification", value: timeOf(1000, () => verify("sha256", text, publicKey, signature)) },
+    { what: "baseline: one ECDSA signature", value: timeOf(1000, () => sign("sha256", text, key)) },
+    { what: "baseline: one verification", value: timeOf(1000, () => verify("sha256", text, publicKey, signature)) },
   ];
 }
 

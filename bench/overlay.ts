@@ -52,7 +52,7 @@ interface Shape {
 function looks(): readonly Figure[] {
   const oneNetwork: Shape = { networks: 1, remotes: 980, sandboxes: 20 };
   const tenNetworks: Shape = { networks: 10, remotes: 90, sandboxes: 100 };
-  const bar = "bar ≤ 50";
+  const bar = "target ≤ 50";
   return [
     ...lookFigures("1 network of 1,000 endpoints, 20 sandboxes here", oneNetwork, bar),
     ...lookFigures("10 networks of 100 endpoints, 100 sandboxes here", tenNetworks, bar),
@@ -150,14 +150,14 @@ async function traffic(): Promise<readonly Figure[]> {
   const gigabits = await pairs(ours, handMade, throughput);
   const roundTrips = await pairs(ours, handMade, roundTripRate);
   return [
-    { what: "floor: TCP over the wire between the hosts, Gbit/s", value: (await throughput(wire)).toFixed(2) },
+    { what: "baseline: TCP over the wire between the hosts, Gbit/s", value: (await throughput(wire)).toFixed(2) },
     { what: "TCP through our overlay, Gbit/s", value: spread(gigabits.ours, 2) },
     { what: "TCP through a VXLAN made by hand, Gbit/s", value: spread(gigabits.handMade, 2) },
-    { what: "  ours of that, pair by pair, %", value: spread(gigabits.percent), beside: "bar ≥ 98" },
-    { what: "floor: round trips over the wire, 1/s", value: (await roundTripRate(wire)).toFixed(0) },
+    { what: "  ours of that, pair by pair, %", value: spread(gigabits.percent), beside: "target ≥ 98" },
+    { what: "baseline: round trips over the wire, 1/s", value: (await roundTripRate(wire)).toFixed(0) },
     { what: "round trips through our overlay, 1/s", value: spread(roundTrips.ours, 0) },
     { what: "round trips through a VXLAN made by hand, 1/s", value: spread(roundTrips.handMade, 0) },
-    { what: "  ours of that, pair by pair, %", value: spread(roundTrips.percent), beside: "bar ≥ 98" },
+    { what: "  ours of that, pair by pair, %", value: spread(roundTrips.percent), beside: "target ≥ 98" },
   ];
 }
 

@@ -35,7 +35,11 @@ for (let round = -WARM_UP; round < ROUNDS; round++) {
 const ratio = (volumes: Volumes) => (median(runs[volumes]) / median(runs.none)).toFixed(2);
 printFigures([
   { what: "10,000 tasks on 1,000 nodes without volumes, ms", value: spread(runs.none) },
-  { what: "… with 10,000 pinned volumes, ms", value: spread(runs.pinned), beside: `${ratio("pinned")} ×; bar ≤ 1.2 ×` },
+  {
+    what: "… with 10,000 pinned volumes, ms",
+    value: spread(runs.pinned),
+    beside: `${ratio("pinned")} ×; target ≤ 1.2 ×`,
+  },
   { what: "… with 10,000 volumes that are pinned now, ms", value: spread(runs.new), beside: `${ratio("new")} ×` },
 ]);
 

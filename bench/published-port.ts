@@ -79,7 +79,7 @@ try {
   ] as const) {
     const { first, second, percent } = await pairs(PAIRS, measured(true, measure), measured(false, measure));
     figures.push({ what, value: spread(first), beside: `without the rules ${spread(second)}` });
-    figures.push({ what: "of that, in each pair, %", value: spread(percent), beside: "bar ≥ 97" });
+    figures.push({ what: "of that, in each pair, %", value: spread(percent), beside: "target ≥ 97" });
   }
   for (const one of rules) one.set(true);
   printFigures(figures);

@@ -41,11 +41,11 @@ printFigures(figures);
 
 async function floors(): Promise<void> {
   figures.push({
-    what: "floor: 512 bytes made durable, p50 ms",
+    what: "baseline: 512 bytes made durable, p50 ms",
     value: median(await durableWrites(folder)).toFixed(3),
   });
   figures.push({
-    what: "floor: round trip of 512 bytes over TLS, one process, p50 ms",
+    what: "baseline: round trip of 512 bytes over TLS, one process, p50 ms",
     value: median(await tlsRoundTrips()).toFixed(3),
   });
 }
@@ -66,9 +66,9 @@ async function insideTheLeader(): Promise<void> {
       one.map(({ p50Ms }) => p50Ms),
       2,
     );
-    figures.push({ what: "one writer: transactions a second", value: rates(one), beside: "bar ≥ 800" });
-    figures.push({ what: "one writer: p50, ms", value: p50, beside: "bar ≤ 1.2" });
-    figures.push({ what: "64 writers: transactions a second", value: rates(many), beside: "bar ≥ 8000" });
+    figures.push({ what: "one writer: transactions a second", value: rates(one), beside: "target ≥ 800" });
+    figures.push({ what: "one writer: p50, ms", value: p50, beside: "target ≤ 1.2" });
+    figures.push({ what: "64 writers: transactions a second", value: rates(many), beside: "target ≥ 8000" });
     figures.push({
       what: "64 writers: p99, ms",
       value: spread(
@@ -81,7 +81,7 @@ async function insideTheLeader(): Promise<void> {
     figures.push({
       what: "a batch of 10,000 tasks: objects a second",
       value: spread(batches, 0),
-      beside: "bar ≥ 40000",
+      beside: "target ≥ 40000",
     });
   } finally {
     await members.stop();
@@ -126,7 +126,7 @@ async function besideEtcd(): Promise<void> {
     const ratio = ours.map((one, run) => rate(one) / rate(theirs[run]!));
     figures.push({ what: "64 in flight over gRPC, 256 B: etcd's writes a second", value: rates(theirs) });
     figures.push({ what: "the same of tswarm: services created", value: rates(ours) });
-    figures.push({ what: "ours of etcd's, turn by turn", value: spread(ratio, 2), beside: "bar ≥ 1" });
+    figures.push({ what: "ours of etcd's, turn by turn", value: spread(ratio, 2), beside: "target ≥ 1" });
     figures.push(generatorShare("etcd", theirs), generatorShare("tswarm", ours));
   } finally {
     await managers.stop();
@@ -145,7 +145,7 @@ async function throughTheApi(): Promise<void> {
     figures.push({
       what: "services created a second (API, 8 × 16 in flight)",
       value: rates(runs),
-      beside: "bar ≥ 3000",
+      beside: "target ≥ 3000",
     });
     figures.push({
       what: "the same: p50 / p99, ms",
@@ -184,9 +184,9 @@ async function leaderKilled(): Promise<void> {
   figures.push({
     what: `leader killed → a write is done, ${KILLS} times: p50, ms`,
     value: spread(timesMs, 0),
-    beside: "bar ≤ 1500",
+    beside: "target ≤ 1500",
   });
-  figures.push({ what: "the same: the worst, ms", value: timesMs.at(-1)!.toFixed(0), beside: "bar ≤ 3000 (p99)" });
+  figures.push({ what: "the same: the worst, ms", value: timesMs.at(-1)!.toFixed(0), beside: "target ≤ 3000 (p99)" });
 }
 
 async function firstWrite(socket: string): Promise<void> {

@@ -38,7 +38,7 @@ try {
     const stack = `${size} services, ${Math.min(size, MAX_TASKS)} tasks`;
     figures.push(
       { what: `${stack}: start of stack deploy → the last task runs, ms`, value: of("runningMs") },
-      { what: `${stack}: verified → stack deploy has returned, ms`, value: of("lateMs"), beside: "bar ≤ 1000" },
+      { what: `${stack}: verified → stack deploy has returned, ms`, value: of("lateMs"), beside: "target ≤ 1000" },
     );
   }
   printFigures(figures);

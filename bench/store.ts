@@ -39,20 +39,20 @@ async function operations(): Promise<readonly Figure[]> {
     });
   const id = ids[17]!;
   const figures: Figure[] = [
-    figure("floor: get from a Map", ROUNDS, 200_000, (i) => byId.get(ids[i % TASKS]!)),
-    figure("get", ROUNDS, 200_000, (i) => store.view((read) => read.get("task", ids[i % TASKS]!)), "bar ≤ 1 µs"),
+    figure("baseline: get from a Map", ROUNDS, 200_000, (i) => byId.get(ids[i % TASKS]!)),
+    figure("get", ROUNDS, 200_000, (i) => store.view((read) => read.get("task", ids[i % TASKS]!)), "target ≤ 1 µs"),
     figure("find the tasks of a service, 100 of 10,000", ROUNDS, 20_000, () =>
       store.view((read) => read.find("task", "service", tasks[0]!.serviceId)),
     ),
     {
-      what: "floor: the generated code encodes the task",
+      what: "baseline: the generated code encodes the task",
       value: text(await asyncTimes(5000, async (i) => Task.encode(tasks[i % TASKS]!).finish())),
     },
     await asyncFigure(
       "update in a transaction, one after the other",
       5000,
       (i) => touch(ids[i % TASKS]!),
-      "bar ≤ 20 µs",
+      "target ≤ 20 µs",
     ),
   ];
 
@@ -67,13 +67,13 @@ async function operations(): Promise<readonly Figure[]> {
     {
       what: `update that 1 of ${WATCHERS} watchers hears of, all in all`,
       value: text(watched),
-      beside: "bar ≤ 20 µs for the event",
+      beside: "target ≤ 20 µs for the event",
     },
     { what: "the same without watchers", value: text(plain) },
     {
       what: "batch create of 10,000 tasks, objects a second",
       value: `${spread(batches, 0)}; a second of CPU ${spread(batchCpu, 0)}`,
-      beside: "bar ≥ 40,000",
+      beside: "target ≥ 40,000",
     },
   );
   return figures;
@@ -142,26 +142,30 @@ function memory(): readonly Figure[] {
       {
         what: "100,000 tasks: RSS of the leader that created them",
         value: `${leader.createdRssMb!.toFixed(0)} MB`,
-        beside: "bar ≤ 350",
+        beside: "target ≤ 350",
       },
-      { what: "the same, each updated twice in one go", value: megabytes(leader), beside: "bar ≤ 350" },
-      { what: "RSS of a follower that took in the same log", value: megabytes(follower), beside: "bar ≤ 350" },
-      { what: "RSS after a restart from the snapshot", value: megabytes(restart), beside: "bar ≤ 350" },
-      { what: "snapshot: taking hold of the state", value: `${leader.holdMs!.toFixed(2)} ms`, beside: "bar ≤ 10 ms" },
+      { what: "the same, each updated twice in one go", value: megabytes(leader), beside: "target ≤ 350" },
+      { what: "RSS of a follower that took in the same log", value: megabytes(follower), beside: "target ≤ 350" },
+      { what: "RSS after a restart from the snapshot", value: megabytes(restart), beside: "target ≤ 350" },
+      {
+        what: "snapshot: taking hold of the state",
+        value: `${leader.holdMs!.toFixed(2)} ms`,
+        beside: "target ≤ 10 ms",
+      },
       {
         what: "snapshot: CPU of the longest part, of all",
         value: `${leader.longestPartMs!.toFixed(2)} of ${leader.snapshotMs!.toFixed(0)} ms, ${leader.snapshotMb!.toFixed(0)} MB`,
-        beside: "bar ≤ 10 ms",
+        beside: "target ≤ 10 ms",
       },
       {
         what: "restore of the snapshot",
         value: `${restart.tookMs!.toFixed(0)} ms; CPU ${restart.cpuMs!.toFixed(0)} ms`,
-        beside: "bar ≤ 5,000 ms to ready",
+        beside: "target ≤ 5,000 ms to ready",
       },
       {
         what: "the longest stall meanwhile",
         value: `${restart.longestStallMs!.toFixed(1)} ms`,
-        beside: `floor: an idle process ${restart.idleStallMs!.toFixed(1)} ms`,
+        beside: `baseline: an idle process ${restart.idleStallMs!.toFixed(1)} ms`,
       },
       {
         what: "taking in the log of the tasks and 200,000 updates",

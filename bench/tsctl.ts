@@ -37,9 +37,9 @@ try {
   peer.nodes = many;
   const hundred = await measure(TSCTL, "node", "ls", "--format", "json");
   printFigures([
-    { what: "floor: Node, an empty program, ms", value: spread(nothing, 0) },
+    { what: "baseline: Node, an empty program, ms", value: spread(nothing, 0) },
     { what: "tsctl --help, ms", value: spread(help, 0) },
-    { what: "tsctl node ls, one node, ms", value: spread(one, 0), beside: "bar ≤ 150" },
+    { what: "tsctl node ls, one node, ms", value: spread(one, 0), beside: "target ≤ 150" },
     { what: `tsctl node ls --format json, ${NODES} nodes, ms`, value: spread(hundred, 0) },
   ]);
 } finally {

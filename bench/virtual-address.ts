@@ -68,10 +68,10 @@ async function measure(what: string): Promise<Figure[]> {
   return [
     { what: `${what}: floor: direct, Gbit/s`, value: spread(gigabits.second, 2) },
     { what: `${what}: by virtual address, Gbit/s`, value: spread(gigabits.first, 2) },
-    { what: "  of direct, pair by pair, %", value: spread(gigabits.percent), beside: "bar ≥ 95" },
+    { what: "  of direct, pair by pair, %", value: spread(gigabits.percent), beside: "target ≥ 95" },
     { what: `${what}: floor: direct, round trips/s`, value: spread(roundTrips.second, 0) },
     { what: `${what}: by virtual address, round trips/s`, value: spread(roundTrips.first, 0) },
-    { what: "  of direct, pair by pair, %", value: spread(roundTrips.percent), beside: "bar ≥ 95" },
+    { what: "  of direct, pair by pair, %", value: spread(roundTrips.percent), beside: "target ≥ 95" },
   ];
 }
 

@@ -45,12 +45,12 @@ async function measure(): Promise<void> {
     );
     const figures: Figure[] = [
       {
-        what: "floor: TCP over the wire between the hosts, Gbit/s",
+        what: "baseline: TCP over the wire between the hosts, Gbit/s",
         value: (await traffic.throughput(wire)).toFixed(3),
       },
       { what: "TCP through our overlay, Gbit/s", value: spread(gigabits.first, 3) },
       { what: "TCP through a tunnel made by hand, Gbit/s", value: spread(gigabits.second, 3) },
-      { what: "  ours of that, pair by pair, %", value: spread(gigabits.percent), beside: "bar ≥ 98" },
+      { what: "  ours of that, pair by pair, %", value: spread(gigabits.percent), beside: "target ≥ 98" },
     ];
     traffic.stop();
     printFigures([...figures, ...manyPeers(mesh)]);
@@ -135,7 +135,7 @@ function manyPeers(mesh: MeshBed): readonly Figure[] {
     }
   });
   return [
-    { what: `${PEERS} new peers: observed, planned and applied, ms`, value: spread(applied), beside: "bar ≤ 100" },
+    { what: `${PEERS} new peers: observed, planned and applied, ms`, value: spread(applied), beside: "target ≤ 100" },
     { what: "  the same by wg(8), with its start, ms", value: spread(byHand) },
     { what: "  observed and planned with no change, ms", value: spread(looked) },
   ];

@@ -54,7 +54,7 @@ export async function updateUnderLoad(cluster: Cluster, operator: Operator): Pro
   await operator.remove(caller.id);
   return [
     { what: `requests while an image was updated ${updates} times, ${REPLICAS} replicas`, value: String(count()) },
-    { what: "failed by the published port", value: String(failed(byPort)), beside: "bar 0" },
-    { what: "failed by the virtual address", value: String(failed([byAddress])), beside: "bar 0" },
+    { what: "failed by the published port", value: String(failed(byPort)), beside: "target 0" },
+    { what: "failed by the virtual address", value: String(failed([byAddress])), beside: "target 0" },
   ];
 }

@@ -52,7 +52,7 @@ async function oneNode(): Promise<readonly Figure[]> {
       await cluster.until("it counts no more", async () => (await ready(cluster.socket)) === 1);
     }
     return [
-      { what: "a node joined and ready, a daemon that runs, ms", value: spread(times, 0), beside: "bar ≤ 1,000" },
+      { what: "a node joined and ready, a daemon that runs, ms", value: spread(times, 0), beside: "target ≤ 1,000" },
     ];
   } finally {
     await cluster.remove();
@@ -117,7 +117,7 @@ async function crowd(): Promise<readonly Figure[]> {
     for (const agent of agents) agent.close();
     return [
       { what: `${CROWD} nodes joining at once: all have certificates, s`, value: (joinedMs / 1000).toFixed(2) },
-      { what: "… and all are ready, s", value: (readyMs / 1000).toFixed(2), beside: "bar ≤ 10" },
+      { what: "… and all are ready, s", value: (readyMs / 1000).toFixed(2), beside: "target ≤ 10" },
     ];
   });
 }
