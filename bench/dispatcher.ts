@@ -45,7 +45,7 @@ async function createAndRemove(
   try {
     if (managers > 1) await cluster.favorLeader();
     const sessions = await cluster.addAgents(agents);
-    note("all sessions stand, s", sessions.toFixed(1), managers === 1 ? "SwarmKit 1.4" : "");
+    note("all sessions stand, s", sessions.toFixed(1), "");
     const create: number[] = [];
     const remove: number[] = [];
     const createCpu: number[] = [];
@@ -65,20 +65,12 @@ async function createAndRemove(
       remove.push(await cluster.remove(`web${run}`));
       removeCpu.push(((await cluster.cpuMs())[0]! - after) / tasks);
     }
-    note(
-      "create → all RUNNING, s",
-      spread(create, 2),
-      `target ≤ ${bars.create}${managers === 1 ? "; SwarmKit 20" : ""}`,
-    );
-    note(
-      "the leader's CPU for each task, ms",
-      spread(createCpu, 3),
-      managers === 1 ? "target ≤ 0.3; SwarmKit 1.17" : "",
-    );
+    note("create → all RUNNING, s", spread(create, 2), `target ≤ ${bars.create}`);
+    note("the leader's CPU for each task, ms", spread(createCpu, 3), managers === 1 ? "target ≤ 0.3" : "");
     if (managers > 1) note("the other managers' CPU for each task, ms", spread(othersCpu, 3));
     note("the leader's event loop, p99.9, ms", spread(p999, 1));
-    note("RSS of a manager, MB", spread(rss, 0), managers === 1 ? "target ≤ 300; SwarmKit 371" : "");
-    const bar = bars.remove === undefined ? "" : `target ≤ ${bars.remove}; SwarmKit 21.7`;
+    note("RSS of a manager, MB", spread(rss, 0), managers === 1 ? "target ≤ 300" : "");
+    const bar = bars.remove === undefined ? "" : `target ≤ ${bars.remove}`;
     note("removed, s", spread(remove, 2), bar);
     note("the leader's CPU for each task that is removed, ms", spread(removeCpu, 3));
   } finally {

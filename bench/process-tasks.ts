@@ -28,9 +28,7 @@ const figures: Figure[] = [];
 
 if (parts.includes("tasks")) await withCluster("t", [], createAndRemove);
 if (parts.includes("node-loss")) {
-  await withCluster("l", [], (cluster, operator) =>
-    loseNode(cluster, operator, "default settings", "target ≤ 15; Docker 28: 18.8"),
-  );
+  await withCluster("l", [], (cluster, operator) => loseNode(cluster, operator, "default settings", "target ≤ 15"));
   const quick = ["--heartbeat-period", "1"];
   await withCluster("q", quick, (cluster, operator) =>
     loseNode(cluster, operator, "a heartbeat each second", "target ≤ 5"),
@@ -75,8 +73,8 @@ async function createAndRemove(_: Cluster, operator: Operator): Promise<void> {
   }
   const what = `${TASKS} process tasks on ${HOSTS.length} nodes`;
   figures.push(
-    { what: `${what}: create → all running, s`, value: spread(created, 2), beside: "target ≤ 2; Docker 28: 8.0" },
-    { what: `${what}: removed, s`, value: spread(removed, 2), beside: "target ≤ 3; Docker 28: 8.0" },
+    { what: `${what}: create → all running, s`, value: spread(created, 2), beside: "target ≤ 2" },
+    { what: `${what}: removed, s`, value: spread(removed, 2), beside: "target ≤ 3" },
   );
 }
 

@@ -38,17 +38,17 @@ const SPREAD = {
 };
 
 const CASES: readonly Case[] = [
-  { nodes: 1000, tasks: 10_000, services: 1, bar: "target ≤ 100 [710–1130]" },
-  { nodes: 1000, tasks: 10_000, services: 100, bar: "target ≤ 100 [680–730]" },
-  { nodes: 1000, tasks: 10_000, services: 0, bar: "target ≤ 100 [2560]" },
+  { nodes: 1000, tasks: 10_000, services: 1, bar: "target ≤ 100" },
+  { nodes: 1000, tasks: 10_000, services: 100, bar: "target ≤ 100" },
+  { nodes: 1000, tasks: 10_000, services: 0, bar: "target ≤ 100" },
   { nodes: 1000, tasks: 10_000, services: 10, more: RESERVED, what: "with reservations", bar: "target ≤ 100" },
-  { nodes: 1000, tasks: 10_000, services: 10, more: CONSTRAINED, what: "with constraints", bar: "target ≤ 100 [2640]" },
+  { nodes: 1000, tasks: 10_000, services: 10, more: CONSTRAINED, what: "with constraints", bar: "target ≤ 100" },
   { nodes: 1000, tasks: 10_000, services: 10, more: SPREAD, what: "spread over zones and racks", bar: "target ≤ 100" },
-  { nodes: 1000, tasks: 100_000, services: 1, bar: "target ≤ 1500 [17,700]" },
-  { nodes: 1000, tasks: 100_000, services: 100, bar: "target ≤ 1500 [11,600]" },
+  { nodes: 1000, tasks: 100_000, services: 1, bar: "target ≤ 1500" },
+  { nodes: 1000, tasks: 100_000, services: 100, bar: "target ≤ 1500" },
   { nodes: 10_000, tasks: 100_000, services: 100, bar: "target ≤ 2000" },
-  { nodes: 100_000, tasks: 1000, services: 1, bar: "target ≤ 100 [940]" },
-  { nodes: 100_000, tasks: 1000, services: 0, bar: "target ≤ 100 [72,000]" },
+  { nodes: 100_000, tasks: 1000, services: 1, bar: "target ≤ 100" },
+  { nodes: 100_000, tasks: 1000, services: 0, bar: "target ≤ 100" },
 ];
 
 // Warm up the JIT compiler, as in a long-running leader. A forced garbage collection would undo that.

@@ -45,7 +45,7 @@ function resolves(page: string, link: string): boolean {
 }
 
 test("every file and folder that the design documents name exists", (t) => {
-  for (const page of ["ARCHITECTURE.md", ...DESIGN_PAGES]) {
+  for (const page of ["ARCHITECTURE.md", "CONTRIBUTING.md", ...DESIGN_PAGES]) {
     const paths = sourcePaths(page);
     t.not(paths.length, 0, `${page} names no source file`);
     const missing = paths.filter((path) => !existsSync(join(PROJECT, path)));
