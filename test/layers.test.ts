@@ -39,6 +39,7 @@ const LAYERS: readonly Layer[] = [
   },
   { folder: "src/async", imports: [], reason: "timers and queues do not depend on what waits in them" },
   { folder: "src/log", imports: [], reason: "every daemon writes the same log" },
+  { folder: "src/help", imports: [], reason: "tsctl and tswarmd format their help in the same way" },
   { folder: "src/api", imports: [], reason: "every other layer uses the wire types" },
   { folder: "src/rpc", imports: ["src/api", "src/log"], reason: "all servers and clients use gRPC in the same way" },
   { folder: "src/security", imports: [...BASE], reason: "agent, manager and clients all use certificates" },
@@ -90,6 +91,7 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/cli",
     imports: [
+      "src/help",
       ...KERNEL,
       "src/host",
       ...BASE,
@@ -105,6 +107,7 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/daemon",
     imports: [
+      "src/help",
       ...KERNEL,
       "src/host",
       ...BASE,
@@ -182,7 +185,7 @@ const PACKAGES: readonly PackageRule[] = [
   },
   {
     name: "commander",
-    allowed: ["src/cli/", "src/compat/", "src/daemon/", "test/cli/"],
+    allowed: ["src/cli/", "src/compat/", "src/daemon/", "src/help/", "scripts/manual/", "test/cli/"],
     reason: "only programs with a command line parse options",
   },
   { name: "yaml", allowed: ["src/stacks/", "test/stacks/"], reason: "only stack files are YAML" },

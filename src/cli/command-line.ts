@@ -89,6 +89,8 @@ function configure(command: Command, terminal: Terminal, onUsageError: (text: st
   command.exitOverride().configureOutput({
     writeOut: (text) => terminal.write(text),
     writeErr: (text) => terminal.writeError(text),
+    getOutHelpWidth: () => terminal.outputColumns() ?? 0,
+    getErrHelpWidth: () => (terminal.isScreen ? terminal.columns() : 0),
     outputError: (text) => {
       const line = text
         .trim()

@@ -1,4 +1,5 @@
-import { Command } from "commander";
+import type { Command } from "commander";
+import { WrappingCommand } from "../help/wrapping-command.js";
 import type { Action } from "./invocation.js";
 import { LeafCommand } from "./leaf-command.js";
 import { addGlobalFlags } from "./settings.js";
@@ -50,7 +51,7 @@ export interface CommandMaker {
 
 export function commandMaker(perform: Perform): CommandMaker {
   return {
-    group: (name, summary) => new Command(name).summary(summary).description(summary).enablePositionalOptions(),
+    group: (name, summary) => new WrappingCommand(name).summary(summary).description(summary).enablePositionalOptions(),
     leaf(parent, usage, summary, load) {
       const leaf = new LeafCommand().summary(summary).description(summary);
       const [name = "", ...args] = usage.split(" ");

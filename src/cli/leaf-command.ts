@@ -1,7 +1,8 @@
-import { Command } from "commander";
+import type { Command } from "commander";
+import { WrappingCommand } from "../help/wrapping-command.js";
 
 /** A command whose flags without a value may also be given one, as with Docker: `--detach=false`, `--init=true`. */
-export class LeafCommand extends Command {
+export class LeafCommand extends WrappingCommand {
   /** Whether its --format may also be a template. */
   takesTemplates = false;
 

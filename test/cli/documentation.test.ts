@@ -1,94 +1,49 @@
-/** docs/tsctl.md and the program list the same commands, flags and JSON keys. */
-import { readFileSync } from "node:fs";
+/** The manual and the help agree with the programs. */
 import test from "ava";
-import type { Command } from "commander";
-import { buildProgram } from "../../src/cli/program.js";
-import { documentedKeys, documentText } from "./documentation.js";
+import { fillBlocks } from "../../scripts/manual/markdown.js";
+import { REFERENCE_PAGES } from "../../scripts/manual/reference.js";
+import { commandsFrom, pathOf, TSCTL } from "../../scripts/manual/tsctl-commands.js";
+import { sourceText } from "../sources.js";
+import { documentedKeys } from "./documentation.js";
 
-const program = buildProgram(async () => {});
-const globalFlags = program.options.map(({ flags }) => flags);
+const paths = commandsFrom(TSCTL)
+  .filter(({ commands }) => commands.length === 0)
+  .map(pathOf);
 
-/** Usage of a command, and its flags with what they mean. */
-type Listing = ReadonlyMap<string, readonly string[]>;
-
-function programListing(): Listing {
-  return new Map(
-    leaves(program, "tsctl").map(([usage, command]) => [usage, command.options.map(optionRow).filter(isOwn)]),
-  );
+for (const [page, blocks] of Object.entries(REFERENCE_PAGES)) {
+  test(`the flag tables of ${page} are up to date`, (t) => {
+    t.is(sourceText(page), fillBlocks(sourceText(page), blocks()), `${page} is stale: run "npm run docs"`);
+  });
 }
 
-function leaves(command: Command, path: string): [usage: string, command: Command][] {
-  if (command.commands.length === 0) {
-    const args = command.registeredArguments.map((argument) => {
-      const text = `${argument.name()}${argument.variadic ? "..." : ""}`;
-      return argument.required ? `<${text}>` : `[${text}]`;
-    });
-    return [[[path, ...args].join(" "), command]];
-  }
-  return command.commands.flatMap((child) => leaves(child, `${path} ${child.name()}`));
-}
-
-const optionRow = ({ flags, description }: { flags: string; description: string }) => `${flags}: ${description}`;
-const isOwn = (row: string) => !globalFlags.some((flags) => row.startsWith(`${flags}: `));
-
-function documentListing(): Listing {
-  const sections = documentText().split(/^### /m).slice(1);
-  return new Map(
-    sections.map((section) => {
-      const usage = /^`([^`]+)`/.exec(section)![1]!;
-      const rows = [...section.matchAll(/^\| `(-[^`]+)` \| (.+) \|$/gm)];
-      return [usage, rows.map(([, flags = "", meaning = ""]) => `${flags}: ${meaning.replaceAll("\\|", "|")}`)];
-    }),
-  );
-}
-
-test("every command and flag is documented, and nothing else", (t) => {
-  const documented = documentListing();
-  const real = programListing();
-  t.deepEqual([...documented.keys()], [...real.keys()]);
-  for (const [usage, flags] of real) t.deepEqual(documented.get(usage), flags, usage);
-});
-
-test("the global flags are documented", (t) => {
-  const section = documentText().split("## Global flags")[1]!.split(/^## /m)[0]!;
-  const rows = [...section.matchAll(/^\| `(-[^`]+)` \| (.+) \|$/gm)].map(
-    ([, flags, meaning]) => `${flags}: ${meaning}`,
-  );
-  t.deepEqual(rows, program.options.map(optionRow));
+test("a page must have each generated block once, and no other", (t) => {
+  const block = "<!-- generated: a -->\nold\n<!-- end -->";
+  const blocks = new Map([["a", "new $&"]]);
+  t.is(fillBlocks(`x\n${block}\ny`, blocks), "x\n<!-- generated: a -->\nnew $&\n\n<!-- end -->\ny");
+  t.throws(() => fillBlocks("x", blocks), { message: /add the lines "<!-- generated: a -->"/ });
+  t.throws(() => fillBlocks(block, new Map()), { message: /"a" is unknown/ });
 });
 
 test("every command knows the global flags", (t) => {
-  for (const [usage, command] of leaves(program, "tsctl")) {
+  for (const command of commandsFrom(TSCTL)) {
     const flags = command.options.map((option) => option.flags);
-    // In the log commands, -n has Docker's meaning instead of the global one.
-    const wanted = usage.includes(" logs ") ? globalFlags.map((flag) => flag.replace(/^-n, /, "")) : globalFlags;
-    for (const flag of wanted) t.true(flags.includes(flag), `${usage} has no ${flag}`);
+    for (const { flags: flag } of TSCTL.options) {
+      // In the log commands, -n has Docker's meaning instead of the global one.
+      const wanted = command.name() === "logs" ? flag.replace(/^-n, /, "") : flag;
+      t.true(flags.includes(wanted), `${pathOf(command)} has no ${flag}`);
+    }
   }
-});
-
-test("aliases are documented", (t) => {
-  const text = documentText();
-  for (const [usage, command] of leaves(program, "tsctl")) {
-    const section = text.split(`### \`${usage}\``)[1]!.split(/^### /m)[0]!;
-    for (const alias of command.aliases()) t.true(section.includes(`\`${alias}\``), `${usage}: ${alias}`);
-  }
-  t.true(text.includes("`tsctl svc`"));
 });
 
 test("keys of every list are documented", (t) => {
   t.deepEqual(
-    [...documentedKeys().keys()].sort(),
-    leaves(program, "")
-      .map(([usage]) => usage.trim().replace(/ [<[].*/, ""))
-      .filter((usage) => / (ls|ps)$/.test(usage))
-      .sort(),
+    [...documentedKeys().keys()].map((list) => `tsctl ${list}`).sort(),
+    paths.filter((path) => / (ls|ps)$/.test(path)).sort(),
   );
 });
 
 test("README names only commands that exist", (t) => {
-  const readme = readFileSync(new URL("../../../README.md", import.meta.url), "utf8");
-  const paths = leaves(program, "tsctl").map(([usage]) => usage.replace(/ [<[].*/, ""));
-  for (const [line] of readme.matchAll(/^tsctl [a-z]+( [a-z]+)?/gm)) {
+  for (const [line] of sourceText("README.md").matchAll(/^tsctl [a-z]+( [a-z]+)?/gm)) {
     t.true(
       paths.some((path) => line === path || line.startsWith(`${path} `)),
       line,

@@ -1,0 +1,17 @@
+/** Rewrites the generated blocks of the manual from the programs' help: `npm run docs`. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { fillBlocks } from "./markdown.js";
+import { tsctlBlocks } from "./tsctl-reference.js";
+
+/** The pages that have generated blocks. */
+export const REFERENCE_PAGES: Readonly<Record<string, () => ReadonlyMap<string, string>>> = {
+  "docs/tsctl.md": tsctlBlocks,
+};
+
+if (process.argv[1] === import.meta.filename) {
+  for (const [page, blocks] of Object.entries(REFERENCE_PAGES)) {
+    const file = resolve(import.meta.dirname, "../../..", page);
+    writeFileSync(file, fillBlocks(readFileSync(file, "utf8"), blocks()));
+  }
+}

@@ -1,0 +1,29 @@
+/** Describes the commands of tsctl for its reference page and its man pages. */
+import type { Command, Option } from "commander";
+import { buildProgram } from "../../src/cli/program.js";
+
+export const TSCTL: Command = buildProgram(async () => undefined);
+
+/** Returns a command and all commands below it. */
+export function commandsFrom(command: Command): Command[] {
+  return [command, ...command.commands.flatMap(commandsFrom)];
+}
+
+/** Returns the words that name a command: `tsctl node ls`. */
+export function pathOf(command: Command): string {
+  return command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
+}
+
+/** Returns a command with its arguments: `tsctl node rm <node...>`. */
+export function usageOf(command: Command): string {
+  const args = command.registeredArguments.map((argument) => {
+    const text = `${argument.name()}${argument.variadic ? "..." : ""}`;
+    return argument.required ? `<${text}>` : `[${text}]`;
+  });
+  return [pathOf(command), ...args].join(" ");
+}
+
+/** Returns the flags of a command without the global ones. */
+export function ownFlags(command: Command): Option[] {
+  return command.options.filter(({ long }) => !TSCTL.options.some((global) => global.long === long));
+}
