@@ -33,7 +33,7 @@ test("the page's defaults are the sources'", (t) => {
   t.is(maxLosses(100), 50);
   const values: Readonly<Record<string, string>> = {
     "restart: condition, delay": `${RestartCondition[condition].toLowerCase()}, ${seconds(of(delay))}`,
-    "restart: attempts, window": `${maxAttempts === 0 ? "no limit" : maxAttempts}, ${of(window) === 0 ? "for ever" : of(window)}`,
+    "restart: attempts, window": `${maxAttempts === 0 ? "no limit" : maxAttempts}, ${of(window) === 0 ? "no limit" : of(window)}`,
     "update and rollback: slots at once": String(parallelism),
     "update and rollback: delay between slots": none(of(DEFAULT_UPDATE.delay)),
     "update and rollback: monitor": seconds(of(monitor)),
@@ -43,11 +43,11 @@ test("the page's defaults are the sources'", (t) => {
     "update: progress deadline": minutes(DEFAULT_PROGRESS_DEADLINE_MS),
     "stop: connections may finish, while another task serves": seconds(DEFAULT_DRAIN_TIMEOUT_MS),
     "stop: grace period": seconds(stopGraceMs(undefined)),
-    "history of a slot": `${historyLimitOf(undefined)} tasks`,
-    heartbeat: `${seconds(heartbeat.periodMs)}, a tenth more or less`,
-    "silence until a node is down": `${heartbeat.graceFactor} heartbeats`,
-    "nodes that are declared down at once": `half, two at least, within ${minutes(LOSS_WINDOW_MS)}`,
-    "failures that put a node last": `${MANY_FAILURES} in 5 min, of one version`,
+    "task history of a slot": `${historyLimitOf(undefined)} tasks`,
+    heartbeat: `${seconds(heartbeat.periodMs)}, ± 10 %`,
+    "time without a heartbeat until a node is down": `${heartbeat.graceFactor} heartbeats`,
+    "nodes that are declared down at once": `half, but at least two, within ${minutes(LOSS_WINDOW_MS)}`,
+    "failures after which a node is the scheduler's last choice": `${MANY_FAILURES} in 5 min, of one version`,
     "quarantine of an address": minutes(ADDRESS_QUARANTINE_MS),
   };
   const page = new Map(defaults().map(([what, value]) => [what!, value!]));
