@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
-import { EngineClient } from "../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { localSockets } from "../src/model/local-sockets.js";
 import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-loss.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";

@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { Operator } from "../scripts/fabric/operator.js";
-import { EngineClient } from "../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskWatch } from "./containers/task-watch.js";
 import { updateUnderLoad } from "./containers/update-load.js";

@@ -10,7 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { joinTokens } from "../scripts/fabric/control-client.js";
-import { EngineClient } from "../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { localSockets } from "../src/model/local-sockets.js";
 import { PORT, SwarmPeer } from "./containers/swarm-peer.js";
 import { eventTimes } from "./engine-api/listeners.js";

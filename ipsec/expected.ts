@@ -9,12 +9,6 @@ import { ENCRYPT_MARK, ENCRYPTED_SOURCE_PORT, INTERFACE_ID, REQUEST_ID } from ".
 import { spiOf } from "./spi.js";
 import type { IpsecKey, IpsecWanted } from "./wanted.js";
 
-/**
- * Bytes by which BEET mode lowers the MTU in addition to ESP: the kernel reserves room for the pseudo header that carries IP options
- * (IPV4_BEET_PHMAXLEN of include/uapi/linux/ip.h).
- */
-export const BEET_OVERHEAD_BYTES = 8;
-
 /** The cipher (AES-GCM, RFC 4106) and the length of its integrity check value are Docker's, so that nodes of both kinds interoperate. */
 const ALGORITHM = "rfc4106(gcm(aes))";
 const ICV_BITS = 64;

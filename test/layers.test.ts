@@ -49,6 +49,11 @@ const LAYERS: readonly Layer[] = [
     reason: "clients, managers and agents must read a specification in the same way",
   },
   {
+    folder: "src/mtu",
+    imports: [...KERNEL, "src/model"],
+    reason: "managers check a network's MTU by the rules that agents apply",
+  },
+  {
     folder: "src/host",
     imports: KERNEL,
     reason: "the daemon and tsctl check hosts with the same code",
@@ -65,12 +70,12 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/agent",
-    imports: [...KERNEL, "src/host", ...BASE, "src/model", "src/security"],
+    imports: [...KERNEL, "src/host", ...BASE, "src/model", "src/mtu", "src/security"],
     reason: "agents and managers communicate by gRPC only: an agent knows only its own tasks",
   },
   {
     folder: "src/manager",
-    imports: [...KERNEL, ...BASE, "src/model", "src/security", "src/raft", "src/store"],
+    imports: [...KERNEL, ...BASE, "src/model", "src/mtu", "src/security", "src/raft", "src/store"],
     reason: "agents and managers communicate by gRPC only: they run on different hosts and may have different versions",
   },
   {
@@ -112,6 +117,7 @@ const LAYERS: readonly Layer[] = [
       "src/host",
       ...BASE,
       "src/model",
+      "src/mtu",
       "src/security",
       "src/raft",
       "src/store",
@@ -235,6 +241,16 @@ test("Raft's core is pure: it uses no clock, disk or network, so that simulation
         )
         .map(({ target }) => `${path} imports ${target}`),
     );
+  t.deepEqual(wrong, []);
+});
+
+test("only the code that assembles the agent knows the Docker runtime: all other code uses the contract", (t) => {
+  const runtime = "src/agent/runtime/docker/";
+  const wrong = files
+    .filter(
+      (path) => layerOf(path) && ![runtime, "src/daemon/agent/", "src/compat/"].some((one) => path.startsWith(one)),
+    )
+    .filter((path) => importsOf(path).some(({ target }) => target.startsWith(runtime)));
   t.deepEqual(wrong, []);
 });
 

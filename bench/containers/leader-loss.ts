@@ -3,7 +3,7 @@ import { randomInt, randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { until } from "../../scripts/fabric/poll.js";
-import type { EngineClient } from "../../src/agent/runtime/docker/engine-client.js";
+import type { EngineClient } from "../../src/agent/engine/engine-client.js";
 
 const REPLICAS = 6;
 /** The longest random delay before the loss. It exceeds one heartbeat period. */

@@ -1,6 +1,6 @@
 /** Times the life of a service through the Engine API, which tswarm and Docker Swarm both serve. */
 import { until } from "../../scripts/fabric/poll.js";
-import type { EngineClient } from "../../src/agent/runtime/docker/engine-client.js";
+import type { EngineClient } from "../../src/agent/engine/engine-client.js";
 
 /** How many tasks an update replaces at a time. */
 export const PARALLELISM = 10;

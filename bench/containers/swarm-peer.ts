@@ -1,6 +1,6 @@
 /** Docker's own Swarm on the engines of a cluster's hosts, at ports that tswarm does not use. */
 import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { EngineClient } from "../../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../../src/agent/engine/engine-client.js";
 
 /** The port on which Docker's managers listen for nodes. */
 export const PORT = 2399;

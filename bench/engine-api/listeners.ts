@@ -1,7 +1,7 @@
 /** Measures how long a cluster event takes to reach all listeners of `/events`. */
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
-import { EngineClient } from "../../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../../src/agent/engine/engine-client.js";
 
 export interface EventTimes {
   /** The times from the write request to its response. */

@@ -4,13 +4,8 @@
  */
 import { existsSync, lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { OCI_RUNTIME } from "../agent/runtime/docker/container-config.js";
-import {
-  containersOfRuntime,
-  installRuntime,
-  removeRuntime,
-  runtimePath,
-} from "../agent/runtime/docker/oci-runtime.js";
+import { containersOfRuntime, installRuntime, removeRuntime, runtimePath } from "../agent/engine/oci-runtime.js";
+import { OCI_RUNTIME } from "../model/oci-runtime.js";
 import { replaceFileSync } from "../security/at-rest/replace-file.js";
 
 export const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";

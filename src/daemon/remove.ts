@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { logTo } from "../log/log.js";
-import { clearHost } from "./node/clear-host.js";
+import { clearHost } from "./agent/clear-host.js";
 import { readMembership } from "./state/membership.js";
 import { StateDirectory } from "./state/state-directory.js";
 

@@ -3,12 +3,11 @@
  * period. The engine does not do that with live-restore, and systemd kills it after 90 seconds otherwise.
  */
 import { existsSync } from "node:fs";
-import { TASK_LABEL } from "../agent/runtime/docker/container-task.js";
-import { EngineClient } from "../agent/runtime/docker/engine-client.js";
-import { isStatus } from "../agent/runtime/docker/engine-error.js";
-import type { ContainerSummary } from "../agent/runtime/docker/engine-types.js";
-import { hasRuntime, rememberedEngine } from "../agent/runtime/docker/oci-runtime.js";
-import { NODE_LABEL } from "../model/labels/spec-labels.js";
+import { EngineClient } from "../agent/engine/engine-client.js";
+import { isStatus } from "../agent/engine/engine-error.js";
+import type { ContainerSummary } from "../agent/engine/engine-types.js";
+import { hasRuntime, rememberedEngine } from "../agent/engine/oci-runtime.js";
+import { NODE_LABEL, TASK_LABEL } from "../model/labels/spec-labels.js";
 import { readMembership } from "./state/membership.js";
 
 /** How long the engine may take to answer a question, so that a hung one does not hold up the shutdown. */

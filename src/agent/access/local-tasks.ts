@@ -3,8 +3,8 @@ import type { LogMessage, LogSubscriptionOptions } from "../../api/generated/doc
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { notFound } from "../../rpc/status-error.js";
 import { LogSubscription } from "../logs/log-subscription.js";
-import type { TaskLogs } from "../logs/task-logs.js";
 import type { TaskController } from "../runtime/contract.js";
+import type { TaskLogs } from "../runtime/task-logs.js";
 import { LocalNetworks, type LocalNetworksOptions } from "./local-networks.js";
 
 export interface LocalTasksOptions extends LocalNetworksOptions {

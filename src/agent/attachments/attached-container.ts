@@ -6,8 +6,8 @@
 import { dirname } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { ContainerDetails } from "../engine/engine-types.js";
 import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
-import type { ContainerDetails } from "../runtime/docker/engine-types.js";
 
 export interface RequestedNetwork {
   /** The name or the id of the network, as it was given. */

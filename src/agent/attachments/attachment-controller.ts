@@ -5,6 +5,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SingleFlight } from "../concurrency.js";
+import type { ContainerFiles } from "../engine/container-files.js";
+import type { EngineContainers } from "../engine/engine-containers.js";
+import { isStatus } from "../engine/engine-error.js";
+import type { ContainerDetails } from "../engine/engine-types.js";
 import {
   type StartedTask,
   type TaskController,
@@ -12,10 +16,6 @@ import {
   type TaskExit,
   type TaskSandbox,
 } from "../runtime/contract.js";
-import type { ContainerFiles } from "../runtime/docker/container-files.js";
-import type { EngineContainers } from "../runtime/docker/engine-containers.js";
-import { isStatus } from "../runtime/docker/engine-error.js";
-import type { ContainerDetails } from "../runtime/docker/engine-types.js";
 import type { Clock } from "../worker/clock.js";
 
 export interface AttachmentDependencies {

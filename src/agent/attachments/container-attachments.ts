@@ -6,9 +6,9 @@ import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
+import { EngineError, isStatus } from "../engine/engine-error.js";
 import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
 import { TaskError } from "../runtime/contract.js";
-import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
 import { backOffMs } from "../worker/clock.js";
 import {
   type AttachedContainer,
@@ -106,7 +106,7 @@ export class ContainerAttachments {
    * @throws AttachmentRequestError for a request that cannot be met, AttachmentError, TaskError, EngineError
    */
   async setNetworks(containerId: string, requested: RequestedNetworks): Promise<void> {
-    const { containers, records, clock } = this.#options;
+    const { containers, records, clock, log } = this.#options;
     const details = (await containers.inspect(containerId)) as CreatedDetails;
     const { Id: id } = details;
     await this.#changes.run(id, async () => {
@@ -123,7 +123,9 @@ export class ContainerAttachments {
         await this.#attach(id);
       } catch (error) {
         records.save(before ?? { ...container, networks: [] });
-        await this.#attach(id).catch(() => {});
+        await this.#attach(id).catch(({ message }: Error) => {
+          log(`failed to restore the networks of container ${id.slice(0, 12)}: ${message}`, "warning");
+        });
         throw error;
       }
     });

@@ -1,7 +1,7 @@
 /** Reads and removes the images of a Docker Engine, with either of its image stores. */
 import { familiarText, parseImage } from "../../model/image-reference.js";
-import type { EngineClient } from "../runtime/docker/engine-client.js";
-import { isStatus } from "../runtime/docker/engine-error.js";
+import type { EngineClient } from "../engine/engine-client.js";
+import { isStatus } from "../engine/engine-error.js";
 
 export interface EngineImage {
   readonly id: string;

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { EngineInfo } from "../runtime/docker/engine-types.js";
+import type { EngineInfo } from "../engine/engine-types.js";
 
 /** The configuration and the default folder of a containerd that runs as a service of its own. */
 const SYSTEM_CONFIG = "/etc/containerd/config.toml";

@@ -10,13 +10,13 @@ import { imageKey } from "../../model/image-key.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
 import { taskImages } from "../../model/service-images.js";
 import { Semaphore } from "../concurrency.js";
-import { EngineError } from "../runtime/docker/engine-error.js";
-import type { EngineInfo } from "../runtime/docker/engine-types.js";
-import type { ImageRequest, ImageStore } from "../runtime/docker/image-store.js";
+import { EngineError } from "../engine/engine-error.js";
+import type { EngineInfo } from "../engine/engine-types.js";
 import type { Clock } from "../worker/clock.js";
 import type { EngineImage, EngineImages, ImageUse } from "./engine-images.js";
 import { imageFolder, usedPercent } from "./image-disk.js";
 import { type AssessedImage, assessImages, keysById, keysOf, removableImages } from "./image-states.js";
+import type { ImageRequest, ImageStore } from "./image-store.js";
 import { PulledImages } from "./pulled-images.js";
 import type { ImageThresholds } from "./thresholds.js";
 

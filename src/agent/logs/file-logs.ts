@@ -3,17 +3,25 @@ import { type LogMessage, LogStream } from "../../api/generated/docker/swarmkit/
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampOfNanos } from "../../api/time.js";
 import type { MergeLane } from "../../model/logs/ordered-merge.js";
+import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../runtime/task-logs.js";
 import type { OutputFile } from "./output-file.js";
 import { type OutputLine, OutputReader, type ReadFrom } from "./output-reader.js";
 import type { OutputRecorder } from "./output-recorder.js";
 import { splitTail } from "./tail-split.js";
-import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "./task-logs.js";
 
 export class FileLogs implements TaskLogs {
   readonly #outputs: OutputRecorder;
 
   constructor(outputs: OutputRecorder) {
     this.#outputs = outputs;
+  }
+
+  start(): Promise<void> {
+    return this.#outputs.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#outputs.stop();
   }
 
   poll(): Promise<void> {

@@ -4,10 +4,10 @@ import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { LogBrokerService, type SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../log/log.js";
+import type { TaskLogs } from "../runtime/task-logs.js";
 import { backOffMs, type Clock } from "../worker/clock.js";
 import { openPublisher } from "./log-publisher.js";
 import { LogSubscription } from "./log-subscription.js";
-import type { TaskLogs } from "./task-logs.js";
 
 /** A connection to a manager's log broker, held while the node listens there. */
 export interface BrokerConnection {

@@ -10,8 +10,8 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes, nanosOf } from "../../api/time.js";
 import { linesOfTail, notice, outputStreams, TAIL_ALL } from "../../model/logs/log-protocol.js";
 import { OrderedMerge } from "../../model/logs/ordered-merge.js";
+import type { LogSource, TaskLogs } from "../runtime/task-logs.js";
 import type { LogPublisher } from "./log-publisher.js";
-import type { LogSource, TaskLogs } from "./task-logs.js";
 
 export interface LogSubscriptionDependencies {
   readonly nodeId: string;

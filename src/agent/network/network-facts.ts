@@ -5,6 +5,7 @@ import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { type IPAMConfig, IPAMConfig_AddressFamily } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { canonicalPrefix, withPrefixLength } from "../../model/address.js";
 import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
+import { MTU_OPTION } from "../../mtu/network-mtu.js";
 import { TaskError } from "../runtime/contract.js";
 
 export interface NetworkFacts {
@@ -29,7 +30,6 @@ export interface NetworkFacts {
 }
 
 const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
-const MTU_OPTION = "com.docker.network.driver.mtu";
 
 /** Reads a network object. @throws TaskError (retry) for a network that the allocator has not finished */
 export function readNetwork(network: Network): NetworkFacts {

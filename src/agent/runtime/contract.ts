@@ -7,6 +7,7 @@ import type { Readable, Writable } from "node:stream";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { GenericResource, PluginDescription, PortConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../worker/clock.js";
+import type { TaskLogs } from "./task-logs.js";
 
 /** How a task ended. */
 export interface TaskExit {
@@ -196,6 +197,8 @@ export const NO_PAYLOADS: Payloads = { secret: () => undefined, config: () => un
 export interface Executor {
   /** The kind of runtime, for example "process". */
   readonly runtime: string;
+  /** The output of the runtime's tasks; absent when they have none. */
+  readonly logs?: TaskLogs;
   /**
    * Returns the controller of a task.
    * @param payloads the node's secrets and configs, which are read at the time they are needed; default: none

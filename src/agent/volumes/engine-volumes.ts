@@ -2,12 +2,11 @@
 import { existsSync, mkdirSync, opendirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { NODE_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
+import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
-import { TASK_LABEL } from "../runtime/docker/container-task.js";
-import type { EngineClient } from "../runtime/docker/engine-client.js";
-import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
+import type { EngineClient } from "../engine/engine-client.js";
+import { EngineError, isStatus } from "../engine/engine-error.js";
 import {
   type MoveFolder,
   noSuchVolume,

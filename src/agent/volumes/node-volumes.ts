@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EngineClient } from "../runtime/docker/engine-client.js";
+import { EngineClient } from "../engine/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
 import {
   type MoveFolder,

@@ -5,9 +5,9 @@
  */
 import { existsSync } from "node:fs";
 import { NODE_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
-import { importEmptyImage, PROGRAM_FOLDERS } from "../runtime/docker/empty-image.js";
-import type { EngineClient } from "../runtime/docker/engine-client.js";
-import { EngineError, isStatus } from "../runtime/docker/engine-error.js";
+import { importEmptyImage, PROGRAM_FOLDERS } from "../engine/empty-image.js";
+import type { EngineClient } from "../engine/engine-client.js";
+import { EngineError, isStatus } from "../engine/engine-error.js";
 import type { VolumeDraft, VolumeUser } from "./contract.js";
 
 const TASK_LABEL = "com.tswarm.volumes-of";

@@ -4,6 +4,7 @@ import { isIPv4 } from "node:net";
 import { NetlinkError, RouteSocket } from "../../../native-bindings/index.js";
 import { underlayPath } from "../../../overlay/underlay.js";
 import { scopeOf } from "../../model/address.js";
+import { hostPathMtu } from "../../mtu/network-mtu.js";
 import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort, systemAddress } from "./choose.js";
 import { type AddressSettings, followInterfaces } from "./follow.js";
 import { type HostInterface, hostInterfaces } from "./interfaces.js";
@@ -110,9 +111,6 @@ function sample(peers: Iterable<string> = []): readonly string[] {
   return [...peers].sort().slice(0, MAX_PATHS);
 }
 
-/** The lowest path MTU that is trusted, which is IPv6's minimum. The kernel learns path MTUs from ICMP messages, which can be forged. */
-const MIN_LEARNED_MTU = 1280;
-
 function pathMtu(peer: string): number | undefined {
   return ifReachable(() => underlayPath(peer).mtu);
 }
@@ -143,8 +141,7 @@ function underlayAt(interfaces: readonly HostInterface[], address: string, other
     );
   }
   const known = (others.length > 0 ? others : [address]).flatMap((peer) => pathMtu(peer) ?? []);
-  const mtus = known.length > 0 ? known.map((mtu) => Math.max(mtu, Math.min(link.mtu, MIN_LEARNED_MTU))) : [link.mtu];
-  return { address, linkName: link.name, linkMtu: link.mtu, mtu: Math.min(...mtus) };
+  return { address, linkName: link.name, linkMtu: link.mtu, mtu: hostPathMtu(link.mtu, known) };
 }
 
 function linkWith(interfaces: readonly HostInterface[], address: string): HostInterface | undefined {

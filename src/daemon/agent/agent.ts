@@ -16,14 +16,13 @@ import { ContainerRecords } from "../../agent/attachments/container-records.js";
 import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
 import { NameServer } from "../../agent/dns/name-server.js";
+import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
 import { imageAccess, namedImagesCall } from "../../agent/images/image-calls.js";
 import { DEFAULT_IMAGE_THRESHOLDS } from "../../agent/images/thresholds.js";
 import { Ipv6Clients } from "../../agent/ipv6-clients/ipv6-clients.js";
 import { LinkClient } from "../../agent/link/link-client.js";
 import { RelayDirectory } from "../../agent/link/relay-directory.js";
-import { FileLogs } from "../../agent/logs/file-logs.js";
 import { LogListener } from "../../agent/logs/log-listener.js";
-import { OutputRecorder } from "../../agent/logs/output-recorder.js";
 import { AgentNetwork } from "../../agent/network/agent-network.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import type {
@@ -38,8 +37,8 @@ import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
 import { probeAccess } from "../../agent/probe/probes.js";
 import type { Executor } from "../../agent/runtime/contract.js";
 import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
-import { announceAgent, attachedFolder } from "../../agent/runtime/docker/oci-runtime.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
+import { NO_LOGS } from "../../agent/runtime/task-logs.js";
 import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import type { ManagerList } from "../../agent/session/manager-picker.js";
 import { Managers } from "../../agent/session/managers.js";
@@ -58,6 +57,7 @@ import type { Encryption } from "../../model/network-encryption.js";
 import { describeClash, formatRoutes, subnetClashes } from "../../model/subnet-clash.js";
 import { expandTask, type TemplateNode } from "../../model/task-template.js";
 import { runtimeName } from "../../model/workload.js";
+import { ipv4PathMtu } from "../../mtu/network-mtu.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import type { Underlay } from "../addresses/host-addresses.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
@@ -127,7 +127,6 @@ export class Agent {
   readonly #session: DispatcherSession;
   readonly #calls: CallServer;
   readonly #link: LinkClient;
-  readonly #outputs: OutputRecorder;
   readonly #ipv6Clients: Ipv6Clients;
   readonly #ports: PortsInUse;
   readonly #logs: LogListener;
@@ -136,7 +135,7 @@ export class Agent {
   /** Starts the agent. @throws Error with a message of one line when the kernel lacks what a node needs */
   static async start(options: AgentOptions): Promise<Agent> {
     const { settings, underlay, nodeId, log } = options;
-    const underlayMtu = effectiveMtu(underlay);
+    const underlayMtu = ipv4PathMtu(underlay);
     const { client, facts } = await startThread(() =>
       DataPlaneClient.start(
         {
@@ -173,7 +172,7 @@ export class Agent {
     const owner = {
       nodeId,
       tunnelAddress: underlay.address,
-      pathMtu: effectiveMtu(underlay),
+      pathMtu: ipv4PathMtu(underlay),
       ...(facts.wireguardKey && { wireguardKey: Buffer.from(facts.wireguardKey, "base64") }),
     };
     this.#directory = new RelayDirectory({ ...owner, hostname: settings.hostname }, async (request) => {
@@ -303,11 +302,8 @@ export class Agent {
       random: Math.random,
       log,
     });
-    const { outputFolder, keptOutputBytes } = this.#processes;
-    this.#outputs = new OutputRecorder({ folder: outputFolder, keptBytes: keptOutputBytes, log });
-    const processLogs = new FileLogs(this.#outputs);
-    const containerLogs = this.#containers?.logs;
-    const logsOf = (task: Task) => (isContainer(task) && containerLogs ? containerLogs : processLogs);
+    const logsOf = ({ spec }: Task) =>
+      this.#executors.find(({ runtime }) => runtime === runtimeName(spec))?.logs ?? NO_LOGS;
     this.tasks = new LocalTasks({
       ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => this.#directory.view() },
       tasks: () => this.#worker.tasks(),
@@ -390,7 +386,7 @@ export class Agent {
     await this.#processes.stop();
     await this.#containers?.stop();
     this.#volumes.close();
-    await this.#outputs.stop();
+    for (const { logs } of this.#executors) await logs?.stop?.();
     this.#directory.close();
     await this.#dataPlane.stop();
     this.#managers.close();
@@ -401,7 +397,7 @@ export class Agent {
     this.#transfers.start();
     this.#processes.start();
     this.#containers?.start();
-    await this.#outputs.start();
+    for (const { logs } of this.#executors) await logs?.start?.();
     await this.#worker.start();
     const taskIds = this.#worker.tasks().map((task) => task.id);
     await this.#network.keepOnly(new Set([...taskIds, ...(this.attachments?.sandboxIds ?? [])]));
@@ -452,15 +448,4 @@ export class Agent {
       os: platform?.os ?? "",
     };
   }
-}
-
-/** MTUs are calculated for tunnels over IPv4; the header of IPv6 is this much longer. */
-const IPV6_EXTRA_HEADER_BYTES = 20;
-
-function effectiveMtu({ address, mtu }: Underlay): number {
-  return address.includes(":") ? mtu - IPV6_EXTRA_HEADER_BYTES : mtu;
-}
-
-function isContainer(task: Task): boolean {
-  return runtimeName(task.spec) === "container";
 }

@@ -1,5 +1,5 @@
 /** Serves the Docker Engine API on unix sockets, for users and for tasks, and, where that is wanted, by TCP. */
-import { hasRuntime } from "../../agent/runtime/docker/oci-runtime.js";
+import { hasRuntime } from "../../agent/engine/oci-runtime.js";
 import { taskSockets } from "../../model/local-sockets.js";
 import { formatHostPort } from "../addresses/choose.js";
 import type { LocalServer } from "../local-api/local-server.js";

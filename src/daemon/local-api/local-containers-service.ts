@@ -4,8 +4,8 @@ import { attachedNetworks } from "../../agent/access/local-networks.js";
 import { AttachmentRequestError } from "../../agent/attachments/attached-container.js";
 import { AttachmentError } from "../../agent/attachments/attachment-calls.js";
 import type { ContainerAttachments, ListedContainer } from "../../agent/attachments/container-attachments.js";
+import { EngineError } from "../../agent/engine/engine-error.js";
 import { TaskError } from "../../agent/runtime/contract.js";
-import { EngineError } from "../../agent/runtime/docker/engine-error.js";
 import { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   AttachedContainer,

@@ -24,6 +24,8 @@ export const IMAGE_VOLUME_DRIVER = "com.tswarm.image";
 /** The node that a container belongs to: several agents may share an engine, and one may run a Docker Swarm of its own. */
 export const NODE_LABEL = "com.tswarm.node";
 
+/** Docker's own label for the id of the task that a container belongs to. */
+export const TASK_LABEL = "com.docker.swarm.task.id";
 /** Docker's own label for the task that a container belongs to, such as `web.1.k3…`. */
 export const TASK_NAME_LABEL = "com.docker.swarm.task.name";
 

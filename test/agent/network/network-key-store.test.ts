@@ -15,8 +15,8 @@ import { NetworkKeyStore } from "../../../src/agent/network/encryption/network-k
 import { encryptionBlocker, type NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { RowPublisher } from "../../../src/agent/network/rows/row-publisher.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
-import { networkMtu } from "../../../src/agent/network/wanted/ipv6-support.js";
 import type { AgentMessage } from "../../../src/api/generated/tswarm/v1/link.js";
+import { networkMtu } from "../../../src/mtu/network-mtu.js";
 import { endpoint, update } from "./rows.js";
 
 const KEYS: readonly NetworkKey[] = [1, 2, 3].map((time) => ({

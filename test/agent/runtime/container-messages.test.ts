@@ -1,11 +1,11 @@
 /** Tests the translation of requests to the engine and of its messages. */
 import test from "ava";
+import type { ContainerDetails, EngineEvent } from "../../../src/agent/engine/engine-types.js";
+import { causeFromEvents, causeWithoutEvents } from "../../../src/agent/engine/termination-cause.js";
+import { pullFailure } from "../../../src/agent/images/pull-failure.js";
 import { startFailure } from "../../../src/agent/runtime/docker/container-exit.js";
 import { isUnhealthy } from "../../../src/agent/runtime/docker/container-health.js";
 import { engineMount } from "../../../src/agent/runtime/docker/container-mounts.js";
-import type { ContainerDetails, EngineEvent } from "../../../src/agent/runtime/docker/engine-types.js";
-import { pullFailure } from "../../../src/agent/runtime/docker/pull-failure.js";
-import { causeFromEvents, causeWithoutEvents } from "../../../src/agent/runtime/docker/termination-cause.js";
 import { Mount, Mount_Type as Type } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../src/model/labels/spec-labels.js";
 

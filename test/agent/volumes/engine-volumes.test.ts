@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import { EngineClient } from "../../../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../../../src/agent/engine/engine-client.js";
 import { EngineVolumes } from "../../../src/agent/volumes/engine-volumes.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";

@@ -21,7 +21,7 @@ const BAD_NETWORKS: readonly (readonly [fields: NetworkFields, code: status, tex
   [
     { ipv6Enabled: true, driverConfig: { options: { encrypted: "", "com.docker.network.driver.mtu": "1340" } } },
     INVALID_ARGUMENT,
-    /1340 is too small for IPv6, which needs 1356 below an overlay$/,
+    /1340 is too small for IPv6, which needs 1364 below an overlay$/,
   ],
   [
     {

@@ -1,8 +1,6 @@
-/** Decides on which networks this node supports IPv6, and computes their MTU. Pure. */
-import { BEET_OVERHEAD_BYTES } from "../../../../ipsec/index.js";
+/** Decides on which networks this node supports IPv6. Pure. */
 import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
-import { overlayMtu } from "../../../../overlay/mtu.js";
-import { tunnelMtu } from "../../../../wireguard/wanted.js";
+import { networkMtu } from "../../../mtu/network-mtu.js";
 import type { NetworkFacts } from "../network-facts.js";
 
 /** The properties of the node that decide whether it carries IPv6. */
@@ -28,19 +26,6 @@ export function ipv6Blocker(
 /** Returns whether the network has IPv6 and the node carries it. */
 export function carriesIpv6(network: NetworkFacts, capabilities: Ipv6Capabilities): boolean {
   return network.gatewayPrefix6 !== undefined && ipv6Blocker(network, capabilities) === undefined;
-}
-
-/** Returns the MTU of a network's links, in bytes. */
-export function networkMtu(
-  { mtuOption, encryption }: Pick<NetworkFacts, "mtuOption" | "encryption">,
-  underlayMtu: number,
-): number {
-  if (encryption === undefined) return overlayMtu({ family: 4, mtu: underlayMtu }, { driverMtu: mtuOption });
-  if (encryption === "ipsec") {
-    return overlayMtu({ family: 4, mtu: (mtuOption || underlayMtu) - BEET_OVERHEAD_BYTES }, { encrypted: true });
-  }
-  // The underlay of such a network is the WireGuard device.
-  return overlayMtu({ family: 4, mtu: tunnelMtu(mtuOption || underlayMtu) });
 }
 
 /**

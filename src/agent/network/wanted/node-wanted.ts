@@ -1,7 +1,7 @@
 /** Computes the wanted links, addresses and entries of a node, as a pure function of its tasks and of the rows. */
 
 import { BLACKHOLE_INDEX, decryptedNamespace, ENCRYPTED_SOURCE_PORT } from "../../../../ipsec/index.js";
-import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
+
 import { IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
 import { macFromAddress } from "../../../../overlay/mac-address.js";
 import type {
@@ -15,11 +15,12 @@ import type {
 } from "../../../../overlay/wanted.js";
 import { tunnelNamespace } from "../../../../wireguard/wanted.js";
 import { bareAddress } from "../../../model/address.js";
+import { linkMtu } from "../../../mtu/network-mtu.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";
 import { gatewayReturnRoute, ingressGateways, returnRoutes } from "../rules/mesh-return.js";
-import { carriesIpv6, networkMtu } from "./ipv6-support.js";
+import { carriesIpv6 } from "./ipv6-support.js";
 
 export const INGRESS_SANDBOX = "ingress";
 
@@ -105,7 +106,7 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
     vni: facts.vni,
     gatewayPrefix: facts.gatewayPrefix,
     ...(hasIpv6 && { gatewayPrefix6: facts.gatewayPrefix6! }),
-    mtu: Math.max(networkMtu(facts, minPathMtu(facts.id, state, rows)), hasIpv6 ? IPV6_MTU_MIN : 0),
+    mtu: linkMtu(facts, state.underlayMtu, peerPathMtus(facts.id, state.nodeId, rows), hasIpv6),
     vxlanPort: state.vxlanPort,
     ...(state.tunnelAddress === undefined ? {} : { tunnelSource: state.tunnelAddress }),
     ...(facts.encryption === "ipsec" && {
@@ -118,19 +119,8 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
   };
 }
 
-/** Smaller values from a node are ignored: IPv6 links have at least this MTU, and RFC 1191 finds hardly any links below it. */
-const MIN_PATH_MTU = 1280;
-
-/**
- * Returns the smallest path MTU of a network's nodes, which all of them use. Otherwise one node would silently drop what another
- * one sends, and what the kernel learns about the path to one task would apply to the whole service that the task belongs to.
- */
-function minPathMtu(networkId: string, { nodeId, underlayMtu }: NodeNetworkState, rows: RowTable): number {
-  let minMtu = underlayMtu;
-  for (const { nodeId: owner, pathMtu } of rows.endpointsOf(networkId).values()) {
-    if (owner !== nodeId && pathMtu >= MIN_PATH_MTU && pathMtu < minMtu) minMtu = pathMtu;
-  }
-  return minMtu;
+function* peerPathMtus(networkId: string, nodeId: string, rows: RowTable): Iterable<number> {
+  for (const row of rows.endpointsOf(networkId).values()) if (row.nodeId !== nodeId) yield row.pathMtu;
 }
 
 /** Returns the endpoints of a network on other nodes. @param hasIpv6 whether to include the IPv6 addresses */

@@ -12,11 +12,12 @@ import {
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { engineHosts } from "../../../model/extra-hosts.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { stopGraceMs } from "../../../model/task-limits.js";
+import type { ContainerDetails, ContainerMount } from "../../engine/engine-types.js";
 import { protocolName } from "../../network/local-task.js";
 import { genericResourceEnv } from "../generic-resource-env.js";
-import { type ContainerMount, hostConfigMounts } from "./container-mounts.js";
-import type { ContainerDetails } from "./engine-types.js";
+import { hostConfigMounts } from "./container-mounts.js";
 
 /** Where the container's network comes from. */
 export type ContainerNetwork =
@@ -39,9 +40,6 @@ export interface ContainerPlan {
   /** Further mounts in the form of `docker run --volume`. */
   readonly binds?: readonly string[];
 }
-
-/** The name of the OCI runtime in the engine's configuration: see docs/containers.md. */
-export const OCI_RUNTIME = "tswarm";
 
 const NANOS = 1e9;
 /** The smallest memory reservation that Docker Engine accepts. */

@@ -1,9 +1,9 @@
 /** Runs another command in a container, through the engine's exec. */
 import { type Duplex, PassThrough, Writable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
+import type { EngineClient } from "../../engine/engine-client.js";
+import { isStatus } from "../../engine/engine-error.js";
 import type { ExecSession, ExecSpec, TerminalSize } from "../contract.js";
-import type { EngineClient } from "./engine-client.js";
-import { isStatus } from "./engine-error.js";
 import { OutputSplitter } from "./output-splitter.js";
 
 interface ExecDetails {

@@ -2,10 +2,10 @@
 
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import { formatBytes } from "../../../model/text/format.js";
+import type { ContainerState } from "../../engine/engine-types.js";
+import type { TerminationCause } from "../../engine/termination-cause.js";
 import type { TaskExit } from "../contract.js";
 import { signalOfStatus } from "../process/exit-status.js";
-import type { ContainerState } from "./engine-types.js";
-import type { TerminationCause } from "./termination-cause.js";
 
 /** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */
 const TERMINATED = 143;

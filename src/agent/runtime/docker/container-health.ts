@@ -4,13 +4,13 @@
  * for an engine before Docker 25, which has no start interval.
  */
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
+import type { ContainerCondition } from "../../engine/engine-containers.js";
+import type { ContainerDetails, ContainerHealth, ContainerHealthcheck } from "../../engine/engine-types.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { type CheckResult, notYetText, unhealthyText } from "../../health/health-text.js";
 import { HealthWatch } from "../../health/health-watch.js";
 import type { ExecSession, ExecSpec, HealthMonitor, HealthOptions } from "../contract.js";
 import { ContainerExecCheck } from "./container-check.js";
-import type { ContainerCondition } from "./engine-containers.js";
-import type { ContainerDetails, ContainerHealth, ContainerHealthcheck } from "./engine-types.js";
 
 export interface HealthSource {
   /**

@@ -3,12 +3,12 @@ import { type LogMessage, LogStream } from "../../../api/generated/docker/swarmk
 import { nanosOf } from "../../../api/time.js";
 import type { MergeLane } from "../../../model/logs/ordered-merge.js";
 import { ResumePoint } from "../../../model/logs/resume-point.js";
-import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../../logs/task-logs.js";
-import type { EngineClient } from "./engine-client.js";
-import type { EngineContainers } from "./engine-containers.js";
-import { isStatus, NO_ANSWER } from "./engine-error.js";
+import type { EngineClient } from "../../engine/engine-client.js";
+import type { EngineContainers } from "../../engine/engine-containers.js";
+import { isStatus, NO_ANSWER } from "../../engine/engine-error.js";
+import type { ContainerDetails } from "../../engine/engine-types.js";
+import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../task-logs.js";
 import { EngineLog } from "./engine-log.js";
-import type { ContainerDetails } from "./engine-types.js";
 import type { EngineLine } from "./log-frame-parser.js";
 
 export class ContainerLogs implements TaskLogs {

@@ -6,17 +6,7 @@ import {
   Mount_BindOptions_Propagation as Propagation,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
-
-export interface ContainerMount {
-  readonly Type: "bind" | "volume" | "tmpfs" | "npipe" | "cluster" | "image";
-  readonly Source?: string;
-  readonly Target: string;
-  readonly ReadOnly?: boolean;
-  readonly BindOptions?: object;
-  readonly VolumeOptions?: object;
-  readonly TmpfsOptions?: object;
-  readonly ImageOptions?: object;
-}
+import type { ContainerMount } from "../../engine/engine-types.js";
 
 const TYPES: Readonly<Record<number, ContainerMount["Type"]>> = {
   [MountType.BIND]: "bind",
@@ -124,9 +114,4 @@ export function engineMount(mount: Mount): ContainerMount {
       },
     }),
   };
-}
-
-/** Mounts a file or folder of the host that the agent provides. */
-export function bindMount(source: string, target: string, isReadOnly: boolean): ContainerMount {
-  return { Type: "bind", Source: source, Target: target, ReadOnly: isReadOnly };
 }

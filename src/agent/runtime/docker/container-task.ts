@@ -4,17 +4,17 @@ import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { parseImage } from "../../../model/image-reference.js";
-import { NODE_LABEL, PULL_LABEL, TASK_NAME_LABEL } from "../../../model/labels/spec-labels.js";
+import { NODE_LABEL, PULL_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../../model/labels/spec-labels.js";
 import { taskLabel, taskName } from "../../../model/labels/task-label.js";
 import { networkOfNode } from "../../../model/node-local-networks.js";
 import { SECRETS_FOLDER } from "../../../model/process-rules.js";
 import { namedImages } from "../../../model/service-images.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { containerOf } from "../../../model/workload.js";
+import type { ImageRequest } from "../../images/image-store.js";
 import { TaskError } from "../contract.js";
 import { type PayloadFile, readPayloadFiles } from "../process/payload-files.js";
 import type { ContainerNetwork } from "./container-config.js";
-import type { ImageRequest } from "./image-store.js";
 
 export interface ContainerTask {
   readonly task: Task;
@@ -32,7 +32,6 @@ export interface ContainerTask {
   readonly memoryLimitBytes: number;
 }
 
-export const TASK_LABEL = "com.docker.swarm.task.id";
 const POLICIES: readonly ImageRequest["policy"][] = ["always", "missing", "never"];
 /** The folders of files without an absolute path. As in Docker, such a config is in the root folder. */
 const FOLDERS = { secret: SECRETS_FOLDER, config: "/" };

@@ -4,11 +4,11 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
+import type { EngineInfo } from "../../engine/engine-types.js";
+import { runtimePath } from "../../engine/oci-runtime.js";
 import { quote } from "../process/launch-scripts.js";
-import { OCI_RUNTIME } from "./container-config.js";
-import type { EngineInfo } from "./engine-types.js";
-import { runtimePath } from "./oci-runtime.js";
 
 export type DefaultRuntime =
   /** A program with the command line of runc, and its first arguments. */

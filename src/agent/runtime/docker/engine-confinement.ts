@@ -1,15 +1,6 @@
 /** Works out what an engine's user namespaces and SELinux require of the files that the agent mounts into containers. This module is pure. */
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { ContainerMount } from "./container-mounts.js";
-import type { EngineInfo } from "./engine-types.js";
-
-/** The ids on the host of a container's root. */
-export interface RootIds {
-  readonly uid: number;
-  readonly gid: number;
-}
-
-export const HOST_ROOT: RootIds = { uid: 0, gid: 0 };
+import { type ContainerMount, type EngineInfo, HOST_ROOT, type RootIds } from "../../engine/engine-types.js";
 
 /** Returns the ids that `userns-remap` gives a container's root. The engine tells them only by the name of its folder, such as `/var/lib/docker/1000.1000`. */
 export function containerRoot(info: EngineInfo): RootIds {

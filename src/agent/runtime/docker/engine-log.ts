@@ -1,7 +1,7 @@
 /** Reads the log of one container from the engine, from a given line on, and no faster than the caller asks for it. */
 import type { IncomingMessage } from "node:http";
 import { LogStream } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
-import type { EngineClient } from "./engine-client.js";
+import type { EngineClient } from "../../engine/engine-client.js";
 import { type EngineLine, LogFrameParser } from "./log-frame-parser.js";
 
 export interface LogPart {

@@ -1,7 +1,8 @@
 /** Finds in an engine's description why it cannot run the containers of tasks. This module is pure. */
-import { OCI_RUNTIME } from "./container-config.js";
+
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import type { EngineInfo } from "../../engine/engine-types.js";
 import { defaultRuntime } from "./default-runtime.js";
-import type { EngineInfo } from "./engine-types.js";
 
 /** Returns the cause and what to do; undefined when only a container can tell. */
 export function evidentProblem(info: EngineInfo): string | undefined {
@@ -42,13 +43,4 @@ export function explainFailure(failure: string, info: EngineInfo, stateDir: stri
 export function isSameFailure(one: string, other: string): boolean {
   const withoutIds = (text: string) => text.replaceAll(/\b[\da-f]{64}\b|(?<=\/|pid )\d+\b/g, "");
   return withoutIds(one) === withoutIds(other);
-}
-
-/** Returns a text that changes with everything in the description that decides whether containers start. */
-export function engineFingerprint(info: EngineInfo): string {
-  const runtimes = Object.entries(info.Runtimes ?? {}).map(([name, one]) => [name, one.path, one.runtimeArgs]);
-  return JSON.stringify([
-    ...[info.ID, info.ServerVersion, info.RuncCommit?.ID, info.ContainerdCommit?.ID],
-    ...[info.DefaultRuntime, runtimes, info.SecurityOptions, info.CgroupDriver, info.Driver, info.DockerRootDir],
-  ]);
 }

@@ -7,13 +7,14 @@ import { addAddress, addLink, RouteSocket } from "../../../../native-bindings/ro
 import { inNetworkNamespace, inNewNetworkNamespace } from "../../../../native-bindings/thread-namespace.js";
 import { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { ContainerFiles } from "../../engine/container-files.js";
+import { importEmptyImage, PROGRAM_FOLDERS } from "../../engine/empty-image.js";
+import { EngineError, isStatus } from "../../engine/engine-error.js";
+import { HOST_ROOT } from "../../engine/engine-types.js";
 import { NO_PAYLOADS, TaskError } from "../contract.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
-import { ContainerFiles } from "./container-files.js";
 import { type ContainerTask, readContainerTask } from "./container-task.js";
-import { importEmptyImage, PROGRAM_FOLDERS } from "./empty-image.js";
-import { containerRoot, HOST_ROOT } from "./engine-confinement.js";
-import { EngineError, isStatus } from "./engine-error.js";
+import { containerRoot } from "./engine-confinement.js";
 import { OWN_NETWORK_STACK } from "./engine-problems.js";
 
 /** The task id under which the container has its files. */

@@ -1,6 +1,6 @@
 /** Reads the generic resources of an engine, which its owner declares with `node-generic-resources` in daemon.json. */
 import type { GenericResource } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { EngineInfo } from "./engine-types.js";
+import type { EngineInfo } from "../../engine/engine-types.js";
 
 /** Returns the resources sorted by kind: the engine's order of kinds changes with each start, and would change the node's description. */
 export function engineResources({ GenericResources: resources }: EngineInfo): readonly GenericResource[] {

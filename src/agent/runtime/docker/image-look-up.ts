@@ -13,9 +13,9 @@ import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { isImageId } from "../../../model/service-images.js";
 import { invalidArgument, unavailable } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
-import type { EngineClient } from "./engine-client.js";
-import { EngineError } from "./engine-error.js";
-import type { ImageStore } from "./image-store.js";
+import type { EngineClient } from "../../engine/engine-client.js";
+import { EngineError } from "../../engine/engine-error.js";
+import type { ImageStore } from "../../images/image-store.js";
 import { inspectImage } from "./recorded-images.js";
 
 /** The ways in which registries say that they have no such tag or repository: the error codes of the distribution specification, and Harbor's words. */

@@ -3,13 +3,12 @@
  * that has its default driver, except for those that the container sets. So the limit may only be given when the engine has none.
  */
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
+import { NODE_LABEL, TASK_LABEL } from "../../../model/labels/spec-labels.js";
 import { Semaphore } from "../../concurrency.js";
-import { TASK_LABEL } from "./container-task.js";
-import type { EngineContainers } from "./engine-containers.js";
-import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
-import type { ContainerDetails, LogConfig } from "./engine-types.js";
-import type { EngineWatch } from "./engine-watch.js";
+import type { EngineContainers } from "../../engine/engine-containers.js";
+import { EngineError, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
+import type { ContainerDetails, LogConfig } from "../../engine/engine-types.js";
+import type { EngineWatch } from "../../engine/engine-watch.js";
 
 type LogOptions = Readonly<Record<string, string>>;
 

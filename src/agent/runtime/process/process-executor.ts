@@ -7,6 +7,8 @@ import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
 import type { Log } from "../../../log/log.js";
 import { Gate, Semaphore } from "../../concurrency.js";
 import { isUnitProcess } from "../../daemon-unit.js";
+import { FileLogs } from "../../logs/file-logs.js";
+import { OutputRecorder } from "../../logs/output-recorder.js";
 import { forTask } from "../../volumes/contract.js";
 import { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Executor, NO_PAYLOADS, type Payloads, PLAIN_RUNTIME } from "../contract.js";
@@ -51,6 +53,7 @@ export class ProcessExecutor implements Executor {
   readonly onChange = PLAIN_RUNTIME.onChange;
   /** How much of a task's newest output is kept, each for stdout and stderr. */
   readonly keptOutputBytes: number;
+  readonly logs: FileLogs;
   readonly #folders: TaskFolders;
   readonly #choosePlacement: ChoosePlacement;
   readonly #hierarchies: readonly CgroupHierarchy[];
@@ -82,6 +85,7 @@ export class ProcessExecutor implements Executor {
     );
     this.keptOutputBytes = options.keptOutputBytes ?? DEFAULT_KEPT_OUTPUT_BYTES;
     this.#trimmer = new OutputTrimmer(() => this.#outputs(), this.keptOutputBytes, options.log);
+    this.logs = new FileLogs(new OutputRecorder({ folder: state, keptBytes: this.keptOutputBytes, log: options.log }));
   }
 
   /** Starts trimming output files, and guarding the mounts of the tasks' own files in /etc. */

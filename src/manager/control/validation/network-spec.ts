@@ -1,7 +1,4 @@
 /** This module checks what a network may ask for. */
-import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
-import { overlayMtu } from "../../../../overlay/mtu.js";
-import { tunnelMtu } from "../../../../wireguard/wanted.js";
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -20,14 +17,14 @@ import {
   parseRange,
   rangeAround,
 } from "../../../model/address.js";
-import { type Encryption, encryptionOf, encryptionProblem } from "../../../model/network-encryption.js";
+import { encryptionOf, encryptionProblem } from "../../../model/network-encryption.js";
 import { PREDEFINED_LABEL } from "../../../model/node-local-networks.js";
+import { leastMtuOfIpv6, MTU_OPTION } from "../../../mtu/network-mtu.js";
 import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } from "../../../rpc/status-error.js";
 import { AllocationError } from "../../allocator/allocation-error.js";
 import { readVni } from "../../allocator/network-record.js";
 import { checkName } from "./name.js";
 
-const MTU_OPTION = "com.docker.network.driver.mtu";
 /** The MTU ranges from the datagram size that every IPv4 host must accept to the largest IPv4 packet (RFC 791). */
 const MIN_MTU = 576;
 const MAX_MTU = 65_535;
@@ -110,17 +107,6 @@ function checkOptions(options: Readonly<Record<string, string>>, ipv6Enabled: bo
     if (!(error instanceof AllocationError)) throw error;
     throw invalidArgument(error.message);
   }
-}
-
-/** Returns the smallest MTU below an overlay that leaves the minimum of IPv6 within it. */
-function leastMtuOfIpv6(encryption: Encryption | undefined): number {
-  const within = (mtu: number) =>
-    encryption === "wireguard"
-      ? overlayMtu({ family: 4, mtu: tunnelMtu(mtu) })
-      : overlayMtu({ family: 4, mtu }, { encrypted: encryption === "ipsec" });
-  let mtu = IPV6_MTU_MIN;
-  while (within(mtu) < IPV6_MTU_MIN) mtu++;
-  return mtu;
 }
 
 /**

@@ -2,8 +2,8 @@
 import { readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { sandboxesFolder } from "../../../../src/agent/engine/container-files.js";
 import type { TaskController } from "../../../../src/agent/runtime/contract.js";
-import { sandboxesFolder } from "../../../../src/agent/runtime/docker/container-files.js";
 import { EngineBed } from "../engine-bed.js";
 
 let bed: EngineBed;

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
-import { runtimePath } from "../../../../src/agent/runtime/docker/oci-runtime.js";
+import { runtimePath } from "../../../../src/agent/engine/oci-runtime.js";
 import { systemClock } from "../../../../src/agent/worker/clock.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";

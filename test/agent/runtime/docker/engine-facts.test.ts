@@ -1,6 +1,6 @@
 /** Tests what the agent reads from an engine's description. */
 import test from "ava";
-import { bindMount } from "../../../../src/agent/runtime/docker/container-mounts.js";
+import { bindMount } from "../../../../src/agent/engine/container-files.js";
 import { defaultRuntime } from "../../../../src/agent/runtime/docker/default-runtime.js";
 import { containerRoot, labelledMounts } from "../../../../src/agent/runtime/docker/engine-confinement.js";
 import { isSameFailure } from "../../../../src/agent/runtime/docker/engine-problems.js";

@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
-import { EngineClient } from "../../../../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../../../../src/agent/engine/engine-client.js";
 import { EngineLog } from "../../../../src/agent/runtime/docker/engine-log.js";
 import { LogStream } from "../../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 

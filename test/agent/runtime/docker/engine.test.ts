@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { runtimePath } from "../../../../src/agent/engine/oci-runtime.js";
 import { type TaskController, TaskError } from "../../../../src/agent/runtime/contract.js";
 import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
-import { runtimePath } from "../../../../src/agent/runtime/docker/oci-runtime.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EngineBed } from "../engine-bed.js";
 import { ContainerWorker } from "./container-worker.js";

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
-import { EngineClient } from "../../../../src/agent/runtime/docker/engine-client.js";
+import { EngineClient } from "../../../src/agent/engine/engine-client.js";
 
 test("the API version is renegotiated when an older engine takes over between two requests", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-client-"));

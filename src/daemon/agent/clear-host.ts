@@ -2,9 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { hasRuntime, rememberedEngine } from "../../agent/engine/oci-runtime.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
-import { hasRuntime, rememberedEngine } from "../../agent/runtime/docker/oci-runtime.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";

@@ -4,7 +4,7 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";
 import type { Duplex } from "node:stream";
-import { ReadCoalescer } from "../../concurrency.js";
+import { ReadCoalescer } from "../concurrency.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
 
 export interface EngineRequest {

@@ -11,17 +11,17 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
+import { OCI_RUNTIME } from "../../model/oci-runtime.js";
+import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { AGENT, ATTACHED, ENGINE_CONTAINERS, LINK, runtimeScript } from "./runtime-script.js";
 
 /** The folder of the script, in the node's state folder. The engine's configuration contains the script's path. */
 const FOLDER = "runtime";
-const SCRIPT = "tswarm";
 /** The file that contains the path of the engine's socket. */
 const ENGINE = "engine";
 
 export function runtimePath(stateDir: string): string {
-  return join(stateDir, FOLDER, SCRIPT);
+  return join(stateDir, FOLDER, OCI_RUNTIME);
 }
 
 /** The folder of the containers of `docker run`. */
@@ -49,11 +49,11 @@ export function hasRuntime(stateDir: string): boolean {
 export function containersOfRuntime(stateDir: string): readonly string[] {
   const folder = join(stateDir, FOLDER, ENGINE_CONTAINERS);
   const ids = existsSync(folder) ? readdirSync(folder) : [];
-  return ids.filter((id) => currentText(join(folder, id, "hostconfig.json"))?.includes(`"Runtime":"${SCRIPT}"`));
+  return ids.filter((id) => currentText(join(folder, id, "hostconfig.json"))?.includes(`"Runtime":"${OCI_RUNTIME}"`));
 }
 
 export function removeRuntime(stateDir: string): void {
-  for (const name of [SCRIPT, ENGINE_CONTAINERS]) rmSync(join(stateDir, FOLDER, name), { force: true });
+  for (const name of [OCI_RUNTIME, ENGINE_CONTAINERS]) rmSync(join(stateDir, FOLDER, name), { force: true });
 }
 
 /**

@@ -34,12 +34,18 @@ export interface LogSource {
 }
 
 export interface TaskLogs {
+  /** Begins to record output, if the runtime leaves that to the agent. Called before any task is started. */
+  start?(): Promise<void>;
+  stop?(): Promise<void>;
   /** Finds tasks that are new. */
   poll(): Promise<void>;
   /** Returns whether there is, or may be, output of the task. */
   knows(taskId: string): boolean;
   open(request: LogRequest): readonly LogSource[];
 }
+
+/** The logs of a runtime whose tasks write none. */
+export const NO_LOGS: TaskLogs = { poll: async () => {}, knows: () => false, open: () => [] };
 
 /** Returns the notice with which the source of one task ends when it fails. The logs of the node's other tasks go on. */
 export function unreadableNotice(task: Task, nodeId: string, reason: string): LogMessage {

@@ -3,8 +3,8 @@
  * default runtime. If anything fails, the container does not start; it never runs in the host's network.
  */
 import { join } from "node:path";
-import { NAMESPACE_FOLDER } from "../../../../netns/namespace.js";
-import { quote } from "../process/launch-scripts.js";
+import { NAMESPACE_FOLDER } from "../../../netns/namespace.js";
+import { quote } from "../runtime/process/launch-scripts.js";
 
 /**
  * A symbolic link to the folder where the agent keeps the namespaces of its containers. That folder depends on the node's id, which is not

@@ -5,11 +5,10 @@
  */
 
 import type { IncomingMessage } from "node:http";
-import type { Log } from "../../../log/log.js";
-import { backOffMs, type Clock } from "../../worker/clock.js";
+import type { Log } from "../../log/log.js";
+import { backOffMs, type Clock } from "../worker/clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
-import { engineFingerprint } from "./engine-problems.js";
 import type { ContainerSummary, EngineEvent, EngineInfo } from "./engine-types.js";
 
 export interface EngineWatchOptions {
@@ -280,4 +279,13 @@ function sameState(a: EngineState, b: EngineState): boolean {
       info.CDISpecDirs,
     ]);
   return facts(a.info) === facts(b.info);
+}
+
+/** Returns a text that changes with everything in the description that decides whether containers start. */
+export function engineFingerprint(info: EngineInfo): string {
+  const runtimes = Object.entries(info.Runtimes ?? {}).map(([name, one]) => [name, one.path, one.runtimeArgs]);
+  return JSON.stringify([
+    ...[info.ID, info.ServerVersion, info.RuncCommit?.ID, info.ContainerdCommit?.ID],
+    ...[info.DefaultRuntime, runtimes, info.SecurityOptions, info.CgroupDriver, info.Driver, info.DockerRootDir],
+  ]);
 }

@@ -101,3 +101,22 @@ export interface EngineEvent {
   /** When it happened, in nanoseconds since 1970. */
   readonly timeNano: number;
 }
+
+export interface ContainerMount {
+  readonly Type: "bind" | "volume" | "tmpfs" | "npipe" | "cluster" | "image";
+  readonly Source?: string;
+  readonly Target: string;
+  readonly ReadOnly?: boolean;
+  readonly BindOptions?: object;
+  readonly VolumeOptions?: object;
+  readonly TmpfsOptions?: object;
+  readonly ImageOptions?: object;
+}
+
+/** The ids on the host of a container's root. */
+export interface RootIds {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export const HOST_ROOT: RootIds = { uid: 0, gid: 0 };

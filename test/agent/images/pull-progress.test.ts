@@ -1,8 +1,8 @@
 /** Tests how the messages of a pull, as engines with either image store send them, are judged, and how long each phase may last. */
 import test from "ava";
-import { type PullPhase, PullProgress } from "../../../../src/agent/runtime/docker/pull-progress.js";
-import { PullWatch } from "../../../../src/agent/runtime/docker/pull-watch.js";
-import { ManualClock } from "../../../manager/manual-clock.js";
+import { type PullPhase, PullProgress } from "../../../src/agent/images/pull-progress.js";
+import { PullWatch } from "../../../src/agent/images/pull-watch.js";
+import { ManualClock } from "../../manager/manual-clock.js";
 
 type Step = readonly [id: string, status: string, current: number | undefined, hasAdvanced: boolean, phase: PullPhase];
 

@@ -4,12 +4,12 @@
  */
 
 import { join } from "node:path";
-import type { Log } from "../../../log/log.js";
-import { familiarText, parseImage, withDigest } from "../../../model/image-reference.js";
-import { formatBytes } from "../../../model/text/format.js";
-import { Semaphore } from "../../concurrency.js";
-import type { EngineClient } from "./engine-client.js";
-import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
+import type { Log } from "../../log/log.js";
+import { familiarText, parseImage, withDigest } from "../../model/image-reference.js";
+import { formatBytes } from "../../model/text/format.js";
+import { Semaphore } from "../concurrency.js";
+import type { EngineClient } from "../engine/engine-client.js";
+import { EngineError, isStatus, NO_ANSWER } from "../engine/engine-error.js";
 import { PINNED_IMAGES, PinnedImages } from "./pinned-images.js";
 import { pullFailure } from "./pull-failure.js";
 import { PullProgress } from "./pull-progress.js";

@@ -6,10 +6,9 @@
 import { existsSync, readdirSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { TaskSandbox } from "../contract.js";
-import type { PayloadFile } from "../process/payload-files.js";
-import { bindMount, type ContainerMount } from "./container-mounts.js";
-import { HOST_ROOT, type RootIds } from "./engine-confinement.js";
+import type { TaskSandbox } from "../runtime/contract.js";
+import type { PayloadFile } from "../runtime/process/payload-files.js";
+import { type ContainerMount, HOST_ROOT, type RootIds } from "./engine-types.js";
 
 /** Files for name resolution that the engine would otherwise write from its own view of the container's network. */
 const NAME_FILES = { "resolv.conf": "/etc/resolv.conf", hosts: "/etc/hosts" } as const;
@@ -127,4 +126,9 @@ async function namesIn(folder: string): Promise<readonly string[]> {
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code !== "ENOENT") throw error;
+}
+
+/** Mounts a file or folder of the host that the agent provides. */
+export function bindMount(source: string, target: string, isReadOnly: boolean): ContainerMount {
+  return { Type: "bind", Source: source, Target: target, ReadOnly: isReadOnly };
 }

@@ -3,9 +3,9 @@
  * an image for `app:1`. Setting the tag in the engine would change what other users of that tag run.
  */
 import { readFileSync } from "node:fs";
-import type { Log } from "../../../log/log.js";
-import { normalizedText, parseImage, withDefaultTag } from "../../../model/image-reference.js";
-import { replaceStateFileSync } from "../../state-file.js";
+import type { Log } from "../../log/log.js";
+import { normalizedText, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { replaceStateFileSync } from "../state-file.js";
 
 /** The name of the file in the state folder. */
 export const PINNED_IMAGES = "pinned-images";

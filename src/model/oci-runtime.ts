@@ -1,0 +1,2 @@
+/** The name under which Docker Engine knows the OCI runtime that connects containers to the cluster's networks; see docs/containers.md. */
+export const OCI_RUNTIME = "tswarm";
