@@ -129,7 +129,18 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/compat",
-    imports: [...KERNEL, ...BASE, "src/model", "src/store", "src/agent", "src/manager", "src/client", "src/cli"],
+    imports: [
+      ...KERNEL,
+      ...BASE,
+      "src/model",
+      "src/store",
+      "src/agent",
+      "src/manager",
+      "src/client",
+      "src/cli",
+      "src/raft",
+      "src/engine-api",
+    ],
     reason: "the adapters serve programs written against a release, so no layer lists them",
   },
 ];

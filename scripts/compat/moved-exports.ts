@@ -7,7 +7,8 @@ import { dirname, join, relative } from "node:path";
 
 /**
  * For each released module, maps "Name" or "type Name" to "module#Name", and "*" to "module#*" when the whole module has moved. Modules are paths from
- * the project's root, without an extension.
+ * the project's root, without an extension. "adapt Name" is for a function or class that has kept its name but not its signature: it names a function
+ * that takes today's export and returns one that accepts the calls of the releases as well.
  */
 export type MovedExports = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
@@ -29,13 +30,20 @@ export function withoutAliases(text: string): string {
 export function writeAliases(project: string): void {
   const build = join(project, "build");
   const hasSource = (module: string) => existsSync(join(project, `${module}.ts`));
-  const wanted = new Map<string, string>();
+  const aliasesOf = new Map<string, Alias[]>();
   for (const [module, moves] of Object.entries(readMovedExports(project))) {
-    const aliases = Object.entries(moves).map(([key, target]) => {
+    for (const [key, target] of Object.entries(moves)) {
       const [successor = "", name] = target.split("#");
       if (!name || !hasSource(successor)) throw new Error(`${TABLE}: ${key} of ${module}: there is no ${target}`);
-      return { key, name, successor };
-    });
+      // An export is adapted where it is declared, so that it is the same value at all its paths.
+      const home = isAdapter(key) && !hasSource(module) ? (moves["*"]?.split("#")[0] ?? module) : module;
+      if (isAdapter(key) && !(hasSource(home) && isAssignable(join(project, `${home}.ts`), key)))
+        throw new Error(`${TABLE}: ${key}: ${home} declares no such function or class`);
+      aliasesOf.set(home, [...(aliasesOf.get(home) ?? []), { key, name, successor }]);
+    }
+  }
+  const wanted = new Map<string, string>();
+  for (const [module, aliases] of aliasesOf) {
     for (const extension of EXTENSIONS) {
       const file = join(build, module + extension);
       // What the compiler has left of a removed source is replaced.
@@ -59,13 +67,27 @@ interface Alias {
   readonly successor: string;
 }
 
+function isAdapter(key: string): boolean {
+  return key.startsWith("adapt ");
+}
+
+/** A module can assign a new value to its functions and classes, and importers see it; it cannot do so to constants and re-exports. */
+function isAssignable(source: string, key: string): boolean {
+  const declaration = new RegExp(`^export (async )?(function|class) ${key.split(" ")[1]}\\b`, "m");
+  return declaration.test(readFileSync(source, "utf8"));
+}
+
 /** A module that has only renamed an export imports it from itself, which also works for what it merely passes on. */
 function exportLine(module: string, { key, name, successor }: Alias, extension: string): string {
-  const released = key.replace(/^type /, "");
+  const released = key.replace(/^(type|adapt) /, "");
   const isType = released !== key;
   const path = relative(dirname(module), `${successor}.js`);
   const from = JSON.stringify(path.startsWith("../") ? path : `./${path}`);
   if (key === "*") return `export * from ${from};\n`;
+  if (isAdapter(key)) {
+    const lines = `import { ${name} as $${released} } from ${from};\n${released} = $${released}(${released});\n`;
+    return extension === ".js" ? lines : "";
+  }
   if (extension === ".js") return isType ? "" : `export { ${name} as ${released} } from ${from};\n`;
   const advice = successor.startsWith("src/compat/")
     ? "It is kept for programs written against an earlier release."

@@ -1,5 +1,8 @@
 /** The last step of `npm run build`. */
 import { fileURLToPath } from "node:url";
 import { writeAliases } from "./moved-exports.js";
+import { writePackageExports } from "./package-exports.js";
 
-writeAliases(fileURLToPath(new URL("../../../", import.meta.url)));
+const project = fileURLToPath(new URL("../../../", import.meta.url));
+writeAliases(project);
+writePackageExports(project);

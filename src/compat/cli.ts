@@ -1,6 +1,6 @@
 /** Released exports of tsctl, on top of their successors. Built modules of the product pass some on, so imports are used only inside functions. */
 import { readFileSync } from "node:fs";
-import type { NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
+import { LocalNodeService, type NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
 import { UsageError } from "../cli/failure.js";
 import type { Invocation } from "../cli/invocation.js";
 import { HINTS } from "../cli/local-connections.js";
@@ -15,8 +15,9 @@ export function openConnection(address: SocketAddress, timeoutMs: number, whyAwa
   return currentOpenConnection(address, { timeoutMs, whyAway, hints: HINTS });
 }
 
-export function nodeInfo(invocation: Invocation): Promise<NodeInfoResponse> {
-  return invocation.nodeInfo();
+/** An invocation of ae3b577 can only connect to the node. */
+export async function nodeInfo(invocation: Invocation): Promise<NodeInfoResponse> {
+  return invocation.nodeInfo?.() ?? (await invocation.connectNode()).call(LocalNodeService.info, {});
 }
 
 /** Returns the lines as they are, whereas the successor resolves names without a value, or refuses them. */

@@ -19,7 +19,11 @@ export interface AddressRange {
 /** The result is also an IpRange, so that it still fits the functions beside which it was released. */
 export function readSubnet(subnet: string): AddressRange & IpRange {
   const range = rangeAround(subnet);
-  if (!range) throw new Error(`"${subnet}" is no subnet`);
+  if (!range) throw new Error(`"${subnet}" is not a subnet`);
+  return withBytes(range);
+}
+
+export function withBytes(range: IpRange): AddressRange & IpRange {
   const hex = range.first.toString(16).padStart(range.family === 4 ? 8 : 32, "0");
   return { ...range, bytes: Buffer.from(hex, "hex"), prefixLength: range.length };
 }
@@ -32,7 +36,7 @@ export function overlaps(a: string, b: string): boolean {
   return rangesOverlap(readSubnet(a), readSubnet(b));
 }
 
-function toIpRange(range: AddressRange | IpRange): IpRange {
+export function toIpRange(range: AddressRange | IpRange): IpRange {
   if ("family" in range) return range;
   const { bytes, prefixLength } = range;
   const address = bytes.length === 4 ? bytes.join(".") : bytes.toString("hex").replace(/.{4}(?=.)/g, "$&:");

@@ -1,4 +1,4 @@
-/** Imports the build as a program does that was written against the release. */
+/** Imports the build as a program does that was written against a release. */
 import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import test from "ava";
@@ -8,9 +8,6 @@ import { PROJECT, sourceText } from "../sources.js";
 const moved = readMovedExports(PROJECT);
 const builtPath = (module: string) => join(PROJECT, "build", `${module}.js`);
 
-/** The dispatcher's services are now made by a module that imports it, so it cannot return them. */
-const KNOWN_GAPS = ["src/manager/dispatcher/dispatcher: Dispatcher.services"];
-
 test.serial("every released value is at its released path, and classes have their methods", async (t) => {
   const lines = sourceText("test/data/released-exports.txt")
     .split("\n")
@@ -19,7 +16,7 @@ test.serial("every released value is at its released path, and classes have thei
   const missing: string[] = [];
   for (const line of lines) {
     const [module = "", ...entries] = line.split(" ");
-    const exported = (await import(builtPath(module))) as Record<string, { prototype: object } | undefined>;
+    const exported = (await import(`tswarm/build/${module}.js`)) as Record<string, { prototype: object } | undefined>;
     for (const entry of entries) {
       const [name = "", ...methods] = entry.split(/[:,]/);
       const value = exported[name];
@@ -31,7 +28,13 @@ test.serial("every released value is at its released path, and classes have thei
       missing.push(...lost.map((method) => `${module}: ${name}.${method}`));
     }
   }
-  t.deepEqual(missing, KNOWN_GAPS);
+  t.deepEqual(missing, []);
+});
+
+test.serial("the package exports no module that was added after the releases", async (t) => {
+  for (const module of ["src/async/timeout", "src/compat/calls/cli", "src/cli/ask-each-node", "test/sources"]) {
+    await t.throwsAsync(import(`tswarm/build/${module}.js`), { code: "ERR_PACKAGE_PATH_NOT_EXPORTED" });
+  }
 });
 
 test.serial("every moved type leads to a declaration, although the compiler never sees the aliases", (t) => {

@@ -1,0 +1,47 @@
+/** The data plane of ae3b577, which had neither encrypted networks nor rules in the host's firewall. */
+import { join } from "node:path";
+import type { DataPlane } from "../../agent/network/data-plane/data-plane.js";
+import type { DataPlaneOptions } from "../../agent/network/data-plane/data-plane-protocol.js";
+import { NetworkKeyStore } from "../../agent/network/encryption/network-key-store.js";
+import type { KernelPort } from "../../agent/network/kernel/kernel-port.js";
+import type { WantedState } from "../../agent/network/wanted/wanted-state.js";
+import { withArguments, withDefaults } from "./arguments.js";
+
+function keysOf({ stateDir }: DataPlaneOptions): NetworkKeyStore {
+  return new NetworkKeyStore(join(stateDir, "network", "keys.json"), (line) => process.emitWarning(line));
+}
+
+/** A kernel of ae3b577 cannot encrypt, and says so rather than let a network pass for encrypted. */
+function completeKernel(kernel: KernelPort): KernelPort {
+  const nothing = () => [];
+  return withDefaults(kernel, {
+    hostFirewall: { apply() {}, observe: nothing, trafficPaths: nothing, clear() {} },
+    ipsec: {
+      extend: ({ vnis }) => (vnis.length > 0 ? ["this KernelPort has no IPsec"] : []),
+      mark() {
+        throw new Error("this KernelPort has no IPsec");
+      },
+      trim: nothing,
+      observe: nothing,
+      clear: nothing,
+    },
+  });
+}
+
+export function adaptDataPlane(Current: typeof DataPlane): typeof DataPlane {
+  return withArguments(Current, (options, kernel, addresses, keys) => [
+    options,
+    completeKernel(kernel),
+    addresses,
+    keys ?? keysOf(options),
+  ]);
+}
+
+export function adaptWantedState(Current: typeof WantedState): typeof WantedState {
+  return withArguments(Current, (options, traits, addresses, keys) => [
+    options,
+    traits,
+    addresses,
+    keys ?? keysOf(options),
+  ]);
+}

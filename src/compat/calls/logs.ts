@@ -1,0 +1,21 @@
+/** Calls of ae3b577 that passed the recorder of the processes' output as `outputs`, because all logs were files. */
+import { FileLogs } from "../../agent/logs/file-logs.js";
+import type { LogListener } from "../../agent/logs/log-listener.js";
+import type { LogSubscription, LogSubscriptionDependencies } from "../../agent/logs/log-subscription.js";
+import type { OutputRecorder } from "../../agent/logs/output-recorder.js";
+import { withArguments } from "./arguments.js";
+
+function withLogs<T extends Pick<LogSubscriptionDependencies, "logsOf">>(options: T): T {
+  const { outputs } = options as { readonly outputs?: OutputRecorder };
+  if (!outputs) return options;
+  const logs = new FileLogs(outputs);
+  return { ...options, logsOf: () => logs };
+}
+
+export function adaptLogSubscription(Current: typeof LogSubscription): typeof LogSubscription {
+  return withArguments(Current, (message, dependencies) => [message, withLogs(dependencies)]);
+}
+
+export function adaptLogListener(Current: typeof LogListener): typeof LogListener {
+  return withArguments(Current, (options) => [withLogs(options)]);
+}
