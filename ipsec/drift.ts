@@ -39,7 +39,7 @@ export function guardDrift(direction: "sent" | "received", dropped: bigint | und
   return {
     kind: "guard",
     key: `what is ${direction}`,
-    wanted: "drops what is not encrypted",
+    wanted: "drops unencrypted packets",
     found: dropped === undefined ? "" : `dropped ${dropped}`,
     state: dropped === undefined ? "missing" : "present",
     ...(networkId !== "" && { networkId }),

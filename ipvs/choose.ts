@@ -153,7 +153,7 @@ function tryServices(driver: LoadBalancer, services: readonly VirtualService[]):
       const faults = driver.observe(services).filter(({ state }) => state !== "present");
       driver.clear();
       if (faults.length === 0) return undefined;
-      return `what was written reads back otherwise: ${faults.map(({ part, state }) => `${part} ${state}`).join(", ")}`;
+      return `the kernel's state differs from what was written: ${faults.map(({ part, state }) => `${part} ${state}`).join(", ")}`;
     });
   } catch (error) {
     if (error instanceof Error) return error.message;

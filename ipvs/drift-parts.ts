@@ -28,7 +28,7 @@ export function markPart(service: VirtualService, frontends: Frontends): DriftPa
   const callable = hasActiveDestination(service);
   const problems: string[] = [];
   const check = (key: string, leadsTo: number | undefined, listed: boolean, shouldList: boolean) => {
-    if (leadsTo !== (callable ? mark : undefined)) problems.push(`${key} leads to ${leadsTo ?? "nothing"}`);
+    if (leadsTo !== (callable ? mark : undefined)) problems.push(`${key} maps to ${leadsTo ?? "nothing"}`);
     if (listed !== shouldList) problems.push(`${key} is ${listed ? "" : "not "}refused`);
   };
   if (virtual) {
@@ -40,9 +40,9 @@ export function markPart(service: VirtualService, frontends: Frontends): DriftPa
     check(port, frontends.publishedServices.get(port), frontends.refusedPorts.has(port), !callable);
   }
   if (problems.length === 0) return { part: "mark", state: "present" };
-  const wanted = callable ? `leads to ${mark}` : "refused";
+  const wanted = callable ? `maps to ${mark}` : "refused";
   const nothing = problems.every(
-    (problem) => problem.endsWith("leads to nothing") || problem.endsWith("is not refused"),
+    (problem) => problem.endsWith("maps to nothing") || problem.endsWith("is not refused"),
   );
   return { part: "mark", state: nothing ? "missing" : "different", wanted, found: problems.join(", ") };
 }

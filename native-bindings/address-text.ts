@@ -134,5 +134,5 @@ function formatIpv6(bytes: Uint8Array): string {
 }
 
 function badAddress(family: string, text: string): never {
-  throw new RangeError(`"${text}" is no ${family} address`);
+  throw new RangeError(`"${text}" is not an ${family} address`);
 }

@@ -29,7 +29,7 @@ export function notifier(
     try {
       send(path, Buffer.from(lines.join("\n")));
     } catch (error) {
-      if (!hasFailed) log(`systemd cannot be told (${path}): ${(error as Error).message}`);
+      if (!hasFailed) log(`cannot notify systemd (${path}): ${(error as Error).message}`);
       hasFailed = true;
     }
   };

@@ -24,7 +24,7 @@ export function sendUnixDatagram(path: string, data: Uint8Array): void {
 function encodeUnixAddress(path: string): Buffer {
   const isAbstract = path.startsWith("@");
   const name = Buffer.from(isAbstract ? `\0${path.slice(1)}` : `${path}\0`);
-  if (name.length > MAX_PATH_BYTES + 1) throw new RangeError(`${path}: longer than a unix socket's path can be`);
+  if (name.length > MAX_PATH_BYTES + 1) throw new RangeError(`${path}: path is too long for a unix socket`);
   const family = Buffer.alloc(2);
   family.writeUInt16LE(AF_UNIX);
   return Buffer.concat([family, name]);

@@ -25,7 +25,7 @@ export interface NamespaceName {
 export function namespacePrefix(nodeId: string): string {
   const node = nodeId.slice(0, NODE_CHARACTERS);
   if (!/^[A-Za-z0-9]{8}$/.test(node)) {
-    throw new RangeError(`node id "${nodeId}" does not begin with ${NODE_CHARACTERS} letters or digits`);
+    throw new RangeError(`node id "${nodeId}" must begin with ${NODE_CHARACTERS} letters or digits`);
   }
   return `${PREFIX}${node}-`;
 }
@@ -35,9 +35,10 @@ export function namespacePrefix(nodeId: string): string {
  * @throws RangeError for a kind or an id that cannot be part of a name
  */
 export function namespaceName(nodeId: string, kind: string, id: string): string {
-  if (!/^[A-Za-z0-9]+$/.test(kind)) throw new RangeError(`kind of namespace "${kind}": letters and digits are allowed`);
+  if (!/^[A-Za-z0-9]+$/.test(kind))
+    throw new RangeError(`invalid namespace kind "${kind}": must consist of letters and digits`);
   if (!/^[A-Za-z0-9_.-]+$/.test(id)) {
-    throw new RangeError(`id of namespace "${id}": letters, digits, "_", "." and "-" are allowed`);
+    throw new RangeError(`invalid namespace id "${id}": must consist of letters, digits, "_", "." and "-"`);
   }
   const name = `${namespacePrefix(nodeId)}${kind}-${id}`;
   if (name.length > NAME_MAX) throw new RangeError(`namespace name "${name}" is longer than ${NAME_MAX} characters`);

@@ -54,7 +54,8 @@ export class Namespace implements Disposable {
 }
 
 export function namespacePath(name: string): string {
-  if (!/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(name)) throw new RangeError(`"${name}" cannot name a network namespace`);
+  if (!/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(name))
+    throw new RangeError(`"${name}" is not a valid network namespace name`);
   return `${NAMESPACE_FOLDER}/${name}`;
 }
 

@@ -51,7 +51,7 @@ export function sysctlFile(path: string): string {
     path.startsWith("/") ||
     path.split("/").some((part) => part === "" || part === "." || part === "..")
   ) {
-    throw new RangeError(`"${path}" is no path below /proc/sys`);
+    throw new RangeError(`"${path}" is not a path below /proc/sys`);
   }
   return `/proc/sys/${path}`;
 }

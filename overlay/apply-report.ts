@@ -31,7 +31,7 @@ export function refusedStep(step: Step, error: Error, advice = ""): StepFailure 
 
 /** Describes a step that was skipped because something that it needs could not be created. */
 export function skippedStep(step: Step, cause: string): StepFailure {
-  return { step, place: step.place, text: `${describeStep(step)}: left out, because there is no ${cause}` };
+  return { step, place: step.place, text: `${describeStep(step)}: skipped, because there is no ${cause}` };
 }
 
 export function describeNamespace(namespace: NamespaceKey): string {

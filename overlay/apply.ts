@@ -41,7 +41,7 @@ const VNI_RELEASE_TIMEOUT_MS = 1000;
 /** Pause between two attempts to use a VNI. A shorter one would waste work, since each attempt lists the VXLAN devices of every namespace. */
 const VNI_RETRY_INTERVAL_MS = 10;
 
-const ADDRESS_NOT_USABLE = new Error("the kernel has it, and still drops packets to it");
+const ADDRESS_NOT_USABLE = new Error("the address was added, but the kernel still drops packets to it");
 
 /** Errors that mean that the object to remove no longer exists. */
 const NOT_FOUND_CODES: ReadonlySet<string> = new Set(["ENOENT", "ENODEV", "ESRCH", "EADDRNOTAVAIL"]);
@@ -318,9 +318,9 @@ const TUNNELS: ReadonlySet<string> = new Set([VXLAN, VXLAN_SENDER]);
 
 function advice(step: Step, error: Error): string {
   if (!("code" in error)) return "";
-  if (step.kind === "create-bridge" && error.code === "EEXIST") return " (a link of another kind has this name)";
+  if (step.kind === "create-bridge" && error.code === "EEXIST") return " (a link of another type has this name)";
   if (step.kind === "set-link" && TUNNELS.has(step.link) && error.code === "EADDRINUSE") {
-    return " (another program of the host has the VXLAN port)";
+    return " (the VXLAN port is in use by another program)";
   }
   return "";
 }

@@ -25,7 +25,7 @@ export function describeProblem(problem: WantedProblem): string {
   const { what, value } = problem;
   switch (problem.code) {
     case "bad-name":
-      return `${what}: "${value}" is not a usable name`;
+      return `${what}: "${value}" is not a valid name`;
     case "bad-prefix":
       return `${what}: "${value}" is not ${AN_ADDRESS[problem.family]} with a prefix length`;
     case "bad-address":
@@ -43,13 +43,13 @@ export function describeProblem(problem: WantedProblem): string {
     case "unreachable":
       return `${what}: ${value} is outside ${problem.subnet}`;
     case "duplicate":
-      return `${what}: ${value} is already that of ${problem.other}`;
+      return `${what}: ${value} is already used by ${problem.other}`;
   }
 }
 
 const AN_ADDRESS = {
   IPv4: "an IPv4 address",
-  IPv6: "an IPv6 address of a subnet, written as RFC 5952 says,",
+  IPv6: "an IPv6 address (routable, in RFC 5952 form)",
 } as const;
 
 /** The wanted state contradicts itself; nothing of it was applied. */
@@ -57,6 +57,6 @@ export class InvalidWantedError extends Error {
   override readonly name = "InvalidWantedError";
 
   constructor(readonly problems: readonly WantedProblem[]) {
-    super(`the wanted state cannot be: ${problems.map(describeProblem).join("; ")}`);
+    super(`invalid desired state: ${problems.map(describeProblem).join("; ")}`);
   }
 }

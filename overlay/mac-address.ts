@@ -8,7 +8,7 @@ import { readIpv4 } from "./ipv4.js";
  */
 export function macFromAddress(address: string): string {
   const value = readIpv4(address);
-  if (value === undefined) throw new RangeError(`a MAC address from "${address}": not an IPv4 address`);
+  if (value === undefined) throw new RangeError(`cannot derive a MAC address from "${address}": not an IPv4 address`);
   const bytes = Buffer.alloc(6);
   bytes.writeUInt16BE(0x0242, 0);
   bytes.writeUInt32BE(value, 2);

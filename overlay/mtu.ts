@@ -37,7 +37,9 @@ export function overlayMtu(underlay: UnderlayPath, options: MtuOptions = {}): nu
     mtu -= mtu % ESP_ALIGNMENT_BYTES;
   }
   if (!(mtu >= SMALLEST_MTU && mtu <= 65535)) {
-    throw new RangeError(`an underlay MTU of ${outer} leaves ${mtu} bytes for the overlay: ${SMALLEST_MTU} to 65535`);
+    throw new RangeError(
+      `an underlay MTU of ${outer} leaves ${mtu} bytes for the overlay: must be between ${SMALLEST_MTU} and 65535`,
+    );
   }
   return mtu;
 }

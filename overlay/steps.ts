@@ -108,9 +108,9 @@ export function describeStep(step: Step): string {
 function describeWhat(step: Step): string {
   switch (step.kind) {
     case "create-namespace":
-      return "make the namespace itself";
+      return "create the namespace";
     case "remove-namespace":
-      return "remove the namespace itself";
+      return "remove the namespace";
     case "create-bridge":
       return `add bridge ${step.link}`;
     case "create-vxlan":

@@ -71,7 +71,7 @@ export class VniTakenError extends Error {
     cause: Error,
   ) {
     const named = holders.map(({ place, link }) => `${link} in ${describeNamespace(place)}`);
-    const who = named.length > 0 ? named.join(", ") : "a device in a namespace without a name";
-    super(`VNI ${vni} on UDP port ${port} is taken by ${who}, which is not this node's to remove`, { cause });
+    const who = named.length > 0 ? named.join(", ") : "a device in an unnamed namespace";
+    super(`VNI ${vni} on UDP port ${port} is in use by ${who}, which does not belong to this node`, { cause });
   }
 }

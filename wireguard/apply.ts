@@ -128,5 +128,5 @@ function setRouting(
 
 function adviceFor(step: TunnelStep, cause: Error): string {
   const isPortTaken = step.kind === "set-link" && "code" in cause && cause.code === "EADDRINUSE";
-  return isPortTaken ? " (another program of the host has the UDP port of WireGuard)" : "";
+  return isPortTaken ? " (the WireGuard UDP port is in use by another program)" : "";
 }

@@ -27,7 +27,7 @@ export function newKeyPair(): KeyPair {
  */
 export function keyPairOf(privateKey: Uint8Array): KeyPair {
   if (privateKey.length !== KEY_BYTES)
-    throw new RangeError(`a private key of ${privateKey.length} bytes: ${KEY_BYTES}`);
+    throw new RangeError(`a private key of ${privateKey.length} bytes: must be ${KEY_BYTES}`);
   return pairOf(createPrivateKey({ key: Buffer.concat([PKCS8_HEADER, privateKey]), format: "der", type: "pkcs8" }));
 }
 

@@ -58,7 +58,7 @@ export function describeStep(step: TunnelStep): string {
     case "remove-address":
       return `${step.kind.replace("-", " ")} ${step.prefix} of ${DEVICE}`;
     case "set-default-route":
-      return `set the default route by ${DEVICE}`;
+      return `set the default route via ${DEVICE}`;
   }
 }
 

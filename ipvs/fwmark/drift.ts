@@ -33,7 +33,13 @@ export function fwmarkDrift(wanted: readonly VirtualService[], found: FwmarkObse
     drifts.push({ serviceId: "", mark: key.mark, part: "service", state: "extra", found: `${name} ${scheduler}` });
   }
   for (const text of found.ipvs.foreign) {
-    drifts.push({ serviceId: "", mark: 0, part: "service", state: "extra", found: `${text}, not of tswarm: kept` });
+    drifts.push({
+      serviceId: "",
+      mark: 0,
+      part: "service",
+      state: "extra",
+      found: `${text}, not managed by tswarm: kept`,
+    });
   }
   drifts.push(...extraFrontends(wanted, found.ways, found.routes));
   if (!found.rulesAsWanted && drifts.every(({ part, state }) => part !== "mark" || state === "present")) {

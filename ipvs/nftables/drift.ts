@@ -55,7 +55,7 @@ function familyDrift(wanted: readonly VirtualService[], found: FamilyObservation
   const marks = new Set(wanted.map(({ mark }) => mark));
   for (const [mark, { id }] of table.services) {
     if (!marks.has(mark)) {
-      drifts.push({ serviceId: id, mark, part: "service", state: "extra", found: `chain of ${mark}` });
+      drifts.push({ serviceId: id, mark, part: "service", state: "extra", found: `chain for mark ${mark}` });
     }
   }
   drifts.push(...extraFrontends(wanted, table, routes));

@@ -64,7 +64,7 @@ const DROPS: readonly Expression[] = [{ kind: "verdict", verdict: { kind: "drop"
 export const xfrmInterfaceFeature = scratchProbe(
   "xfrm-interface",
   "5.2",
-  "what keeps clear text apart from networks that IPsec encrypts",
+  "xfrm devices and filters: keep unencrypted packets out of IPsec networks",
   () => {
     using socket = RouteSocket.open();
     explained(DUMMY_REASONS, () => socket.execute(addLink({ kind: "dummy", name: "probe0" })));
@@ -78,7 +78,7 @@ export const xfrmInterfaceFeature = scratchProbe(
     explained(BRIDGE_REASONS, () =>
       addRule("bridge", { type: "filter", hook: "postrouting", priority: 0 }, MARKS_FRAMES),
     );
-    return "add an xfrm device, an association in the mode BEET, and rules for a device and a bridge";
+    return "add an xfrm device, an association in BEET mode, and rules for a device and a bridge";
   },
 );
 
@@ -99,22 +99,22 @@ const INTERFACE_REASONS: Reasons = {
 };
 const MODE_REASONS: Reasons = {
   EPROTONOSUPPORT: ESP_REASONS.EPROTONOSUPPORT!,
-  EINVAL: "the kernel's ESP has no mode BEET (module xfrm4_mode_beet)",
+  EINVAL: "the kernel does not support ESP in BEET mode (module xfrm4_mode_beet)",
 };
-const NO_DEVICES = "the kernel's nf_tables know no devices (CONFIG_NF_TABLES_NETDEV)";
+const NO_DEVICES = "the kernel does not support the netdev family of nf_tables (CONFIG_NF_TABLES_NETDEV)";
 const DEVICE_REASONS: Reasons = {
   EPROTONOSUPPORT: "the kernel has no nf_tables (CONFIG_NF_TABLES)",
   ENOENT: NO_DEVICES,
   ENOTSUP: NO_DEVICES,
   EAFNOSUPPORT: NO_DEVICES,
 };
-const NO_BRIDGES = "the kernel's nf_tables know no bridges (CONFIG_NF_TABLES_BRIDGE)";
+const NO_BRIDGES = "the kernel does not support the bridge family of nf_tables (CONFIG_NF_TABLES_BRIDGE)";
 const BRIDGE_REASONS: Reasons = { ENOENT: NO_BRIDGES, ENOTSUP: NO_BRIDGES, EAFNOSUPPORT: NO_BRIDGES };
 
 export const wireguardFeature = scratchProbe(
   "wireguard",
   "5.6",
-  "WireGuard devices: encrypt overlay networks whose hosts let only UDP pass",
+  "WireGuard devices: encrypt overlay networks where firewalls allow only UDP",
   () =>
     explained({ ENOTSUP: "the kernel has no WireGuard (CONFIG_WIREGUARD, module wireguard)" }, () => {
       using socket = RouteSocket.open();

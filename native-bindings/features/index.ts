@@ -8,8 +8,8 @@ import { type FeatureProbe, scratchProbe } from "./probe.js";
 export const networkNamespaceFeature = scratchProbe(
   "netns",
   "3.0",
-  "network namespaces, and the right to make them (root, CAP_SYS_ADMIN)",
-  () => "make a network namespace",
+  "network namespaces, and permission to create them (root, CAP_SYS_ADMIN)",
+  () => "create a network namespace",
 );
 
 /** All features, in the order in which they are shown to people. */

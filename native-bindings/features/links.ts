@@ -21,13 +21,13 @@ export const vxlanFeature = linkProbe("3.7", "VXLAN devices: carry overlay netwo
   vxlan: { vni: 1, port: 4789, learning: false, proxy: true, l2Miss: true, l3Miss: true },
 });
 
-export const bridgeFeature = linkProbe("2.6", "bridges: join the sandboxes of a network on one host", {
+export const bridgeFeature = linkProbe("2.6", "bridges: connect a network's sandboxes on one host", {
   kind: "bridge",
   name: "probe0",
   up: true,
 });
 
-export const vethFeature = linkProbe("2.6.24", "veth pairs: lead from a sandbox to its network", {
+export const vethFeature = linkProbe("2.6.24", "veth pairs: connect a sandbox to its network", {
   kind: "veth",
   name: "probe0",
   peer: { name: "probe1" },
@@ -38,7 +38,7 @@ export const dummyFeature = linkProbe("2.6", "dummy devices", { kind: "dummy", n
 /** Interface index of the loopback link, which is the first of every namespace. */
 const LOOPBACK_INDEX = 1;
 
-export const ipv6Feature = scratchProbe("ipv6", "2.6", "IPv6: addresses of both families on overlay networks", () => {
+export const ipv6Feature = scratchProbe("ipv6", "2.6", "IPv6: dual-stack overlay networks", () => {
   using socket = RouteSocket.open();
   socket.execute(setLink({ index: LOOPBACK_INDEX }, { up: true }));
   const operation = addAddress({ linkIndex: LOOPBACK_INDEX, address: "fd00::1", prefixLength: 64 });

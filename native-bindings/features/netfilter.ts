@@ -28,14 +28,14 @@ const NF_IP_PRI_NAT_DST = -100;
 export const nfTablesFeature = scratchProbe(
   "nf_tables",
   "4.18",
-  "nf_tables with translation for IPv4: packet filter and load balancer in one transaction",
+  "nf_tables with NAT for IPv4: packet filter and load balancer in one transaction",
   () => addTranslation(AF_INET, "ip"),
 );
 
 export const nfTablesIpv6Feature = scratchProbe(
   "nf_tables-ipv6",
   "4.18",
-  "nf_tables with translation for IPv6: load balancing of virtual addresses of IPv6",
+  "nf_tables with NAT for IPv6: load balancing of virtual IPv6 addresses",
   () => addTranslation(AF_INET6, "ip6"),
 );
 
@@ -69,7 +69,7 @@ function addTranslation(family: number, name: string): string {
 export const conntrackFeature = scratchProbe(
   "conntrack",
   "2.6.20",
-  "connection tracking by netlink: flows to a removed backend are cut",
+  "conntrack over netlink: ends connections to removed backends",
   () => {
     using socket = ConntrackSocket.open();
     socket.entries();
@@ -85,11 +85,11 @@ const CTRL_ATTR_FAMILY_NAME = 2;
 export const ipvsFeature = scratchProbe(
   "ipvs",
   "2.6.28",
-  "IPVS by generic netlink: load balancing by mark, as Docker Swarm does it",
+  "IPVS over generic netlink: load balancing by firewall mark, as in Docker Swarm",
   () => {
     using socket = NetlinkSocket.open(NETLINK_GENERIC);
     try {
-      socket.request("look for the generic netlink family IPVS", (writer) => {
+      socket.request("find the generic netlink family IPVS", (writer) => {
         writer
           .begin(GENL_ID_CTRL, 0)
           .u8(CTRL_CMD_GETFAMILY)
@@ -109,15 +109,15 @@ export const ipvsFeature = scratchProbe(
 export const ipvsIpv6Feature = scratchProbe(
   "ipvs-ipv6",
   "2.6.28",
-  "IPVS for IPv6: load balancing of virtual addresses of IPv6 by mark",
+  "IPVS for IPv6: load balancing of virtual IPv6 addresses by mark",
   () => {
     using socket = IpvsSocket.open();
     if (!socket) throw new Error("this kernel has no IPVS (CONFIG_IP_VS, module ip_vs)");
     const refused = socket.write([{ kind: "add-service", service: markService(1, "rr", "ipv6") }]).get(0);
     if (refused?.code === "EAFNOSUPPORT") {
-      throw new Error("this kernel's IPVS knows no IPv6 (CONFIG_IP_VS_IPV6)", { cause: refused });
+      throw new Error("this kernel does not support IPVS for IPv6 (CONFIG_IP_VS_IPV6)", { cause: refused });
     }
     if (refused) throw refused;
-    return "add an IPVS service of IPv6";
+    return "add an IPv6 service to IPVS";
   },
 );

@@ -122,7 +122,7 @@ export function writeNewFamily(writer: MessageWriter, family: GenericFamily): vo
  */
 export function parseFamily(payload: Buffer): GenericFamily {
   const { command, attributes } = parseGeneric(payload);
-  if (command !== CTRL_CMD_NEWFAMILY) throw new NetlinkFormatError(`controller command ${command} where 1 is due`);
+  if (command !== CTRL_CMD_NEWFAMILY) throw new NetlinkFormatError(`controller command ${command}, expected 1`);
   const id = attributes.get(CTRL_ATTR_FAMILY_ID);
   const name = attributes.get(CTRL_ATTR_FAMILY_NAME);
   if (!id || !name) throw new NetlinkFormatError("a generic netlink family without id or name");

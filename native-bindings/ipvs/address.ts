@@ -12,7 +12,7 @@ const ADDRESS_BYTES: Readonly<Record<IpvsFamily, number>> = { ipv4: 4, ipv6: 16 
  */
 export function encodeAddress(family: IpvsFamily, address: string): Buffer {
   const bytes = ipToBytes(address);
-  if (bytes.length !== ADDRESS_BYTES[family]) throw new RangeError(`"${address}" is no ${family} address`);
+  if (bytes.length !== ADDRESS_BYTES[family]) throw new RangeError(`"${address}" is not an ${family} address`);
   const field = Buffer.alloc(FIELD_BYTES);
   field.set(bytes);
   return field;

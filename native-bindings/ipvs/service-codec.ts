@@ -156,7 +156,7 @@ export function parseFamily(payload: Buffer | undefined): IpvsFamily {
 function prefixBits(mask: number): number {
   const bits = Math.clz32(~mask >>> 0);
   if (mask !== (bits === 0 ? 0 : (0xffffffff << (32 - bits)) >>> 0)) {
-    throw new NetlinkFormatError(`0x${mask.toString(16)} is no prefix mask`);
+    throw new NetlinkFormatError(`0x${mask.toString(16)} is not a prefix mask`);
   }
   return bits;
 }

@@ -96,7 +96,7 @@ export class IpvsSocket implements Disposable {
 
   timeouts(): IpvsTimeouts {
     const [answer] = this.generic.request("get IPVS timeouts", IPVS_CMD_GET_CONFIG, () => {});
-    if (!answer) throw new NetlinkFormatError("no IPVS configuration in the kernel's answer");
+    if (!answer) throw new NetlinkFormatError("no IPVS configuration in the kernel's response");
     return parseTimeouts(answer.attributes);
   }
 

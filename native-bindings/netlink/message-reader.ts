@@ -19,7 +19,7 @@ export function parseMessages(datagram: Buffer): NetlinkMessage[] {
   let offset = 0;
   while (offset < datagram.length) {
     if (datagram.length - offset < NLMSG_HEADER_BYTES) {
-      throw new NetlinkFormatError(`message header cut short at byte ${offset} of ${datagram.length}`);
+      throw new NetlinkFormatError(`message header truncated at byte ${offset} of ${datagram.length}`);
     }
     const length = datagram.readUInt32LE(offset);
     if (length < NLMSG_HEADER_BYTES || length > datagram.length - offset) {
@@ -66,7 +66,7 @@ export function forEachAttribute(bytes: Buffer, offset: number, visit: (type: nu
     visit(bytes.readUInt16LE(at + 2) & NLA_TYPE_MASK, bytes.subarray(at + 4, at + length));
     at += (length + 3) & ~3;
   }
-  if (at < bytes.length) throw new NetlinkFormatError(`${bytes.length - at} stray bytes behind the last attribute`);
+  if (at < bytes.length) throw new NetlinkFormatError(`${bytes.length - at} trailing bytes after the last attribute`);
 }
 
 /** Reads an attribute's payload, as do the functions below. Each throws NetlinkFormatError when the payload is too short. */
@@ -106,6 +106,6 @@ export function readString(payload: Buffer): string {
  * @throws NetlinkFormatError
  */
 export function requireLength(payload: Buffer, bytes: number): Buffer {
-  if (payload.length < bytes) throw new NetlinkFormatError(`payload of ${payload.length} bytes where ${bytes} are due`);
+  if (payload.length < bytes) throw new NetlinkFormatError(`payload of ${payload.length} bytes, expected ${bytes}`);
   return payload;
 }

@@ -46,7 +46,7 @@ export class MessageWriter {
 
   /** Starts a message. Its sequence number and port id are filled in when it is sent. */
   begin(type: number, flags: number): this {
-    if (this.#messageStart >= 0) throw new Error("the message before this one was not ended");
+    if (this.#messageStart >= 0) throw new Error("the previous message was not ended");
     this.#reserve(NLMSG_HEADER_BYTES);
     this.#messageStart = this.#length;
     this.#buffer.writeUInt32LE(0, this.#length);
@@ -60,7 +60,7 @@ export class MessageWriter {
 
   /** Ends the message: writes its length and pads it. */
   end(): this {
-    if (this.#messageStart < 0) throw new Error("no message was begun");
+    if (this.#messageStart < 0) throw new Error("no message was started");
     this.#buffer.writeUInt32LE(this.#length - this.#messageStart, this.#messageStart);
     this.#pad();
     this.#messageStart = -1;
@@ -185,14 +185,13 @@ export class MessageWriter {
 
   nestEnd(mark: number): this {
     const size = this.#length - mark;
-    if (size > 0xffff)
-      throw new RangeError(`a nested attribute of ${size} bytes: its length field holds 65535 at most`);
+    if (size > 0xffff) throw new RangeError(`a nested attribute of ${size} bytes: the limit is 65535`);
     this.#buffer.writeUInt16LE(size, mark);
     return this;
   }
 
   #attrHeader(type: number, payloadBytes: number): this {
-    if (payloadBytes + 4 > 0xffff) throw new RangeError(`an attribute of ${payloadBytes} bytes: 65531 at most`);
+    if (payloadBytes + 4 > 0xffff) throw new RangeError(`an attribute of ${payloadBytes} bytes: the limit is 65531`);
     this.#reserve(4);
     this.#buffer.writeUInt16LE(payloadBytes + 4, this.#length);
     this.#buffer.writeUInt16LE(type, this.#length + 2);

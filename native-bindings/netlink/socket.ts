@@ -253,7 +253,7 @@ export class NetlinkSocket implements Disposable {
       if (messages) return messages;
       const restMs = Math.ceil(deadline - performance.now());
       if (restMs <= 0) {
-        throw new NetlinkTransportError(`${operation}: no answer from the kernel within ${ANSWER_TIMEOUT_MS} ms`);
+        throw new NetlinkTransportError(`${operation}: no response from the kernel within ${ANSWER_TIMEOUT_MS} ms`);
       }
       this.#transport.wait(restMs);
     }
@@ -263,11 +263,11 @@ export class NetlinkSocket implements Disposable {
     const received = this.#transport.receive(receiveBuffer);
     if (received === undefined) return undefined;
     if (received > receiveBuffer.length) {
-      throw new NetlinkTransportError(`a datagram of ${received} bytes, more than the ${RECEIVE_BYTES} that are read`);
+      throw new NetlinkTransportError(`a datagram of ${received} bytes, larger than the buffer of ${RECEIVE_BYTES}`);
     }
     const messages = parseMessages(receiveBuffer.subarray(0, received));
     if (messages.some((message) => message.type === NLMSG_OVERRUN)) {
-      throw new NetlinkOverrunError("the kernel dropped answers: receive buffer overrun");
+      throw new NetlinkOverrunError("the kernel dropped responses: receive buffer overrun");
     }
     return messages;
   }

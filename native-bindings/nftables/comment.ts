@@ -20,7 +20,7 @@ export const COMMENT_MAX_BYTES = 128;
 export function encodeComment(comment: string): Buffer {
   const text = Buffer.from(`${comment}\0`);
   if (text.length > COMMENT_MAX_BYTES) {
-    throw new RangeError(`a comment of ${text.length - 1} bytes: ${COMMENT_MAX_BYTES - 1} at most`);
+    throw new RangeError(`a comment of ${text.length - 1} bytes: the limit is ${COMMENT_MAX_BYTES - 1}`);
   }
   return Buffer.concat([Buffer.from([UDATA_RULE_COMMENT, text.length]), text]);
 }

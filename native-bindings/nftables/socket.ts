@@ -157,7 +157,7 @@ export class NftSocket implements Disposable {
       if (new Set(elements.map(elementIdentity)).size === elements.length) return elements;
       pollInput(this.#netlink.fd, RESIZING_PAUSE_MS);
     }
-    throw new NetlinkTransportError(`${what}: elements stood twice in ${RESIZING_TRIES} looks`);
+    throw new NetlinkTransportError(`${what}: duplicate elements in each of ${RESIZING_TRIES} attempts`);
   }
 
   /** Reads the generation of the namespace's ruleset. Equal numbers mean that nothing was committed in between. */
@@ -165,7 +165,7 @@ export class NftSocket implements Disposable {
     const [answer] = this.#netlink.request("get ruleset generation", (writer) => {
       beginNftMessage(writer, nft.NFT_MSG_GETGEN, 0, undefined).end();
     });
-    if (!answer) throw new NetlinkTransportError("get ruleset generation: no answer");
+    if (!answer) throw new NetlinkTransportError("get ruleset generation: no response");
     return parseGeneration(answer);
   }
 
@@ -240,7 +240,7 @@ export class NftSocket implements Disposable {
         if (!pollInput(this.#netlink.fd, ANSWER_TIMEOUT_MS)) return false;
         continue;
       }
-      if (received > receiveBuffer.length) throw new NetlinkTransportError(`an answer of ${received} bytes`);
+      if (received > receiveBuffer.length) throw new NetlinkTransportError(`a response of ${received} bytes`);
       for (const message of parseMessages(receiveBuffer.subarray(0, received))) {
         const index = message.sequence - base;
         if (message.type !== NLMSG_ERROR || index < 0 || index > batch.messageCount) continue;

@@ -137,7 +137,8 @@ export function writeLinkSpec(writer: MessageWriter, spec: LinkSpec): void {
 /** Writes the payload of RTM_NEWLINK or RTM_SETLINK that changes a link. */
 export function writeLinkChange(writer: MessageWriter, id: LinkId, change: LinkChange): void {
   const byName = "name" in id;
-  if (byName && change.name !== undefined) throw new RangeError(`rename link ${id.name}: choose it by its index`);
+  if (byName && change.name !== undefined)
+    throw new RangeError(`rename link ${id.name}: the link must be specified by its index`);
   writeHeader(writer, 0, byName ? 0 : id.index, change.up);
   if (byName) checkName(id.name);
   writeFields(writer, ATTRIBUTE_FIELDS, byName ? { ...change, name: id.name } : change);
@@ -300,7 +301,7 @@ function writeHeader(writer: MessageWriter, family: number, index: number, up: b
 function checkName(name: string): string {
   const size = Buffer.byteLength(name);
   if (size === 0 || size > LINK_NAME_MAX_BYTES) {
-    throw new RangeError(`link name "${name}" has ${size} bytes: 1 to ${LINK_NAME_MAX_BYTES} are allowed`);
+    throw new RangeError(`link name "${name}" has ${size} bytes: must be 1 to ${LINK_NAME_MAX_BYTES}`);
   }
   return name;
 }

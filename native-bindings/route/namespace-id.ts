@@ -12,7 +12,7 @@ import type { RouteOperation } from "./operation.js";
  */
 export function setNamespaceId(fd: number, id: number): RouteOperation {
   return {
-    describe: () => `give the namespace of descriptor ${fd} the id ${id}`,
+    describe: () => `assign id ${id} to the namespace of descriptor ${fd}`,
     write(writer) {
       writer.begin(rt.RTM_NEWNSID, 0);
       writeNamespaceId(writer, fd, id);

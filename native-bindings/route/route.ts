@@ -201,7 +201,8 @@ export function writeRouteQuery(writer: MessageWriter, query: RouteQuery): void 
 export function splitPrefix(prefix: string): { readonly address: string; readonly length: number } {
   const match = /^([0-9a-fA-F.:]+)\/(\d{1,3})$/.exec(prefix);
   const length = Number(match?.[2]);
-  if (!match || length > (match[1]!.includes(":") ? 128 : 32)) throw new RangeError(`"${prefix}" is no prefix`);
+  if (!match || length > (match[1]!.includes(":") ? 128 : 32))
+    throw new RangeError(`"${prefix}" is not an address prefix`);
   return { address: match[1]!, length };
 }
 
@@ -248,6 +249,6 @@ function parseNextHops(bytes: Buffer): NextHop[] {
     });
     at += (length + 3) & ~3;
   }
-  if (at < bytes.length) throw new NetlinkFormatError(`${bytes.length - at} stray bytes behind the last next hop`);
+  if (at < bytes.length) throw new NetlinkFormatError(`${bytes.length - at} trailing bytes after the last next hop`);
   return hops;
 }

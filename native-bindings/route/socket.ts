@@ -94,7 +94,7 @@ export class RouteSocket implements Disposable {
   link(id: LinkId): Link | undefined {
     try {
       return this.#get(
-        `look at ${describeLinkId(id)}`,
+        `get ${describeLinkId(id)}`,
         rt.RTM_GETLINK,
         (writer) => writeLinkId(writer, id, true),
         (payload) => parseLink(payload),
@@ -110,7 +110,7 @@ export class RouteSocket implements Disposable {
    * @throws NetlinkError ENODEV when the link does not exist
    */
   linkIndex(name: string): number {
-    return this.#get(`look at link ${name}`, rt.RTM_GETLINK, (writer) => writeLinkId(writer, { name }, true), parseLink)
+    return this.#get(`get link ${name}`, rt.RTM_GETLINK, (writer) => writeLinkId(writer, { name }, true), parseLink)
       .index;
   }
 
@@ -168,7 +168,7 @@ export class RouteSocket implements Disposable {
    */
   namespaceId(fd: number): number {
     return this.#get(
-      `look for the id of the namespace of descriptor ${fd}`,
+      `get the id of the namespace of descriptor ${fd}`,
       rt.RTM_GETNSID,
       (writer) => writeNamespaceId(writer, fd),
       parseNamespaceId,

@@ -156,7 +156,8 @@ function writeAllowedAddress(writer: MessageWriter, prefix: string): void {
   const [address = "", length] = prefix.split("/");
   const bytes = ipToBytes(address);
   const bits = Number(length);
-  if (!/^\d{1,3}$/.test(length ?? "") || bits > bytes.length * 8) throw new RangeError(`"${prefix}" is no prefix`);
+  if (!/^\d{1,3}$/.test(length ?? "") || bits > bytes.length * 8)
+    throw new RangeError(`"${prefix}" is not an address prefix`);
   const nest = writer.nestBegin(0);
   writer
     .attrU16(wg.WGALLOWEDIP_A_FAMILY, bytes.length === 4 ? AF_INET : AF_INET6)
@@ -227,7 +228,7 @@ function readKey(payload: Buffer): string {
 
 function keyBytes(key: string): Buffer {
   const bytes = Buffer.from(key, "base64");
-  if (bytes.length !== wg.WG_KEY_BYTES) throw new RangeError(`"${key}" is no public key of WireGuard`);
+  if (bytes.length !== wg.WG_KEY_BYTES) throw new RangeError(`"${key}" is not a WireGuard public key`);
   return bytes;
 }
 

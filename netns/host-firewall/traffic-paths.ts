@@ -52,7 +52,7 @@ function probePaths({ bridge, vxlanPort, managerPort, esp, wireguardPort }: Node
   return [
     {
       name: "to tasks",
-      describe: "published ports, and answers to what tasks ask for",
+      describe: "published ports, and replies to tasks' outbound traffic",
       hook: "forward",
       opening: { direction: "out", link: bridge },
       packets: (outer) => [
@@ -62,7 +62,7 @@ function probePaths({ bridge, vxlanPort, managerPort, esp, wireguardPort }: Node
     },
     {
       name: "from tasks",
-      describe: "tasks' way out, and answers of published ports",
+      describe: "tasks' outbound traffic, and replies from published ports",
       hook: "forward",
       opening: { direction: "in", link: bridge },
       packets: (outer) => [
@@ -70,12 +70,12 @@ function probePaths({ bridge, vxlanPort, managerPort, esp, wireguardPort }: Node
         { inInterface: bridge, outInterface: outer, protocol: "tcp", state: "established", translated: true },
       ],
     },
-    portPath("tunnels", "VXLAN of other nodes", "udp", vxlanPort),
+    portPath("tunnels", "VXLAN traffic from other nodes", "udp", vxlanPort),
     ...(esp ? [espPath()] : []),
     ...(wireguardPort === undefined
       ? []
-      : [portPath("WireGuard", "networks that WireGuard encrypts", "udp", wireguardPort)]),
-    ...(managerPort === undefined ? [] : [portPath("manager", "nodes that turn to this manager", "tcp", managerPort)]),
+      : [portPath("WireGuard", "networks encrypted with WireGuard", "udp", wireguardPort)]),
+    ...(managerPort === undefined ? [] : [portPath("manager", "nodes connecting to this manager", "tcp", managerPort)]),
   ];
 }
 
@@ -89,7 +89,7 @@ function espPath(): ProbePath {
   const packet = { protocol: "esp", state: "new", translated: false } as const;
   return {
     name: "IPsec",
-    describe: "networks that IPsec encrypts: IP protocol 50 (ESP)",
+    describe: "networks encrypted with IPsec: IP protocol 50 (ESP)",
     hook: "input",
     opening: { protocol: "esp" },
     packets: (inInterface) => [{ ...packet, inInterface }],

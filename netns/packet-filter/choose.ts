@@ -69,7 +69,7 @@ export function choosePacketFilter(options: PacketFilterChoiceOptions = {}): Pac
     refused.push({ name, reason: filter });
   }
   const reasons = refused.map(({ name, reason }) => `${name}: ${reason}`).join("; ");
-  throw new PacketFilterError(`no packet filter works here: ${reasons}`);
+  throw new PacketFilterError(`no usable packet filter: ${reasons}`);
 }
 
 /**

@@ -90,7 +90,7 @@ function run(file: string, args: readonly string[], input?: string): string {
   if (result.error && !hasEnded)
     throw new PacketFilterError(`${command}: ${result.error.message}`, { cause: result.error });
   if (result.status !== 0) {
-    const outcome = result.status === null ? `ended by ${result.signal}` : `exit status ${result.status}`;
+    const outcome = result.status === null ? `killed by ${result.signal}` : `exit status ${result.status}`;
     const stderr = result.stderr.trim();
     throw new PacketFilterError(`${command}: ${outcome}: ${inOneLine(stderr)}${refusedLine(stderr, input)}`);
   }

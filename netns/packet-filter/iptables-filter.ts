@@ -46,7 +46,7 @@ export class IptablesFilter implements PacketFilter {
     this.name = `iptables-${commands.flavour}`;
     this.#commands = commands;
     this.#prefix = options.chainPrefix ?? DEFAULT_CHAIN_PREFIX;
-    if (!PREFIX.test(this.#prefix)) throw new RangeError(`chain prefix ${this.#prefix}: TSWARM or TSWARM-XX`);
+    if (!PREFIX.test(this.#prefix)) throw new RangeError(`chain prefix ${this.#prefix}: must be TSWARM or TSWARM-XX`);
   }
 
   /**
@@ -120,7 +120,7 @@ export class IptablesFilter implements PacketFilter {
       const printed = found[index];
       if (printed?.key !== key) {
         throw new PacketFilterError(
-          `${this.name}: rule ${key} was written and is not there: ${printed?.text ?? "nothing"}`,
+          `${this.name}: rule ${key} is missing after it was written: ${printed?.text ?? "nothing"}`,
         );
       }
       if (printed.text === text) this.#printedAs.delete(text);

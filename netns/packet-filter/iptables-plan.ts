@@ -72,7 +72,7 @@ function jumpFault(state: IptablesState, place: HookStage): string | undefined {
   if (jumps[0]!.length !== 2) return `${builtIn} jumps to ${chain} only under a condition`;
   const foreign = rules.findIndex((words) => !(wordAfter(words, "-j") ?? "").startsWith(FAMILY_PREFIX));
   const at = rules.indexOf(jumps[0]!);
-  if (foreign >= 0 && foreign < at) return `${builtIn} tries other rules before ${chain}`;
+  if (foreign >= 0 && foreign < at) return `${builtIn} has other rules before ${chain}`;
   const ourOrder = wantedStages(state)
     .filter((other) => other.iptablesTable === place.iptablesTable && other.hook === place.hook)
     .map((other) => iptablesChain(prefix, other));

@@ -89,5 +89,5 @@ function describeBase(base: ChainBase | undefined): string {
 
 /** Describes the type, hook and priority of a chain, which cannot change after its creation. */
 export function describeHook(base: ChainBase | undefined): string {
-  return base ? `type ${base.type} hook ${base.hook} priority ${base.priority}` : "not at a hook";
+  return base ? `type ${base.type} hook ${base.hook} priority ${base.priority}` : "not attached to a hook";
 }

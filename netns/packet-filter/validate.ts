@@ -41,8 +41,8 @@ const IP6_ACTIONS: ReadonlySet<string> = new Set(["reject", "drop", "accept"]);
 export function validateRules(rules: PacketRules): void {
   const keys = new Set<string>();
   for (const rule of rules) {
-    if (!KEY.test(rule.key)) throw new PacketRuleError(rule.key, "a key is 1 to 96 characters of [a-z0-9_.:/-]");
-    if (keys.has(rule.key)) throw new PacketRuleError(rule.key, "the key stands twice");
+    if (!KEY.test(rule.key)) throw new PacketRuleError(rule.key, "a key must be 1 to 96 characters of [a-z0-9_.:/-]");
+    if (keys.has(rule.key)) throw new PacketRuleError(rule.key, "duplicate key");
     keys.add(rule.key);
     for (const reason of faultsOf(rule)) throw new PacketRuleError(rule.key, reason);
   }
@@ -56,16 +56,16 @@ export function isInterfaceName(name: string): boolean {
 function* faultsOf(rule: PacketRule): Generator<string> {
   const { action, hook, match } = rule;
   const hooks = HOOKS_OF[action.kind];
-  if (!hooks) yield `no action ${String((action as { kind: unknown }).kind)}`;
+  if (!hooks) yield `unknown action ${String((action as { kind: unknown }).kind)}`;
   else if (!hooks.includes(hook)) yield `${action.kind} does not work in ${hook}, only in ${hooks.join(", ")}`;
   yield* actionFaults(action, match);
   yield* matchFaults(match, hook);
   if (rule.family === "ip6") {
-    if (!IP6_ACTIONS.has(action.kind)) yield `${action.kind} is not for ip6`;
+    if (!IP6_ACTIONS.has(action.kind)) yield `${action.kind} is not supported for ip6`;
     for (const field of ["source", "destination", "notSource", "notDestination"] as const) {
-      if (match[field] !== undefined) yield `${field} is not for ip6`;
+      if (match[field] !== undefined) yield `${field} is not supported for ip6`;
     }
-  } else if (rule.family !== undefined && rule.family !== "ip") yield `no family ${String(rule.family)}`;
+  } else if (rule.family !== undefined && rule.family !== "ip") yield `unknown family ${String(rule.family)}`;
 }
 
 function* actionFaults(action: PacketAction, match: PacketMatch): Generator<string> {
@@ -73,12 +73,12 @@ function* actionFaults(action: PacketAction, match: PacketMatch): Generator<stri
     case "dnat":
       if (!isIPv4(action.address)) yield `dnat to ${action.address}: not an IPv4 address`;
       if (action.port !== undefined) {
-        if (!isPort(action.port, 1)) yield `dnat to port ${action.port}`;
+        if (!isPort(action.port, 1)) yield `dnat to invalid port ${action.port}`;
         if (!match.protocol) yield "dnat to a port needs a protocol to match";
       }
       return;
     case "redirect":
-      if (!isPort(action.port, 1)) yield `redirect to port ${action.port}`;
+      if (!isPort(action.port, 1)) yield `redirect to invalid port ${action.port}`;
       if (!match.protocol) yield "redirect needs a protocol to match";
       return;
     case "snat":
@@ -89,12 +89,12 @@ function* actionFaults(action: PacketAction, match: PacketMatch): Generator<stri
       yield* markFaults(action.kind, action);
       return;
     case "restore-mark":
-      if (action.mask !== undefined && !isMark(action.mask, 1)) yield `restore-mark with mask ${action.mask}`;
+      if (action.mask !== undefined && !isMark(action.mask, 1)) yield `restore-mark with invalid mask ${action.mask}`;
   }
 }
 
 function* matchFaults(match: PacketMatch, hook: PacketHook): Generator<string> {
-  if (match.protocol !== undefined && !PROTOCOLS.has(match.protocol)) yield `no protocol ${match.protocol}`;
+  if (match.protocol !== undefined && !PROTOCOLS.has(match.protocol)) yield `unknown protocol ${match.protocol}`;
   for (const field of ["source", "destination", "notSource", "notDestination"] as const) {
     const text = match[field];
     if (text === undefined) continue;
@@ -107,17 +107,17 @@ function* matchFaults(match: PacketMatch, hook: PacketHook): Generator<string> {
     if (!match.protocol) yield "destinationPorts need a protocol";
     if (match.destinationPorts.length === 0) yield "destinationPorts is empty: it matches nothing";
     if (match.destinationPorts.length > 65_536)
-      yield `${match.destinationPorts.length} destinationPorts: 65536 at most`;
+      yield `${match.destinationPorts.length} destinationPorts: the limit is 65536`;
     const wrong = match.destinationPorts.find((port) => !isPort(port, 0));
-    if (wrong !== undefined) yield `destination port ${wrong}`;
+    if (wrong !== undefined) yield `invalid destination port ${wrong}`;
   }
   if (match.sourcePort !== undefined) {
     if (!match.protocol) yield "sourcePort needs a protocol";
-    if (!isPort(match.sourcePort, 0)) yield `source port ${match.sourcePort}`;
+    if (!isPort(match.sourcePort, 0)) yield `invalid source port ${match.sourcePort}`;
   }
   yield* interfaceFaults(match, hook);
   if (match.sourceMac !== undefined) {
-    if (!MAC.test(match.sourceMac)) yield `sourceMac ${match.sourceMac}`;
+    if (!MAC.test(match.sourceMac)) yield `invalid sourceMac ${match.sourceMac}`;
     if (!INCOMING.includes(hook)) yield `sourceMac does not work in ${hook}, only in ${INCOMING.join(", ")}`;
   }
   if (match.mark) yield* markFaults("mark match", match.mark);
@@ -125,7 +125,7 @@ function* matchFaults(match: PacketMatch, hook: PacketHook): Generator<string> {
   if (match.connectionState) {
     if (match.connectionState.length === 0) yield "connectionState is empty: it matches nothing";
     const wrong = match.connectionState.find((state) => !STATES.has(state));
-    if (wrong !== undefined) yield `no connectionState ${wrong}`;
+    if (wrong !== undefined) yield `unknown connectionState ${wrong}`;
   }
 }
 
@@ -159,15 +159,16 @@ function* interfaceFaults(match: PacketMatch, hook: PacketHook): Generator<strin
     for (const field of fields) {
       const name = match[field];
       if (name === undefined) continue;
-      if (!isInterfaceName(name.replace(/\*$/, ""))) yield `${field} ${JSON.stringify(name)}: not an interface's name`;
-      if (!hooks.includes(hook)) yield `${field} is not known in ${hook}, only in ${hooks.join(", ")}`;
+      if (!isInterfaceName(name.replace(/\*$/, "")))
+        yield `${field} ${JSON.stringify(name)}: not a valid interface name`;
+      if (!hooks.includes(hook)) yield `${field} is not available in ${hook}, only in ${hooks.join(", ")}`;
     }
   }
 }
 
 function* markFaults(what: string, { value, mask }: { value: number; mask?: number }): Generator<string> {
-  if (!isMark(value, 0)) yield `${what} ${value}: not 32 bits`;
-  else if (mask !== undefined && !isMark(mask, 1)) yield `${what} with mask ${mask}: not 1 to 32 bits`;
+  if (!isMark(value, 0)) yield `${what} ${value}: must be an unsigned 32-bit integer`;
+  else if (mask !== undefined && !isMark(mask, 1)) yield `${what} with mask ${mask}: must be a non-zero 32-bit integer`;
   else if (mask !== undefined && (value & ~mask) !== 0) yield `${what} 0x${value.toString(16)} is not within its mask`;
 }
 

@@ -30,8 +30,8 @@ for (const text of [
   "a.b.c.d",
   "1.2.3.-4",
 ]) {
-  test(`"${text}" is no IPv4 address`, (t) => {
-    t.throws(() => parseIpv4(text), { instanceOf: RangeError, message: `"${text}" is no IPv4 address` });
+  test(`"${text}" is not an IPv4 address`, (t) => {
+    t.throws(() => parseIpv4(text), { instanceOf: RangeError, message: `"${text}" is not an IPv4 address` });
   });
 }
 

@@ -58,7 +58,7 @@ test("without systemd nothing is sent, and a missing socket is logged once", (t)
   gone.ready("x");
   gone.stopping();
   t.is(lines.length, 1);
-  t.regex(lines[0]!, /systemd cannot be told \(\S+\/none\): .*ENOENT/);
+  t.regex(lines[0]!, /cannot notify systemd \(\S+\/none\): .*ENOENT/);
 });
 
 test("the watchdog interval is half of WATCHDOG_USEC, and applies only to WATCHDOG_PID", (t) => {

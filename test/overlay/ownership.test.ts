@@ -48,10 +48,10 @@ kernelTest("another program's device keeps its VNI, and the error names both", {
   t.is(first?.code, "EEXIST");
   t.regex(
     first!.text,
-    /^add VXLAN device vxlan0 .* VNI 4096 on UDP port 4789 is taken by flannel in the host's namespace/,
+    /^add VXLAN device vxlan0 .* VNI 4096 on UDP port 4789 is in use by flannel in the host's namespace/,
   );
   t.true(rest.length > 0);
-  for (const { text } of rest) t.regex(text, /left out, because there is no link vxlan0/);
+  for (const { text } of rest) t.regex(text, /skipped, because there is no link vxlan0/);
   t.true(drift.some(({ kind, key, state }) => kind === "link" && key === "vxlan0" && state === "missing"));
   t.true(linksOf(host!.namespace).includes("flannel"));
   // Everything that does not depend on the device has been set up.
@@ -69,7 +69,7 @@ kernelTest("a foreign link with the gateway bridge's name is not touched", { nee
   const { failures } = host!.reconcile(wanted!);
   t.regex(
     failures[0]!.text,
-    /add bridge tsw_gw in the host's namespace: .*EEXIST.* \(a link of another kind has this name\)/,
+    /add bridge tsw_gw in the host's namespace: .*EEXIST.* \(a link of another type has this name\)/,
   );
   t.true(linksOf(host!.namespace).includes("x"));
 });
@@ -130,7 +130,7 @@ kernelTest("an invalid wanted state is refused, and nothing is written", { needs
   const twice: NodeWanted = { ...wanted!, networks: [network!, { ...network!, id: "again" }] };
   t.throws(() => host!.reconcile(twice), {
     instanceOf: InvalidWantedError,
-    message: /VNI 4096 is already that of network/,
+    message: /VNI 4096 is already used by network/,
   });
   t.deepEqual(namespacesOf(host!), []);
 });

@@ -29,7 +29,7 @@ test("bring-up: what is used comes before its users", (t) => {
     "set mtu 1500, up true of link tsw_gw @host",
     "set address 172.18.0.1/16 dev tsw_gw @host",
     "set net/ipv4/conf/tsw_gw/route_localnet to 1 @host",
-    "make the namespace itself @net",
+    "create the namespace @net",
     "set net/bridge/bridge-nf-call-iptables to 0 @net",
     "set net/bridge/bridge-nf-call-ip6tables to 0 @net",
     "set net/bridge/bridge-nf-call-arptables to 0 @net",
@@ -45,7 +45,7 @@ test("bring-up: what is used comes before its users", (t) => {
     "set neighbour 10.0.1.5 dev vxlan0 to 02:42:0a:00:01:05 @net",
     "set neighbour 10.0.1.6 dev vxlan0 to 02:42:0a:00:01:06 @net",
     "set master br0, up true, isolated false, learning false, unicastFlood true, multicastFlood false of link vxlan0 @net",
-    "make the namespace itself @box",
+    "create the namespace @box",
     "set net/ipv4/conf/all/rp_filter to 0 @box",
     ...lastingConnections("box"),
     "set up true of link lo @box",
@@ -134,10 +134,10 @@ test("removal runs in the reverse order of bring-up", (t) => {
   t.deepEqual(descriptions(new World(SAMPLE).plan(EMPTY)), [
     "remove link eth0 @box",
     "remove link eth1 @box",
-    "remove the namespace itself @box",
+    "remove the namespace @box",
     "remove link vxlan0 @net",
     "remove link br0 @net",
-    "remove the namespace itself @net",
+    "remove the namespace @net",
   ]);
 });
 

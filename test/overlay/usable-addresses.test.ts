@@ -29,7 +29,7 @@ kernelTest("an IPv6 address that never becomes usable is reported as a failure",
   t.is(done, 0);
   t.deepEqual(
     failures.map(({ text }) => text.replace(place, "PLACE")),
-    ["set address fd00:77::1/64 dev eth0 in PLACE: the kernel has it, and still drops packets to it"],
+    ["set address fd00:77::1/64 dev eth0 in PLACE: the address was added, but the kernel still drops packets to it"],
   );
 });
 

@@ -35,14 +35,14 @@ const cases: readonly [what: string, wanted: NodeWanted, code: WantedProblem["co
     "one VNI twice",
     { ...SAMPLE, networks: [NETWORK, second] },
     "duplicate",
-    /network net2: VNI 4097 is already that of network net1/,
+    /network net2: VNI 4097 is already used by network net1/,
   ],
   ["one network twice", { ...SAMPLE, networks: [NETWORK, { ...NETWORK, vni: 9000 }] }, "duplicate", /id net1/],
   [
     "one remote address twice",
     withNetwork({ remotes: [NETWORK.remotes[0]!, { ...NETWORK.remotes[0]!, mac: "02:42:0a:00:01:77" }] }),
     "duplicate",
-    /address 10.0.1.5 is already that of network net1: remote endpoint 10.0.1.5/,
+    /address 10.0.1.5 is already used by network net1: remote endpoint 10.0.1.5/,
   ],
   [
     "a broken tunnel address",
@@ -67,7 +67,7 @@ const cases: readonly [what: string, wanted: NodeWanted, code: WantedProblem["co
     "one local address twice",
     { ...SAMPLE, sandboxes: [SANDBOX, { ...SANDBOX, id: "task2", gateway: undefined }] },
     "duplicate",
-    /sandbox task2: eth0: address 10.0.1.4 is already that of sandbox task1: eth0/,
+    /sandbox task2: eth0: address 10.0.1.4 is already used by sandbox task1: eth0/,
   ],
   [
     "the bridge's own address",
@@ -79,7 +79,7 @@ const cases: readonly [what: string, wanted: NodeWanted, code: WantedProblem["co
     "an interface called lo",
     withSandbox({ interfaces: [{ ...SANDBOX.interfaces[0]!, name: "lo" }], returnRoutes: [] }),
     "bad-name",
-    /"lo" is not a usable name/,
+    /"lo" is not a valid name/,
   ],
   [
     "two interfaces of one name",
@@ -109,7 +109,7 @@ const cases: readonly [what: string, wanted: NodeWanted, code: WantedProblem["co
     "a return route in the main table",
     withSandbox({ returnRoutes: [{ ...SANDBOX.returnRoutes[0]!, table: 254 }] }),
     "duplicate",
-    /table 254 is already that of the kernel/,
+    /table 254 is already used by the kernel/,
   ],
   [
     "an IPv6 subnet without a length",
@@ -130,7 +130,7 @@ const cases: readonly [what: string, wanted: NodeWanted, code: WantedProblem["co
     "one remote IPv6 address twice",
     withNetwork6({ remotes: NETWORK.remotes.map((remote) => ({ ...remote, address6: "fd00:1::5" })) }),
     "duplicate",
-    /remote endpoint 10.0.1.6: address fd00:1::5 is already that of network net1: remote endpoint 10.0.1.5/,
+    /remote endpoint 10.0.1.6: address fd00:1::5 is already used by network net1: remote endpoint 10.0.1.5/,
   ],
   [
     "a remote IPv6 address on a network of IPv4",

@@ -142,7 +142,7 @@ kernelTest("a port that another program has is named, and taken once it is free"
   const [host] = mesh.hosts;
   using namespace = openNamespace(host!.namespace);
   const other = openUdp(namespace, "0.0.0.0", PORT);
-  t.throws(() => mesh.reconcile(0), { message: /^set link wg0 up: .*another program of the host has the UDP port/ });
+  t.throws(() => mesh.reconcile(0), { message: /^set link wg0 up: .*the WireGuard UDP port is in use/ });
   close(other);
   t.deepEqual(mesh.reconcile(0)[1], []);
   t.deepEqual(mesh.reconcile(0), [0, []]);

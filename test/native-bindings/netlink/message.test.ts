@@ -107,9 +107,9 @@ test("what does not fit a length field is refused when it is written", (t) => {
 
 test("a message must be ended before the next one begins", (t) => {
   const writer = new MessageWriter();
-  t.throws(() => writer.end(), { message: "no message was begun" });
+  t.throws(() => writer.end(), { message: "no message was started" });
   writer.begin(1, 0);
-  t.throws(() => writer.begin(1, 0), { message: "the message before this one was not ended" });
+  t.throws(() => writer.begin(1, 0), { message: "the previous message was not ended" });
   writer.reset();
   t.notThrows(() => writer.begin(1, 0).end());
 });

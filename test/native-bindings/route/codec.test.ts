@@ -169,7 +169,7 @@ test("prefixes are split into address and length, and malformed ones are rejecte
   t.deepEqual(splitPrefix("10.0.1.0/24"), { address: "10.0.1.0", length: 24 });
   t.deepEqual(splitPrefix("::/0"), { address: "::", length: 0 });
   for (const text of ["10.0.1.0", "10.0.1.0/33", "::/129", "10.0.1.0/", "/24", "10.0.1.0/2 4", "x/24"]) {
-    t.throws(() => splitPrefix(text), { instanceOf: RangeError, message: `"${text}" is no prefix` });
+    t.throws(() => splitPrefix(text), { instanceOf: RangeError, message: `"${text}" is not an address prefix` });
   }
 });
 

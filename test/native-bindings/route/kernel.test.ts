@@ -26,7 +26,7 @@ test("the loopback link of a new namespace", (t) => {
     t.like(lo, { index: 1, name: "lo", up: true, mtu: 65536, mac: "00:00:00:00:00:00", master: 0 });
     t.is(socket.link({ name: "nosuch" }), undefined);
     t.is(socket.link({ index: 999 }), undefined);
-    t.throws(() => socket.linkIndex("nosuch"), { instanceOf: NetlinkError, message: /^look at link nosuch: .*ENODEV/ });
+    t.throws(() => socket.linkIndex("nosuch"), { instanceOf: NetlinkError, message: /^get link nosuch: .*ENODEV/ });
   });
 });
 

@@ -53,7 +53,7 @@ test.serial("without programs the iptables flavours are refused, and a choice th
     const error = t.throws(() => inNamespace(namespace, () => choosePacketFilter({ only: "iptables-nft" })), {
       instanceOf: PacketFilterError,
     });
-    t.regex(error?.message ?? "", /no packet filter works here: iptables-nft: neither/);
+    t.regex(error?.message ?? "", /no usable packet filter: iptables-nft: neither/);
   });
 });
 

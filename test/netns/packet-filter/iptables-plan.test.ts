@@ -69,7 +69,7 @@ const DAMAGE: readonly [title: string, saved: string, expected: string[], writte
   [
     "a rule of others before the jump",
     AS_WANTED.replace(FORWARD_JUMP, `-A FORWARD -p udp -j DROP\n${FORWARD_JUMP}`),
-    ["a/1 different: FORWARD tries other rules before TSWARM-FILTER-FORWARD"],
+    ["a/1 different: FORWARD has other rules before TSWARM-FILTER-FORWARD"],
     ["-D FORWARD -j TSWARM-FILTER-FORWARD", "-I FORWARD 1 -j TSWARM-FILTER-FORWARD"],
   ],
   [

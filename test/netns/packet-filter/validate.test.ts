@@ -8,9 +8,9 @@ const dnat = (action: object, match: object = { protocol: "tcp" }) =>
 const match = (fields: object, hook: PacketRule["hook"] = "forward"): Partial<PacketRule> => ({ hook, match: fields });
 
 const BAD: readonly [rule: Partial<PacketRule>, reason: RegExp][] = [
-  [{ key: "" }, /a key is/],
-  [{ key: "Capital" }, /a key is/],
-  [{ key: "x".repeat(97) }, /a key is/],
+  [{ key: "" }, /a key must be/],
+  [{ key: "Capital" }, /a key must be/],
+  [{ key: "x".repeat(97) }, /a key must be/],
   [{ hook: "input", action: { kind: "masquerade" } }, /masquerade does not work in input, only in postrouting/],
   [{ hook: "forward", action: { kind: "mark", value: 1 } }, /mark does not work in forward/],
   [
@@ -20,17 +20,17 @@ const BAD: readonly [rule: Partial<PacketRule>, reason: RegExp][] = [
   [{ hook: "prerouting", action: { kind: "reject" } }, /reject does not work in prerouting/],
   [{ hook: "postrouting", action: { kind: "dnat", address: "10.0.0.1" } }, /dnat does not work in postrouting/],
   [{ hook: "output", action: { kind: "snat", address: "10.0.0.1" } }, /snat does not work in output/],
-  [{ action: { kind: "log" } as unknown as PacketRule["action"] }, /no action log/],
+  [{ action: { kind: "log" } as unknown as PacketRule["action"] }, /unknown action log/],
   [dnat({ address: "::1" }), /not an IPv4 address/],
   [dnat({ address: "10.0.0.1/24" }), /not an IPv4 address/],
-  [dnat({ port: 0 }), /dnat to port 0/],
-  [dnat({ port: 65536 }), /dnat to port 65536/],
+  [dnat({ port: 0 }), /dnat to invalid port 0/],
+  [dnat({ port: 65536 }), /dnat to invalid port 65536/],
   [dnat({ port: 80 }, {}), /needs a protocol/],
   [{ hook: "output", match: {}, action: { kind: "redirect", port: 53 } }, /redirect needs a protocol/],
-  [{ hook: "output", action: { kind: "mark", value: 2 ** 32 } }, /not 32 bits/],
+  [{ hook: "output", action: { kind: "mark", value: 2 ** 32 } }, /must be an unsigned 32-bit/],
   [{ hook: "output", action: { kind: "mark", value: 0x100, mask: 0xff } }, /0x100 is not within its mask/],
-  [{ hook: "output", action: { kind: "restore-mark", mask: 0 } }, /with mask 0/],
-  [match({ protocol: "icmp" }), /no protocol icmp/],
+  [{ hook: "output", action: { kind: "restore-mark", mask: 0 } }, /invalid mask 0/],
+  [match({ protocol: "icmp" }), /unknown protocol icmp/],
   [match({ source: "10.0.0" }), /source 10.0.0: not an IPv4/],
   [match({ destination: "10.0.0.0/33" }), /not an IPv4/],
   [match({ notSource: "0.0.0.0/0" }), /matches nothing/],
@@ -39,21 +39,21 @@ const BAD: readonly [rule: Partial<PacketRule>, reason: RegExp][] = [
   [match({ protocol: "tcp", destinationPorts: [] }), /empty/],
   [match({ protocol: "tcp", destinationPorts: [1, 70000] }), /destination port 70000/],
   [match({ sourcePort: 80 }), /sourcePort needs a protocol/],
-  [match({ inInterface: "eth0" }, "output"), /inInterface is not known in output/],
-  [match({ notOutInterface: "eth0" }, "input"), /notOutInterface is not known in input/],
-  [match({ inInterface: "eth+" }), /not an interface's name/],
-  [match({ inInterface: "a name" }), /not an interface's name/],
-  [match({ outInterface: "sixteen-letters-" }), /not an interface's name/],
+  [match({ inInterface: "eth0" }, "output"), /inInterface is not available in output/],
+  [match({ notOutInterface: "eth0" }, "input"), /notOutInterface is not available in input/],
+  [match({ inInterface: "eth+" }), /not a valid interface name/],
+  [match({ inInterface: "a name" }), /not a valid interface name/],
+  [match({ outInterface: "sixteen-letters-" }), /not a valid interface name/],
   [match({ inInterface: "eth0", notInInterface: "eth0" }), /equals/],
   [match({ sourceMac: "02:42" }), /sourceMac 02:42/],
   [match({ sourceMac: "02:42:00:00:00:01" }, "output"), /sourceMac does not work in output/],
   [match({ mark: { value: 1, mask: 2 } }), /not within its mask/],
-  [match({ connectionMark: { value: -1 } }), /not 32 bits/],
+  [match({ connectionMark: { value: -1 } }), /must be an unsigned 32-bit/],
   [match({ connectionState: [] }), /matches nothing/],
-  [match({ connectionState: ["untracked"] }), /no connectionState untracked/],
-  [{ family: "ip6", hook: "output", action: { kind: "mark", value: 1 } }, /mark is not for ip6/],
-  [{ family: "ip6", match: { source: "10.0.0.1" } }, /source is not for ip6/],
-  [{ family: "inet" } as unknown as Partial<PacketRule>, /no family inet/],
+  [match({ connectionState: ["untracked"] }), /unknown connectionState untracked/],
+  [{ family: "ip6", hook: "output", action: { kind: "mark", value: 1 } }, /mark is not supported for ip6/],
+  [{ family: "ip6", match: { source: "10.0.0.1" } }, /source is not supported for ip6/],
+  [{ family: "inet" } as unknown as Partial<PacketRule>, /unknown family inet/],
 ];
 
 for (const [change, reason] of BAD) {
@@ -67,7 +67,7 @@ for (const [change, reason] of BAD) {
 }
 
 test("a duplicate key is refused", (t) => {
-  t.throws(() => validateRules([GOOD, GOOD]), { instanceOf: PacketRuleError, message: /good: the key stands twice/ });
+  t.throws(() => validateRules([GOOD, GOOD]), { instanceOf: PacketRuleError, message: /good: duplicate key/ });
 });
 
 test("every action in each of its hooks", (t) => {
