@@ -23,6 +23,8 @@ export interface ReconcileRequest {
    * empty.
    */
   readonly verify?: boolean;
+  /** Called with the description of each step before it is applied. */
+  readonly trace?: ((step: string) => void) | undefined;
 }
 
 export interface ReconcileResult {
@@ -51,6 +53,7 @@ export function reconcile({
   scope = "all",
   part = "all",
   verify = true,
+  trace,
 }: ReconcileRequest): ReconcileResult {
   checkWanted(wanted, nodeId);
   const expected = expectedNode(wanted, nodeId);
@@ -66,6 +69,7 @@ export function reconcile({
       return { done, failures, drift: remainingDrift(actual, wanted).filter((row) => concerns(row, part)) };
     }
     before = fingerprint(steps);
+    if (trace) for (const step of steps) trace(describeStep(step));
     const report = apply(steps, nodeId);
     done += report.done;
     failures = report.failures;

@@ -2,6 +2,7 @@
  * Registers the OCI runtime `tswarm` in the configuration of the host's Docker Engine. The engine reloads its runtimes on SIGHUP, so it
  * needs no restart and its containers keep running.
  */
+
 import { existsSync, lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { containersOfRuntime, installRuntime, removeRuntime, runtimePath } from "../agent/engine/oci-runtime.js";
@@ -28,7 +29,7 @@ export async function setUpEngine(stateDir: string, { configFile, pidFile, isRem
   if (user !== undefined) {
     const which = `container ${user.slice(0, 12)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
     throw new Error(
-      `the runtime ${OCI_RUNTIME} is kept for ${which}: remove them, or create them again through the engine's own socket`,
+      `the runtime ${OCI_RUNTIME} is in use by ${which}: remove them, or recreate them through Docker Engine's own socket`,
     );
   }
   if (isRemoval) removeRuntime(stateDir);
@@ -38,17 +39,26 @@ export async function setUpEngine(stateDir: string, { configFile, pidFile, isRem
   if (after === undefined) {
     return isRemoval
       ? `${configFile} has no runtime ${OCI_RUNTIME}`
-      : `${configFile} has the runtime ${OCI_RUNTIME} already`;
+      : `${configFile} already has the runtime ${OCI_RUNTIME}`;
   }
   // A configuration that is empty without this runtime existed only for it, unless somebody keeps it elsewhere.
   const isEmpty = Object.keys(parse(after, configFile)).length === 0;
   if (isRemoval && isEmpty && !lstatSync(configFile).isSymbolicLink()) rmSync(configFile);
   else writeConfig(configFile, after);
-  const done = `${configFile}: the runtime ${OCI_RUNTIME} was ${isRemoval ? "removed" : "added"}`;
+  const previous = parse(before, configFile).runtimes?.[OCI_RUNTIME]?.path;
+  const done = `${configFile}: ${describeChange(previous, runtimePath(stateDir), isRemoval)}`;
   const pid = enginePid(pidFile);
-  if (pid === undefined) return `${done}; no Docker Engine runs now, it will read this when it starts`;
+  if (pid === undefined) return `${done}; Docker Engine is not running and will read the change when it starts`;
   process.kill(pid, "SIGHUP");
-  return `${done}, and the Docker Engine (process ${pid}) reads it now`;
+  return `${done}; Docker Engine (pid ${pid}) is reloading its configuration`;
+}
+
+/** An engine has one runtime of this name, so changing one that belongs to another state directory affects that node's containers. */
+function describeChange(previous: string | undefined, own: string, isRemoval: boolean): string {
+  const runtime = `the runtime ${OCI_RUNTIME}`;
+  if (previous === undefined || previous === own) return `${isRemoval ? "removed" : "added"} ${runtime}`;
+  const change = isRemoval ? `removed ${runtime} (${previous})` : `replaced ${runtime} (${previous}) with ${own}`;
+  return `${change}; it belonged to another state directory, whose node can no longer start containers`;
 }
 
 /**
@@ -78,10 +88,10 @@ function parse(text: string, file: string): EngineConfig {
   try {
     value = JSON.parse(clean);
   } catch (error) {
-    throw new Error(`${file} cannot be read: ${(error as Error).message}: correct it, and run this again`);
+    throw new Error(`cannot parse ${file}: ${(error as Error).message}: fix it and try again`);
   }
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw new Error(`${file} is no JSON object: correct it, and run this again`);
+    throw new Error(`${file} is not a JSON object: fix it and try again`);
   }
   return value;
 }

@@ -7,8 +7,7 @@ import { DEFAULT_PORT, formatHostPort, parseHostPort } from "./addresses/choose.
 /** Parses "HOST[:PORT][,HOST[:PORT]…]". @returns a "HOST:PORT" for each address, without duplicates */
 export function managerAddresses(text: string): readonly string[] {
   const addresses = text.split(",").map((one) => managerAddress(one.trim()));
-  if (addresses.includes(undefined))
-    throw new InvalidArgumentError("HOST or HOST:PORT is due, several with commas between them.");
+  if (addresses.includes(undefined)) throw new InvalidArgumentError("Must be a comma-separated list of HOST[:PORT].");
   return [...new Set(addresses as readonly string[])];
 }
 
@@ -20,14 +19,14 @@ export function managerAddress(text: string): string | undefined {
 
 /** Accepts an ADDRESS or an INTERFACE, each with an optional port. Which address that means depends on the host and is decided later. */
 export function hostPort(text: string): string {
-  if (!parseHostPort(text)) throw new InvalidArgumentError("ADDRESS[:PORT] or INTERFACE[:PORT] is due.");
+  if (!parseHostPort(text)) throw new InvalidArgumentError("Must be ADDRESS[:PORT] or INTERFACE[:PORT].");
   return text;
 }
 
 /** Parses an ADDRESS:PORT of this host. */
 export function addressAndPort(text: string): { readonly host: string; readonly port: number } {
   const { host = "", port } = parseHostPort(text) ?? {};
-  if (isIP(host) === 0 || port === undefined) throw new InvalidArgumentError("ADDRESS:PORT is due.");
+  if (isIP(host) === 0 || port === undefined) throw new InvalidArgumentError("Must be ADDRESS:PORT.");
   return { host, port };
 }
 
@@ -36,14 +35,14 @@ export function integerInRange(min: number, max: number): (text: string) => numb
   return (text) => {
     const value = Number(text);
     if (!/^\d+$/.test(text) || value < min || value > max)
-      throw new InvalidArgumentError(`A whole number from ${min} to ${max} is due.`);
+      throw new InvalidArgumentError(`Must be an integer between ${min} and ${max}.`);
     return value;
   };
 }
 
 export function heartbeatSeconds(text: string): number {
   const seconds = Number(text);
-  if (!(seconds >= 0.1 && seconds <= 3600)) throw new InvalidArgumentError("Seconds from 0.1 to 3600 are due.");
+  if (!(seconds >= 0.1 && seconds <= 3600)) throw new InvalidArgumentError("Must be between 0.1 and 3600 seconds.");
   return seconds;
 }
 
@@ -53,7 +52,8 @@ export const PRIVILEGES: readonly Privilege[] = ["privileged", "devices", "gpus"
 export function privileges(text: string): readonly Privilege[] {
   return text.split(",").map((word) => {
     const found = PRIVILEGES.find((one) => one === word.trim());
-    if (found === undefined) throw new InvalidArgumentError(`Some of ${PRIVILEGES.join(", ")} are due.`);
+    if (found === undefined)
+      throw new InvalidArgumentError(`Must be a comma-separated list of: ${PRIVILEGES.join(", ")}.`);
     return found;
   });
 }

@@ -1,13 +1,14 @@
 #!/usr/bin/env -S node --max-semi-space-size=1 --optimize-for-size --
+/** `tswarmd`, the daemon of a node. Node's options in the first line keep its memory small. */
 import { notifier } from "../../native-bindings/service-notifier.js";
-import { isJournal, logTo } from "../log/log.js";
+import { captureStrayOutput, isJournal, logTo } from "../log/log.js";
+import { logLine } from "../log/log-line.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
 import { setUpEngine } from "./engine-setup.js";
 import { localContainersService } from "./local-api/local-containers-service.js";
 import { localInfoService, localNodeService } from "./local-api/local-node-service.js";
 import { type LocalServer, serveGroup, serveLocally } from "./local-api/local-server.js";
 import { localTasksServices } from "./local-api/local-tasks-service.js";
-/** `tswarmd`, the daemon of a node. Node's options in the first line keep its memory small. */
 import { localVolumeNeedsService } from "./local-api/local-volume-needs-service.js";
 import { ManagerClient } from "./manager/manager-client.js";
 import { findManagerUser } from "./manager/manager-user.js";
@@ -23,19 +24,22 @@ import { optimizeFor } from "./v8-settings.js";
 /** The shutdown timeout: longer than the manager's grace period of 5 s, and shorter than the systemd unit's TimeoutStopSec of 30 s. */
 const STOP_TIMEOUT_MS = 10_000;
 const journal = isJournal(process.stderr.fd);
-const { log, end: endLog } = logTo(process.stderr, { part: "tswarmd", isJournal: journal });
+const { log, setLevel, end: endLog } = logTo(process.stderr, { part: "tswarmd", isJournal: journal });
+/** The manager applies the log level itself, so all its lines pass. */
 const managerLog = logTo(process.stderr, { part: "manager", isJournal: journal });
 
 /** Reports the error in one line and exits with status 1. */
 function fail(error: unknown): never {
   const text = error instanceof Error ? error.message : String(error);
   if (journal) log(text, "err");
-  else process.stderr.write(`tswarmd: ${text}\n`);
+  else process.stderr.write(`tswarmd: ${logLine(text)}\n`);
   endLog();
   process.exit(1);
 }
 
 async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
+  setLevel(flags.logLevel);
+  captureStrayOutput(log, fail);
   const systemd = notifier(process.env, log);
   const managerUser = findManagerUser(flags.managerUser, process.getuid!());
   const remembered = readMembership(state.path)?.settings.controlSocket;

@@ -1,10 +1,10 @@
 /** Reads and checks the command line of `tswarmd`. */
 import { readFileSync } from "node:fs";
-import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
 import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane/data-plane-protocol.js";
+import { DEFAULT_LOG_LEVEL, LOG_LEVELS, type LogLevel } from "../log/level.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import type { Privilege } from "../model/labels/spec-labels.js";
 import { DEFAULT_CONTROL_SOCKET, type TaskSockets } from "../model/local-sockets.js";
@@ -43,6 +43,7 @@ export interface ContainerSettings {
 /** The flags as given on the command line. What is not given comes from the state folder, or has a default. */
 export interface RunFlags {
   readonly stateDir: string;
+  readonly logLevel: LogLevel;
   readonly start: StartFlags;
   readonly addresses: RequestedAddresses;
   readonly addressPools: readonly string[];
@@ -83,6 +84,7 @@ export type DaemonCommand =
   | { readonly kind: "engine-setup"; readonly stateDir: string; readonly setup: EngineSetup };
 
 const DEFAULT_STATE_DIR = "/var/lib/swarmd";
+const STATE_DIR_HELP = "State directory";
 const THRESHOLD_GAP = DEFAULT_IMAGE_THRESHOLDS.highPercent - DEFAULT_IMAGE_THRESHOLDS.lowPercent;
 
 type Flags = Readonly<Record<string, unknown>>;
@@ -92,134 +94,128 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
   let command: DaemonCommand | undefined;
   const program = new Command("tswarmd")
     .description(
-      'The daemon of a tswarm node: runs tasks, keeps the kernel\'s networks as the cluster wants them and, on a manager, starts the manager. It waits for "tsctl init" or "tsctl join"; what a node is told at first it keeps in its state folder: after a restart it needs no flags.',
+      'Run a tswarm node: its tasks, its networks and, on a manager node, the manager. A new node waits for "tsctl init" or "tsctl join", and keeps its cluster membership and addresses in the state directory across restarts.',
     )
-    .version(version(), "--version")
-    .option("-d, --state-dir <dir>", "where the node keeps what must outlive it", DEFAULT_STATE_DIR)
+    .version(version(), "--version", "Print the version and exit")
+    .helpOption("-h, --help", "Show help")
+    .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
+    .addOption(new Option("-l, --log-level <level>", "Log level").choices(LOG_LEVELS).default(DEFAULT_LOG_LEVEL))
     .option(
       "--listen-control-api <socket>",
-      `unix socket of the manager's API for tsctl (default ${DEFAULT_CONTROL_SOCKET})`,
+      `Unix socket of the manager's control API (default: ${DEFAULT_CONTROL_SOCKET})`,
     )
-    .option("--hostname <name>", `the node's name in the cluster (default ${hostname()})`)
-    .option("--init", "begin a cluster with this node as its first manager, unless it is in one", false)
+    .option("--hostname <name>", "Node name in the cluster (default: the host name)")
+    .option("--init", "Initialize a cluster with this node as its first manager, unless it is already in one")
     .option(
       "--join-addr <host:port,...>",
-      "join the cluster of these managers, one is enough, unless the node is in one",
+      "Join a cluster through any of these managers, unless the node is already in one",
       managerAddresses,
     )
-    .option("--join-token-file <file>", "with --join-addr: a file with the join token, which says the node's role")
+    .option("--join-token-file <file>", "File with the join token for --join-addr, which determines the node's role")
     .option(
       "--force-new-cluster",
-      "begin the cluster anew from what this manager's log holds, with it as the only manager: when most managers are lost for good",
-      false,
+      "Recover from a permanent loss of quorum: restart the cluster from this manager's state, with no other managers",
     )
     .option(
       "--listen-addr <address:port>",
-      `where a manager listens for nodes and managers; an interface's name will do (default ${DEFAULT_LISTEN})`,
+      `Address or interface on which a manager listens for other nodes (default: ${DEFAULT_LISTEN})`,
       hostPort,
     )
     .option(
       "--advertise-addr <address:port>",
-      "where others reach this node; an interface's name will do (default: the only address, or the one that leads to the managers)",
+      "Address or interface advertised to other nodes (default: the host's only address, or the one on the route to the managers)",
       hostPort,
     )
     .option(
       "--data-path-addr <address>",
-      "the address of this node that carries the overlays; an interface's name will do (default: the one that others reach it at)",
+      "Address or interface for overlay network traffic (default: the advertised address)",
     )
     .option(
       "--data-path-port <port>",
-      `with --init: UDP port of the overlays, 1024-49151 (default ${DEFAULT_DATA_PATH_PORT})`,
+      `UDP port for overlay network traffic, 1024-49151; with --init (default: ${DEFAULT_DATA_PATH_PORT})`,
       integerInRange(1024, 49151),
     )
     .option(
       "--default-addr-pool <subnet,...>",
-      "with --init: what the subnets of networks are cut from (default 10.0.0.0/8)",
+      "Address pools for the subnets of networks; with --init (default: 10.0.0.0/8)",
       (text: string) => text.split(","),
     )
     .option(
       "--default-addr-pool-mask-length <bits>",
-      "with --default-addr-pool: length of the subnets' masks (default 24)",
+      "Prefix length of the subnets from --default-addr-pool (default: 24)",
       integerInRange(1, 32),
     )
-    .option(
-      "--manager-user <user>",
-      `whom the manager's process runs as (default ${DEFAULT_MANAGER_USER}, where there is such a user)`,
-    )
-    .option("--manager-unit <unit>", "systemd runs the manager by this unit, while the node is to have one")
+    .option("--manager-user <user>", `User to run the manager as (default: ${DEFAULT_MANAGER_USER}, if it exists)`)
+    .option("--manager-unit <unit>", "Run the manager in this systemd unit instead of a child process")
     .addOption(
-      new Option("--load-balancer <driver>", "how services are balanced")
+      new Option("--load-balancer <driver>", "Load balancer for services")
         .choices(["auto", "ipvs", "nftables"])
         .default("auto"),
     )
     .addOption(
-      new Option("--packet-filter <back-end>", "how packet-filter rules are written")
+      new Option("--packet-filter <back-end>", "Back end for packet-filter rules")
         .choices(["auto", "nftables", "iptables-nft", "iptables-legacy"])
         .default("auto"),
     )
+    .option("--engine-socket <path>", 'Docker Engine socket, or "off" to run no containers', DEFAULT_ENGINE_SOCKET)
     .option(
-      "--engine-socket <path>",
-      'socket of the Docker Engine that runs containers; "off": this node runs none',
-      DEFAULT_ENGINE_SOCKET,
-    )
-    .option(
-      "--allow <right,...>",
-      `what containers may have of this host beyond Docker's defaults: ${PRIVILEGES.join(", ")}`,
+      "--allow <privilege,...>",
+      `Privileges that containers may request beyond Docker's defaults: ${PRIVILEGES.join(", ")}`,
       privileges,
     )
     .option(
       "--image-gc-high-threshold <percent>",
-      "disk usage at which unused images that tswarm has pulled are removed; 100: never",
+      "Disk usage at which unused images pulled by tswarm are removed; 100 disables removal",
       integerInRange(0, 100),
       DEFAULT_IMAGE_THRESHOLDS.highPercent,
     )
     .option(
       "--image-gc-low-threshold <percent>",
-      `disk usage at which their removal ends (default: ${THRESHOLD_GAP} below the high threshold, at most ${DEFAULT_IMAGE_THRESHOLDS.lowPercent})`,
+      `Disk usage at which image removal stops (default: ${THRESHOLD_GAP} below the high threshold, at most ${DEFAULT_IMAGE_THRESHOLDS.lowPercent})`,
       integerInRange(0, 100),
     )
     .option(
       "--metrics-addr <address:port>",
-      "serve figures for Prometheus at http://ADDRESS:PORT/metrics, to whoever reaches it, such as 127.0.0.1:9323 (default: none)",
+      "Serve Prometheus metrics at /metrics without authentication, e.g. on 127.0.0.1:9323",
       addressAndPort,
     )
-    .option("--no-docker-api", "do not serve the Docker Engine API to docker and its like, on the socket docker.sock")
+    .option("--no-docker-api", "Do not serve the Docker Engine API on docker.sock")
     .option(
       "--docker-api-addr <address:port>",
-      "serve the Docker Engine API by TCP too, such as at 0.0.0.0:2376, to whoever has a client certificate of the cluster (default: by its socket alone)",
+      "Also serve the Docker Engine API over TLS to clients with a certificate of the cluster, e.g. on 0.0.0.0:2376",
       addressAndPort,
     )
-    .option("--heartbeat-period <seconds>", "how often nodes tell a manager that they live", heartbeatSeconds, 5)
-    .option("--raft-tick-ms <ms>", "a tick of the managers' log, the same on all managers", integerInRange(10, 10_000))
-    .option("--heartbeat-tick <ticks>", "ticks between two heartbeats of the leading manager", integerInRange(1, 100))
+    .option("--heartbeat-period <seconds>", "Interval between the heartbeats of nodes", heartbeatSeconds, 5)
     .option(
-      "--election-tick <ticks>",
-      "ticks without a heartbeat before another manager takes over",
-      integerInRange(2, 1000),
+      "--raft-tick-ms <ms>",
+      "Length of a Raft tick; must be the same on all managers",
+      integerInRange(10, 10_000),
     )
+    .option("--heartbeat-tick <ticks>", "Raft ticks between the leader's heartbeats", integerInRange(1, 100))
+    .option("--election-tick <ticks>", "Raft ticks without a heartbeat before a new election", integerInRange(2, 1000))
     .action((flags: Flags) => {
       const { highPercent, lowPercent } = imageThresholds(flags);
       if (lowPercent > highPercent) {
         program.error(
-          `error: --image-gc-low-threshold ${lowPercent} is above --image-gc-high-threshold ${highPercent}: lower the first, or raise the second`,
+          `error: --image-gc-low-threshold (${lowPercent}) must not exceed --image-gc-high-threshold (${highPercent})`,
         );
       }
       command = { kind: "run", flags: readRunFlags(flags) };
     });
   program
     .command("leave")
-    .description("end this node's tasks and remove all that the daemon made in the kernel; the daemon must not run")
-    .option("-d, --state-dir <dir>", "the node's state folder", DEFAULT_STATE_DIR)
-    .option("-f, --force", "also on a manager that the others still count on", false)
+    .description("Leave the cluster while the daemon is stopped: stop this node's tasks and remove its networks")
+    .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
+    .option("-f, --force", "Leave even if this node is still a Raft member")
     .action((flags: Flags, self: Command) => {
       command = { kind: "leave", stateDir: stateDirOf(self, program), force: flags.force === true };
     });
   program
     .command("restore")
-    .argument("<backup>", 'a file that "tsctl backup" has written')
-    .description("bring a manager back from a backup, into a state folder without a node")
-    .option("-d, --state-dir <dir>", "the node's state folder", DEFAULT_STATE_DIR)
-    .option("--key-file <file>", "file with the key of the backup, - for standard input", "-")
+    .argument("<backup>", 'File written by "tsctl backup"')
+    .description("Restore a manager from a backup into an unused state directory")
+    .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
+    .option("--key-file <file>", "File with the backup key, or '-' for standard input", "-")
     .action((backup: string, flags: Flags, self: Command) => {
       const restoring = { backup: resolve(backup), keyFile: String(flags.keyFile) };
       command = { kind: "restore", stateDir: stateDirOf(self, program), restoring };
@@ -227,12 +223,12 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
   program
     .command("engine-setup")
     .description(
-      "make the OCI runtime tswarm known to this host's Docker Engine, which loads its configuration anew and goes on: without it this node runs no containers",
+      "Register the OCI runtime tswarm with Docker Engine, without restarting it; required to run containers",
     )
-    .option("-d, --state-dir <dir>", "the node's state folder", DEFAULT_STATE_DIR)
-    .option("--config-file <file>", "the engine's configuration", DEFAULT_ENGINE_CONFIG)
-    .option("--pid-file <file>", "the engine's pid file", DEFAULT_ENGINE_PID_FILE)
-    .option("--remove", "take the runtime out of the configuration again", false)
+    .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
+    .option("--config-file <file>", "Docker Engine configuration file", DEFAULT_ENGINE_CONFIG)
+    .option("--pid-file <file>", "Docker Engine PID file", DEFAULT_ENGINE_PID_FILE)
+    .option("--remove", "Unregister the runtime")
     .action((flags: Flags, self: Command) => {
       command = {
         kind: "engine-setup",
@@ -259,6 +255,7 @@ function stateDirOf(command: Command, program: Command): string {
 function readRunFlags(flags: Flags): RunFlags {
   return {
     stateDir: resolve(String(flags.stateDir)),
+    logLevel: flags.logLevel as LogLevel,
     start: {
       init: flags.init === true,
       joinAddresses: (flags.joinAddr as readonly string[] | undefined) ?? [],

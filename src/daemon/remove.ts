@@ -2,9 +2,11 @@
  * `remove.js STATE_DIR` cleans up the host when the package is removed, before its programs are deleted. The node can return with the same
  * identity.
  */
+
 import { existsSync } from "node:fs";
 import { logTo } from "../log/log.js";
 import { clearHost } from "./agent/clear-host.js";
+import { logLine } from "../log/log-line.js";
 import { readMembership } from "./state/membership.js";
 import { StateDirectory } from "./state/state-directory.js";
 
@@ -22,6 +24,6 @@ async function main(stateDir: string | undefined): Promise<void> {
 }
 
 main(process.argv[2]).catch((error: Error) => {
-  process.stderr.write(`tswarmd: ${error.message}\n`);
+  process.stderr.write(`tswarmd: ${logLine(error.message)}\n`);
   process.exitCode = 1;
 });

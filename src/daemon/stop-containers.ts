@@ -2,12 +2,14 @@
  * `stop-containers.js STATE_DIR` stops the containers of the node's tasks when the host shuts down, each with its own stop signal and grace
  * period. The engine does not do that with live-restore, and systemd kills it after 90 seconds otherwise.
  */
+
 import { existsSync } from "node:fs";
 import { EngineClient } from "../agent/engine/engine-client.js";
 import { isStatus } from "../agent/engine/engine-error.js";
 import type { ContainerSummary } from "../agent/engine/engine-types.js";
 import { hasRuntime, rememberedEngine } from "../agent/engine/oci-runtime.js";
 import { NODE_LABEL, TASK_LABEL } from "../model/labels/spec-labels.js";
+import { logLine } from "../log/log-line.js";
 import { readMembership } from "./state/membership.js";
 
 /** How long the engine may take to answer a question, so that a hung one does not hold up the shutdown. */
@@ -55,7 +57,7 @@ async function stop(client: EngineClient, id: string): Promise<void> {
 }
 
 function report(error: Error): void {
-  process.stderr.write(`tswarmd: cannot stop the containers of tasks: ${error.message}\n`);
+  process.stderr.write(`tswarmd: cannot stop the containers of tasks: ${logLine(error.message)}\n`);
   process.exitCode = 1;
 }
 

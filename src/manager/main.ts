@@ -10,7 +10,8 @@ import { parseArgs } from "node:util";
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Notifier } from "../../native-bindings/service-notifier.js";
 import { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
-import { isJournal, type Log, type LogSink, logTo } from "../log/log.js";
+import { readLogLevel } from "../log/level.js";
+import { captureStrayOutput, isJournal, type Log, logTo } from "../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import { DEFAULT_SETTINGS } from "../raft/node/settings.js";
 import { portOf } from "./address.js";
@@ -37,15 +38,14 @@ const FLAGS = {
   "heartbeat-ticks": { type: "string" },
 } as const;
 
-/** A daemon that has started this process reads its lines, and adds the time and the priority itself. */
 const journal = isJournal(process.stderr.fd);
-const { log, end: endLog }: LogSink = journal
-  ? logTo(process.stderr, { part: "manager", isJournal: true })
-  : { log: (line) => void process.stderr.write(`${line}\n`), end: () => {} };
+/** A daemon that has started this process reads its lines, and adds the time and the priority itself. */
+const sink = logTo(process.stderr, { part: journal ? "manager" : undefined, isJournal: journal });
+const { log, setLevel, end: endLog } = sink;
 
 /** The exit status after removal from the cluster. It differs from that of a failure, so that a supervisor can tell them apart. */
 const STATUS_REMOVED = 3;
-/** How often the file of --while-exists is checked. One system call a second is cheap, and stops the manager promptly. */
+/** How often the daemon's files are checked. Once a second is cheap, and stops the manager promptly. */
 const POLL_INTERVAL_MS = 1000;
 const { tickMs: TICK_MS, electionTicks: ELECTION_TICKS, heartbeatTicks: HEARTBEAT_TICKS } = DEFAULT_SETTINGS;
 
@@ -164,17 +164,24 @@ async function systemdOf(log: Log): Promise<Notifier | undefined> {
   return notifier(process.env, log);
 }
 
-/** Calls `action` when the file is removed. @returns a function that ends the checks */
-function onFileGone(path: string | undefined, action: () => void): () => void {
-  if (path === undefined) return () => {};
+/**
+ * Follows the files through which a daemon controls a manager that is not its child: the log level, and the file of --while-exists, whose
+ * removal calls `stop`.
+ * @returns a function that ends the checks
+ */
+function followDaemon(stateDir: string, whileExists: string | undefined, stop: () => void): () => void {
+  if (whileExists === undefined) return () => {};
   const timer = setInterval(() => {
-    if (!existsSync(path)) action();
+    setLevel(readLogLevel(stateDir));
+    if (!existsSync(whileExists)) stop();
   }, POLL_INTERVAL_MS);
   return () => clearInterval(timer);
 }
 
 async function main(): Promise<void> {
   const { manager: options, whileExists } = readCommand(process.argv.slice(2));
+  setLevel(readLogLevel(options.stateDir));
+  captureStrayOutput(log, fail);
   const systemd = await systemdOf(options.log);
   // gRPC's own log is off, because its errors reach this program anyway.
   setLogVerbosity(logVerbosity.NONE);
@@ -201,7 +208,7 @@ async function main(): Promise<void> {
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
   onParentGone(stop);
-  const stopPolling = onFileGone(whileExists, stop);
+  const stopPolling = followDaemon(options.stateDir, whileExists, stop);
   try {
     await manager.start();
   } catch (error) {
@@ -222,8 +229,7 @@ function textOf(error: unknown): string {
 }
 
 function fail(error: unknown): never {
-  if (journal) log(textOf(error), "err");
-  else process.stderr.write(`tswarm-manager: ${textOf(error)}\n`);
+  log(journal ? textOf(error) : `tswarm-manager: ${textOf(error)}`, "err");
   endLog();
   process.exit(1);
 }

@@ -199,7 +199,12 @@ export function rememberCallContext(context: CallContext): void {
 }
 
 export function statusOf(error: unknown, path: string, log: DefectLog): { code: status; details: string } {
-  if (error instanceof StatusError) return { code: error.code, details: error.message };
+  if (error instanceof StatusError) {
+    const { code, message } = error;
+    // The message about an invalid argument may quote it, and it may be a token or an environment value.
+    log.debug?.(`RPC ${path} failed: ${status[code]}${code === status.INVALID_ARGUMENT ? "" : `: ${message}`}`);
+    return { code, details: message };
+  }
   const text = error instanceof Error ? error.message : String(error);
   log(`${path}: ${error instanceof Error ? error.stack : text}`, "warning");
   return { code: status.INTERNAL, details: `internal error: ${text}` };

@@ -3,6 +3,7 @@
 import { timestampMs } from "../api/time.js";
 import type { Log } from "../log/log.js";
 import type { Change, StoreEvent } from "./change.js";
+import { describeEvent } from "./describe-event.js";
 import { History } from "./history.js";
 import { Table } from "./table.js";
 import { type IndexName, KINDS, type Kind, LAZY_INDEXES, type ObjectTypes, type StoreReader } from "./tables.js";
@@ -37,12 +38,14 @@ export interface RestoredObjects {
 export class CommittedState implements StoreReader {
   readonly hub: WatchHub;
   readonly history = new History();
+  readonly #log: Log;
   #tables = new Tables();
   #version = 0;
   #lastTimeMs = 0;
 
-  /** Creates an empty state at version 0. @param log receives the errors that listeners throw */
+  /** Creates an empty state at version 0. @param log receives the errors that listeners throw, and each change as a debug line */
   constructor(log: Log) {
+    this.#log = log;
     this.hub = new WatchHub(log);
   }
 
@@ -77,7 +80,9 @@ export class CommittedState implements StoreReader {
     const events: StoreEvent[] = [];
     for (const change of changes) {
       const event = this.#applyChange(change);
-      if (event) events.push(event);
+      if (!event) continue;
+      events.push(event);
+      this.#log.debug?.(`store version ${version}: ${describeEvent(event)}`);
     }
     if (events.length === 0) return;
     const commit = { version, events };

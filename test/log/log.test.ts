@@ -3,6 +3,7 @@ import { closeSync, fstatSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
+import { LOG_LEVELS } from "../../src/log/level.js";
 import { isJournal, logTo } from "../../src/log/log.js";
 
 function sink(isRead: boolean) {
@@ -23,6 +24,36 @@ test("for the journal a line has its priority, and no time; for a file time and 
   t.deepEqual(file.lines, ["2026-01-02T00:00:00.000Z tswarmd: a node\n"]);
   journal.end();
   file.end();
+});
+
+test("a level hides the lines below it, and debug lines are built only at the debug level", (t) => {
+  const { log, lines, setLevel, end } = sink(true);
+  const logged = LOG_LEVELS.map((level) => {
+    setLevel(level);
+    t.is(log.debug !== undefined, level === "debug");
+    log.debug?.(level);
+    for (const priority of ["info", "warning", "err"] as const) log(`${level} ${priority}`, priority);
+    return lines
+      .splice(0)
+      .map((line) => line[1])
+      .join("");
+  });
+  t.deepEqual(logged, ["7643", "643", "43", "3"]);
+  end();
+});
+
+test("control characters are escaped, in every kind of line", (t) => {
+  const text = "a\x1b[2J\r\0\t\x7f\x9b\u2028\u2029\u202e\u2066\u061c é名\n<3>forged";
+  const safe = String.raw`a\x1b[2J\x0d\x00\x09\x7f\x9b\u2028\u2029\u202e\u2066\u061c é名 <3>forged`;
+  const { log, lines, setLevel, end } = sink(true);
+  setLevel("debug");
+  log.debug?.(text);
+  log(text, "warning");
+  log(text, "warning");
+  end();
+  t.deepEqual(lines, [`<7>${safe}\n`, `<4>${safe}\n`, `<4>${safe} (1 more times, over 1 min)\n`]);
+  log("名".repeat(20_000));
+  t.true(Buffer.byteLength(lines.at(-1)!) < 48 * 1024, "the journal would split it");
 });
 
 test("a repeated warning is logged once, and its count when it stops", (t) => {
@@ -110,10 +141,23 @@ test("the journal is detected by JOURNAL_STREAM", (t) => {
   t.false(isJournal(fd, {}));
 });
 
-test("a sink keeps no process alive", (t) => {
-  const module = new URL("../../src/log/log.js", import.meta.url).href;
-  const script = `const { logTo } = await import(${JSON.stringify(module)}); logTo(process.stderr, { part: "p", isJournal: true }).log("x");`;
+/** Runs a program that has `log` for the journal and `captureStrayOutput`. */
+function runLogging(code: string) {
+  const module = JSON.stringify(new URL("../../src/log/log.js", import.meta.url).href);
+  const script = `const { logTo, captureStrayOutput } = await import(${module});
+    const { log } = logTo(process.stderr, { part: "p", isJournal: true }); ${code}`;
   const run = spawnSync(process.execPath, ["--input-type=module", "-e", script], { timeout: 20_000, encoding: "utf8" });
-  t.is(run.status, 0);
-  t.is(run.stderr, "<6>x\n");
+  return { status: run.status, stderr: run.stderr };
+}
+
+test("a sink keeps no process alive", (t) => {
+  t.deepEqual(runLogging('log("x", "warning")'), { status: 0, stderr: "<4>x\n" });
+});
+
+test("the console, Node's warnings and uncaught errors go through the log", (t) => {
+  const { status, stderr } = runLogging(String.raw`
+    captureStrayOutput(log, (text) => { log(text, "err"); process.exit(1); });
+    console.error("a%s", "\x1b"); process.emitWarning("b\x1b"); setImmediate(() => { throw new Error("c\x1b"); });`);
+  t.is(status, 1);
+  t.regex(stderr, /^<4>a\\x1b\n<4>.*Warning: b\\x1b.*\n<3>Error: c\\x1b at .*\n$/);
 });

@@ -438,6 +438,9 @@ export class TaskManager {
     const before = this.#task.status;
     const old = stepStatus(before);
     if (old.state === step.state && old.message === step.message && old.err === step.err) return;
+    this.#deps.log.debug?.(
+      `task ${this.#task.id} (${this.#label}): ${TaskState[old.state]} -> ${TaskState[step.state]}: ${step.message}`,
+    );
     const own = this.#facts?.ports;
     const ports = own ? { ports: [...own] } : this.#deps.network.portStatus?.(this.#task);
     const status = taskStatus(step, before, this.#facts, ports, this.#deps.clock.now());

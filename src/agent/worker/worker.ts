@@ -7,7 +7,7 @@
 
 import type { AssignmentsMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { expandPayload, type PayloadSpecs } from "../../model/payload-template.js";
@@ -158,8 +158,13 @@ export class Worker {
   }
 
   #applyChanges({ updated, removedIds }: TaskChanges): void {
-    for (const id of removedIds) this.#remove(id);
+    const { debug } = this.#deps.log;
+    for (const id of removedIds) {
+      debug?.(`assignment removed: task ${id}`);
+      this.#remove(id);
+    }
     for (const task of updated) {
+      debug?.(`assignment received: task ${task.id} (${taskLabel(task)}), desired ${TaskState[task.desiredState]}`);
       const manager = this.#managers.get(task.id);
       if (manager) manager.update(task);
       else this.#accept(task);

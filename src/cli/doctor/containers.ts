@@ -1,5 +1,7 @@
 /** Checks whether this host's Docker Engine can run containers of the cluster, and how well. */
+
 import { send } from "../../client/image/http.js";
+import { OCI_RUNTIME } from "../../model/oci-runtime.js";
 import type { NodeEngine } from "../node/containers.js";
 import type { Section } from "../render/sections.js";
 
@@ -35,8 +37,6 @@ export interface ContainerVerdict {
   readonly checks: readonly ContainerCheck[];
 }
 
-/** The OCI runtime of tswarm's agents; see docs/containers.md. */
-const OCI_RUNTIME = "tswarm";
 const SETUP = "tswarmd engine-setup";
 /** The oldest Docker Engine whose API the agent accepts. */
 const MIN_ENGINE_VERSION: readonly [major: number, minor: number] = [20, 10];

@@ -2,6 +2,7 @@
  * The worker thread that serves the Engine API. Its clients therefore cannot delay heartbeats and DNS answers, which the main thread handles, and its
  * heap has a limit of its own.
  */
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { type Server, Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
 import { peerUser } from "../../../native-bindings/socket-descriptors.js";
@@ -23,7 +24,7 @@ import {
 const IDLE_CHECKS = 20;
 const READING_TASK = `this socket permits reading only: the container has the label ${READ_ONLY_SOCKET_LABEL}`;
 
-const { listeners, managerUid, tls, idleMs, ...sockets } = workerData as ApiThreadData;
+const { listeners, managerUid, tls, idleMs, isDebug, ...sockets } = workerData as ApiThreadData;
 const port = parentPort!;
 const post = (message: FromApiThread) => port.postMessage(message);
 post({ kind: "loaded" });
@@ -35,6 +36,14 @@ function checkLocalAccess(socket: Socket): "all" {
     throw new ApiError(403, "the manager's own user may not use this socket");
   }
   return "all";
+}
+
+/** The query is left out, since it may hold build arguments. */
+function logRequest({ method, url = "" }: IncomingMessage, response: ServerResponse): void {
+  response.once("close", () => {
+    const outcome = response.headersSent ? response.statusCode : "canceled by the client";
+    post({ kind: "debug", line: `${method} ${url.split("?", 1)[0]}: ${outcome}` });
+  });
 }
 
 /** A container's user may have the id of the manager's by chance. The manager itself cannot enter the folder of the sockets for tasks. */
@@ -50,6 +59,7 @@ const servers = new Map<Listener["kind"], Server>();
 for (const { kind, fd } of listeners) {
   const server = SERVERS[kind]();
   server.on("request", () => load.request());
+  if (isDebug) server.on("request", logRequest);
   server.listen({ fd }, BACKLOG);
   servers.set(kind, server);
 }

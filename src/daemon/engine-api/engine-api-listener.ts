@@ -95,7 +95,7 @@ export class EngineApiListener implements LocalServer {
     const listeners = sockets.map(({ kind, fd }) => ({ kind, fd: duplicateDescriptor(fd) }));
     acceptCodeCaches();
     const thread = new Worker(new URL("./api-thread.js", import.meta.url), {
-      workerData: { ...data, listeners } satisfies ApiThreadData,
+      workerData: { ...data, listeners, isDebug: log.debug !== undefined } satisfies ApiThreadData,
       // The descriptors are opened here and closed there.
       trackUnmanagedFds: false,
       resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB, maxYoungGenerationSizeMb: YOUNG_HEAP_MB },
@@ -109,6 +109,7 @@ export class EngineApiListener implements LocalServer {
     };
     thread.on("message", (message: FromApiThread) => {
       if (message.kind === "log") log(message.line, "warning");
+      else if (message.kind === "debug") log.debug?.(`Docker Engine API: ${message.line}`);
       else if (message.kind === "loaded") optimizeFor("memory");
       else if (releaseThread()) this.#open();
     });

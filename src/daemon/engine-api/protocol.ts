@@ -17,6 +17,8 @@ export interface ApiThreadData {
   readonly tls: ServerKey | undefined;
   /** The thread ends when nobody has been connected for so long. */
   readonly idleMs: number;
+  /** Whether the thread sends a debug line for each request. */
+  readonly isDebug?: boolean;
 }
 
 export interface Listener {
@@ -32,7 +34,7 @@ export type ToApiThread =
 export type FromApiThread =
   /** The thread has loaded its code. */
   | { readonly kind: "loaded" }
-  | { readonly kind: "log"; readonly line: string }
+  | { readonly kind: "log" | "debug"; readonly line: string }
   /** Nobody has used the API for a while: the thread accepts nothing more, and ends. */
   | { readonly kind: "idle" };
 

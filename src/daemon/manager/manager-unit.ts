@@ -4,7 +4,7 @@
  */
 
 import { execFile } from "node:child_process";
-import { closeSync, existsSync, fchmodSync, fchownSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { systemClock } from "../../agent/worker/clock.js";
@@ -12,7 +12,7 @@ import type { Log } from "../../log/log.js";
 import type { ManagerStart } from "../node/start-plan.js";
 import type { ManagerCondition } from "./manager-client.js";
 import type { ManagerRunner } from "./manager-runner.js";
-import type { ManagerUser } from "./manager-user.js";
+import { type ManagerUser, writeOwnedFile } from "./manager-user.js";
 
 /** A file in the manager's folder; the unit runs while it exists. */
 export const ENABLED_FILE = "enabled";
@@ -127,20 +127,8 @@ export class ManagerUnit implements ManagerRunner {
     this.#write(FLAGS_FILE, `${FLAGS_VARIABLE}=${this.#options.flags(start).join(" ")}\n`);
   }
 
-  /** Replaces a file. The folder belongs to the manager, so a link that it may have put there is not followed. */
   #write(name: string, text: string): void {
-    const path = join(this.#options.folder, name);
-    rmSync(path, { force: true });
-    const file = openSync(path, "wx", FLAGS_MODE);
-    const { user } = this.#options;
-    try {
-      // The mode must not depend on this process's umask.
-      fchmodSync(file, FLAGS_MODE);
-      if (user) fchownSync(file, user.uid, user.gid);
-      writeFileSync(file, text);
-    } finally {
-      closeSync(file);
-    }
+    writeOwnedFile(join(this.#options.folder, name), text, this.#options.user, FLAGS_MODE);
   }
 
   async #stopUnit(): Promise<void> {

@@ -2,13 +2,19 @@
 import {
   chmodSync,
   chownSync,
+  closeSync,
+  fchmodSync,
+  fchownSync,
   lchownSync,
   lstatSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   realpathSync,
+  rmSync,
   statSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
 
@@ -73,6 +79,25 @@ function chownTree(path: string, user: ManagerUser): void {
   if (stat.isDirectory()) for (const entry of readdirSync(path)) chownTree(join(path, entry), user);
   else if (stat.nlink > 1) return;
   lchownSync(path, user.uid, user.gid);
+}
+
+/** Replaces a file in a directory that belongs to the user. A link that the user may have put there is not followed. */
+export function writeOwnedFile(
+  path: string,
+  data: string | Uint8Array,
+  user: ManagerUser | undefined,
+  mode: number,
+): void {
+  rmSync(path, { force: true });
+  const file = openSync(path, "wx", mode);
+  try {
+    // The mode must not depend on this process's umask.
+    fchmodSync(file, mode);
+    if (user) fchownSync(file, user.uid, user.gid);
+    writeFileSync(file, data);
+  } finally {
+    closeSync(file);
+  }
 }
 
 /** Lets the user pass through a folder that belongs to root, without reading it. */

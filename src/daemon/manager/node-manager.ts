@@ -1,8 +1,9 @@
 /** Runs the manager of a node while the cluster wants one there: its folders, its process, and the service that the daemon offers to it. */
-import { closeSync, fchownSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
+import { DEFAULT_LOG_LEVEL, logLevelFile } from "../../log/level.js";
 import type { Log } from "../../log/log.js";
 import type { LocalSockets } from "../../model/local-sockets.js";
 import type { IssuedCertificate } from "../identity/renew-certificate.js";
@@ -24,6 +25,7 @@ import {
   inaccessibleAncestor,
   type ManagerUser,
   ManagerUserError,
+  writeOwnedFile,
 } from "./manager-user.js";
 
 /** The parts of the daemon that a node and its manager are created with, whichever cluster the node enters. */
@@ -59,6 +61,8 @@ export interface NodeManagerOptions extends NodeContext {
 const STATE_MODE = 0o700;
 /** The mode of the control socket's folder, which the manager's group may enter too. */
 const RUNTIME_MODE = 0o750;
+/** The mode of the files that the daemon writes for the manager. The bootstrap file may contain the key of a root CA. */
+const FILE_MODE = 0o600;
 const BOOTSTRAP_FILE = "bootstrap";
 /** The poll interval while the manager is locked: short enough that the agent follows an unlock without a noticeable delay. */
 const UNLOCKED_POLL_MS = 300;
@@ -137,7 +141,9 @@ export class NodeManager {
   async begin(start: ManagerStart, bootstrap?: InitClusterRequest): Promise<void> {
     this.#prepareStateFolder();
     if (!bootstrap) return this.#runner.begin(start);
-    const file = this.#writeBootstrap(bootstrap);
+    const { state, managerUser } = this.#options;
+    const file = join(state.managerPath, BOOTSTRAP_FILE);
+    writeOwnedFile(file, InitClusterRequest.encode(bootstrap).finish(), managerUser, FILE_MODE);
     try {
       await this.#runner.begin({ ...start, bootstrap: file });
     } finally {
@@ -176,7 +182,7 @@ export class NodeManager {
   }
 
   #prepareStateFolder(): void {
-    const { state, managerUser, log } = this.#options;
+    const { state, managerUser, flags, log } = this.#options;
     if (!managerUser && !this.#hasWarnedOfRoot) {
       this.#hasWarnedOfRoot = true;
       log(
@@ -185,6 +191,9 @@ export class NodeManager {
     }
     allowTraversal(state.path, managerUser);
     ensureOwnedFolder(state.managerPath, managerUser, STATE_MODE);
+    const levelFile = logLevelFile(state.managerPath);
+    if (flags.logLevel === DEFAULT_LOG_LEVEL) rmSync(levelFile, { force: true });
+    else writeOwnedFile(levelFile, `${flags.logLevel}\n`, managerUser, FILE_MODE);
   }
 
   #flags(start: ManagerStart): readonly string[] {
@@ -203,21 +212,6 @@ export class NodeManager {
       },
       start,
     );
-  }
-
-  /** Writes the request that describes the new cluster. It may contain the key of a root, so only the manager can read the file. */
-  #writeBootstrap(request: InitClusterRequest): string {
-    const { state, managerUser } = this.#options;
-    const path = join(state.managerPath, BOOTSTRAP_FILE);
-    rmSync(path, { force: true });
-    const file = openSync(path, "wx", 0o600);
-    try {
-      if (managerUser) fchownSync(file, managerUser.uid, managerUser.gid);
-      writeFileSync(file, InitClusterRequest.encode(request).finish());
-    } finally {
-      closeSync(file);
-    }
-    return path;
   }
 
   #onServing(serving: boolean): void {

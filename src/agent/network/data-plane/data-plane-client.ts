@@ -32,7 +32,7 @@ export class DataPlaneClient {
   private constructor(options: DataPlaneOptions, log: Log) {
     this.#log = log;
     this.#worker = new Worker(new URL("./data-plane-worker.js", import.meta.url), {
-      workerData: options,
+      workerData: { ...options, isDebug: log.debug !== undefined } satisfies DataPlaneOptions,
       // Sockets are opened through libc and closed by Node.js, which must not track them.
       trackUnmanagedFds: false,
       // V8 takes a third of the young generation for each half of it. Most nodes change little at a time, and a small one saves memory.
@@ -114,6 +114,9 @@ export class DataPlaneClient {
         return;
       case "log":
         this.#log(message.line, "warning");
+        return;
+      case "debug":
+        this.#log.debug?.(`data plane: ${message.line}`);
         return;
       case "network-key":
         this.#networkKey = message.lamportTime;

@@ -22,6 +22,8 @@ export interface DataPlaneOptions {
   readonly packetFilter: PacketFilterSetting;
   /** The interval between two resyncs of the whole kernel state, in milliseconds. */
   readonly lookIntervalMs: number;
+  /** Whether the Worker sends debug lines. */
+  readonly isDebug?: boolean;
 }
 
 export interface IngressFacts {
@@ -94,7 +96,7 @@ export type FromDataPlane =
   /** The kernel receives with this key of encrypted networks from now on, so other nodes may use it. */
   | { readonly kind: "network-key"; readonly lamportTime: number }
   | { readonly kind: "observed"; readonly sequence: number; readonly result: ObserveResult }
-  | { readonly kind: "log"; readonly line: string };
+  | { readonly kind: "log" | "debug"; readonly line: string };
 
 export interface DataPlaneProblem {
   /** Where the problem occurred: the id of a sandbox or network, or `host`. */

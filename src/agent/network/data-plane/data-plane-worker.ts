@@ -48,12 +48,13 @@ const NICE = 5;
 const port = parentPort!;
 const options = workerData as DataPlaneOptions;
 const post = (message: FromDataPlane) => port.postMessage(message);
+const debug = options.isDebug ? (line: string) => post({ kind: "debug", line }) : undefined;
 
 function start(): void {
   // On Linux a process id of 0 means the calling thread.
   setPriority(0, NICE);
   if (isUnitProcess()) enterHostMountNamespace();
-  const own = openKernel(options);
+  const own = openKernel(options, debug);
   const kernel = { ...own, containers: containerPort(options, own) };
   const addresses = new GatewayAddresses(gatewayAddressesFile(options.stateDir), () =>
     chooseBridgeSubnet(options.bridgeName),

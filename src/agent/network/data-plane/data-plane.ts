@@ -341,7 +341,8 @@ export class DataPlane {
             this.#repairSandbox(sandboxId, sandbox);
           } else if (sandbox.update(dirty.serviceKeys)) {
             this.#kernel.inside({ sandboxId }, () => sandbox.apply());
-          }
+          } else return;
+          this.#kernel.debug?.(`set the load balancer of sandbox ${sandboxId}: ${describeServices(sandbox.list)}`);
         }),
       );
     }
@@ -382,6 +383,7 @@ export class DataPlane {
         packetFilter.apply(rules);
         if (udpPorts.size > 0) this.#kernel.forgetUdpFlows(udpPorts);
       });
+      if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");
       this.#hostRules = rules;
     });
   }
@@ -402,6 +404,14 @@ export class DataPlane {
       this.#marks.release(key6Of(key));
     }
   }
+}
+
+function describeServices(services: readonly VirtualService[]): string {
+  const each = services.map(({ virtual, published, destinations }) => {
+    const frontends = [virtual?.address ?? [], ...published.map(({ protocol, port }) => `${port}/${protocol}`)].flat();
+    return `${frontends.join(" ")} backends=${destinations.length}`;
+  });
+  return each.join(", ") || "no services";
 }
 
 type Ids = ReadonlyMap<string, unknown>;

@@ -107,6 +107,8 @@ export interface ContainerPort {
 export type TargetNamespace = "host" | { readonly sandboxId: string };
 
 export interface KernelPort {
+  /** Logs a change to the kernel; absent unless the log level is debug. */
+  readonly debug?: ((line: string) => void) | undefined;
   readonly facts: Omit<DataPlaneFacts, "gatewaySubnet">;
   /**
    * Returns whether the bridge itself can isolate the ports of the gateway bridge. Where bridged frames pass the packet filter,

@@ -42,7 +42,7 @@ import type { HostFirewallPort, IpsecPort, KernelPort, OverlayPort, OverlayScope
 const IPPROTO_UDP = 17;
 
 /** Probes the kernel and opens it. The thread must be in the host's namespace. @throws Error when the kernel cannot carry a node */
-export function openKernel(options: DataPlaneOptions): KernelPort {
+export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"]): KernelPort {
   const filter = pickPacketFilter(options);
   const balancer = chooseLoadBalancer(
     options.loadBalancer === "auto" ? balancerInUse(options.nodeId) : { only: options.loadBalancer },
@@ -67,7 +67,8 @@ export function openKernel(options: DataPlaneOptions): KernelPort {
   return {
     facts: { ...facts, ...(tunnel && { wireguardKey: tunnel.publicKey }) },
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
-    overlay: overlayPort(options),
+    debug,
+    overlay: overlayPort(options, debug),
     ...(tunnel && { tunnel }),
     ...(filter.choice ? { packetFilter: filter.choice.filter } : {}),
     hostFirewall: hostFirewallPort(options, filter.choice?.filter.name),
@@ -170,7 +171,7 @@ function trackedConnections(): Pick<NodeWanted, "trackedConnections"> {
   return { trackedConnections: Math.min(MAX_CONNECTIONS, Math.floor(totalmem() / BYTES_PER_CONNECTION)) };
 }
 
-function overlayPort({ nodeId }: DataPlaneOptions): OverlayPort {
+function overlayPort({ nodeId }: DataPlaneOptions, debug: KernelPort["debug"]): OverlayPort {
   const own = trackedConnections();
   const pass = (wanted: NodeWanted, scope: OverlayScope, part: PlanPart): readonly DataPlaneProblem[] => {
     try {
@@ -182,6 +183,7 @@ function overlayPort({ nodeId }: DataPlaneOptions): OverlayPort {
         scope: overlayScope(scope),
         part,
         verify,
+        trace: debug,
       });
       return failures.map(({ place, text }) => ({ place: ownerOf(place), text }));
     } catch (error) {

@@ -1,4 +1,5 @@
 /** Translates SwarmKit's ContainerSpec into the body of the Engine API's `POST /containers/create`. This module is pure. */
+
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {

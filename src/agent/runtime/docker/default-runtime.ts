@@ -2,6 +2,7 @@
  * Makes the OCI runtime `tswarm` hand containers on to the engine's `default-runtime`, which is how a host gives all its containers GPUs or
  * a sandboxed kernel. The runtime executes the file that this module writes in place of runc, if it exists.
  */
+
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { OCI_RUNTIME } from "../../../model/oci-runtime.js";

@@ -1,12 +1,14 @@
 /** Routes that change which networks a standalone container is on, and under which name. */
+
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import { KeyedQueue } from "../../../async/keyed-queue.js";
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { ApiError } from "../../route.js";
 import { type Backends, bodyOf } from "../backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";
 import { type AttachedNetworks, isNamed, type NetworkChange, versionOf } from "./attached-networks.js";
-import { lowerCased, RUNTIME, readEndpoint } from "./create-request.js";
+import { lowerCased, readEndpoint } from "./create-request.js";
 import { passOn, replyOf } from "./engine-calls.js";
 
 /** The fields of an inspected container that are needed here. */
@@ -130,7 +132,7 @@ export function connectRoutes({ engine }: Backends, networks: AttachedNetworks):
       const container = await inspect(call, call.params.id!);
       const reply = replyOf(await passOn(engine, call));
       // Without the OCI runtime, a container is attached only when it runs already.
-      if (action !== "rename" && container.HostConfig.Runtime === RUNTIME) return reply;
+      if (action !== "rename" && container.HostConfig.Runtime === OCI_RUNTIME) return reply;
       await changes.run(container.Id, async () => {
         const record = await recordOf(container);
         if (record) await set(record);

@@ -2,6 +2,7 @@
  * Reads which networks a client requests for a container, and rewrites the request so that the engine creates the container for tswarm's OCI runtime,
  * with only the engine's own networks. Keys are compared without regard to case, as the engine does. This module is pure.
  */
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { ApiError } from "../../route.js";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -23,9 +24,6 @@ export const ENGINE_NETWORK = /^($|(default|bridge|host|none)$|container:)/;
 
 /** Network modes that give a container no namespace of its own, or no network. */
 export const EXCLUSIVE_MODE = /^((host|none)$|container:)/;
-
-/** The OCI runtime that asks the agent for a container's networks before it starts. */
-export const RUNTIME = "tswarm";
 
 export function readRequestedNetworks(body: unknown): RequestedNetworks {
   const mode = String(fieldOf(fieldOf(body, "hostconfig"), "networkmode") ?? "");
@@ -74,23 +72,23 @@ export function createWarnings(body: unknown, ofEngine: readonly string[] = []):
 export function createForRuntime(body: unknown, ofEngine: readonly string[] = []): Fields {
   const host = fieldOf(body, "hostconfig");
   const wanted = String(fieldOf(host, "runtime") ?? "");
-  if (wanted !== "" && wanted !== "runc" && wanted !== RUNTIME) {
+  if (wanted !== "" && wanted !== "runc" && wanted !== OCI_RUNTIME) {
     throw new ApiError(
       400,
-      `networks of the cluster need the OCI runtime ${RUNTIME}, which runs the engine's default runtime: leave out --runtime ${wanted}`,
+      `networks of the cluster need the OCI runtime ${OCI_RUNTIME}, which runs the engine's default runtime: leave out --runtime ${wanted}`,
     );
   }
   if (ofEngine.length === 0) {
     return {
       ...without(body, "hostconfig", "networkingconfig", "macaddress"),
-      HostConfig: { ...without(host, "networkmode", "runtime", "links"), NetworkMode: "none", Runtime: RUNTIME },
+      HostConfig: { ...without(host, "networkmode", "runtime", "links"), NetworkMode: "none", Runtime: OCI_RUNTIME },
     };
   }
   const { mode } = readRequestedNetworks(body);
   const NetworkMode = ofEngine.includes(mode) ? mode : ofEngine[0];
   return {
     ...without(body, "hostconfig", "networkingconfig"),
-    HostConfig: { ...without(host, "networkmode", "runtime"), NetworkMode, Runtime: RUNTIME },
+    HostConfig: { ...without(host, "networkmode", "runtime"), NetworkMode, Runtime: OCI_RUNTIME },
     NetworkingConfig: {
       EndpointsConfig: Object.fromEntries(endpointsOf(body).filter(([name]) => ofEngine.includes(name))),
     },
@@ -108,7 +106,7 @@ export function createConnectable(body: unknown): Fields | undefined {
   if (!body || !isObject(body) || !isObject(host ?? {}) || fieldOf(host, "runtime") || fieldOf(body, "networkdisabled"))
     return undefined;
   if (EXCLUSIVE_MODE.test(String(fieldOf(host, "networkmode")))) return undefined;
-  return { ...without(body, "hostconfig"), HostConfig: { ...without(host, "runtime"), Runtime: RUNTIME } };
+  return { ...without(body, "hostconfig"), HostConfig: { ...without(host, "runtime"), Runtime: OCI_RUNTIME } };
 }
 
 function endpointsOf(body: unknown): readonly (readonly [name: string, settings: unknown])[] {

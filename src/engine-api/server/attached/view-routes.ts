@@ -2,6 +2,7 @@
 
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import type { TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { Filters, parseFilters } from "../../swarm/filters.js";
 import { type Backends, bodyOf, engineBody } from "../backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";
@@ -21,7 +22,6 @@ import {
   taskIdOf,
   withoutAgentMounts,
 } from "./container-json.js";
-import { RUNTIME } from "./create-request.js";
 
 /** Containers of earlier releases have the first twelve characters of their task's id as their hostname. */
 const EARLIER_HOSTNAME = /^[0-9a-z]{12}$/;
@@ -36,7 +36,7 @@ export function viewRoutes({ engine }: Backends, node: NodeNetworks): readonly S
         const found = await inspect(call, call.query.toString());
         if (!found) return TO_ENGINE;
         const taskId = taskIdOf(found.Config.Labels);
-        const isOwn = found.HostConfig.Runtime === RUNTIME;
+        const isOwn = found.HostConfig.Runtime === OCI_RUNTIME;
         const [standalone, tasks, Runtime] = await Promise.all([
           node.standalone(),
           taskId === "" ? [] : node.tasks(taskId),
@@ -73,7 +73,7 @@ export function viewRoutes({ engine }: Backends, node: NodeNetworks): readonly S
         const found = await inspect(call, "");
         if (!found || found.HostConfig.NetworkMode === "host") return TO_ENGINE;
         const isAttached = async () => (await node.standalone()).some(({ containerId }) => containerId === found.Id);
-        if (found.HostConfig.Runtime !== RUNTIME && !(await isAttached())) return TO_ENGINE;
+        if (found.HostConfig.Runtime !== OCI_RUNTIME && !(await isAttached())) return TO_ENGINE;
         const path = `${versionOf(call)}/containers/${found.Id}`;
         const { signal } = call;
         const stream = withNetworkStatistics(

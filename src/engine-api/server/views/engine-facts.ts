@@ -1,7 +1,7 @@
 /** What the views of containers need from the engine beyond the answer that they edit. Each question has a fallback for an engine that does not answer. */
 
+import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import type { InspectedContainer } from "../attached/container-json.js";
-import { RUNTIME } from "../attached/create-request.js";
 import { bodyOf } from "../backends.js";
 import type { EngineProxy } from "../engine-proxy.js";
 
@@ -30,7 +30,7 @@ export class EngineFacts {
         this.#runtime = undefined;
       };
       setTimeout(forget, info ? RUNTIME_CACHED_MS : 0).unref();
-      return info?.DefaultRuntime && info.DefaultRuntime !== RUNTIME ? info.DefaultRuntime : USUAL_RUNTIME;
+      return info?.DefaultRuntime && info.DefaultRuntime !== OCI_RUNTIME ? info.DefaultRuntime : USUAL_RUNTIME;
     });
     return this.#runtime;
   }
