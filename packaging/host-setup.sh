@@ -1,11 +1,11 @@
 #!/bin/sh
-# What an installation does to its host besides copying files, whoever copied them. Debian's package uses the first three.
-#   host-setup prepare    the manager's user, the state folder, the runtime that gives containers their network
-#   host-setup engine     that runtime alone: a Docker Engine was installed, or replaced
-#   host-setup forget     takes the node's tasks and networks out of the kernel; what it is in its cluster stays in /var/lib/swarmd
-#   host-setup start      after the first installation
-#   host-setup restart    after an upgrade: tasks run on, and a new daemon adopts them
-#   host-setup clear      before a removal
+# Sets up the host after tswarm's files are installed, and cleans up before they are removed. The Debian package uses the first three commands.
+#   host-setup prepare    create the manager's user and the state directory, and register the OCI runtime
+#   host-setup engine     register only the OCI runtime, after Docker Engine was installed or replaced
+#   host-setup forget     stop the node's tasks and remove its networks; keep its cluster state in /var/lib/swarmd
+#   host-setup start      start the units after the first installation
+#   host-setup restart    restart the units after an upgrade; tasks keep running
+#   host-setup clear      stop the units and clean up before removal
 set -e
 
 home=$(dirname "$(dirname "$(readlink -f "$0")")")
@@ -15,8 +15,9 @@ units='tswarm-manager.path tswarmd.service'
 set_up_engine() {
   command -v dockerd >/dev/null || return 0
   if grep -qs '^TSWARM_ENGINE_SETUP=no' /etc/default/tswarmd; then return 0; fi
-  "$home/bin/tswarmd" engine-setup >/dev/null ||
-    echo "tswarm: this node runs no containers before \"tswarmd engine-setup\" has succeeded" >&2
+  outcome=$("$home/bin/tswarmd" engine-setup) ||
+    echo "tswarm: this node cannot run containers until \"tswarmd engine-setup\" succeeds" >&2
+  case "$outcome" in *'another state directory'*) echo "tswarm: $outcome" >&2 ;; esac
 }
 
 prepare() {
@@ -34,7 +35,7 @@ prepare() {
 forget() {
   rm -f "$home/build/src/cli/tsctl.code" "$home"/build/joined/*.code
   "$home/bin/node" "$home/build/src/daemon/remove.js" /var/lib/swarmd ||
-    echo "tswarm: not all of the node's networks could be removed from the kernel; a reboot does it" >&2
+    echo "tswarm: some of the node's networks could not be removed; reboot to remove them" >&2
   rm -rf /run/tswarm/docker.sock /run/tswarm/task-api
   if command -v dockerd >/dev/null; then "$home/bin/tswarmd" engine-setup --remove >/dev/null || :; fi
 }
@@ -46,7 +47,7 @@ forget) forget ;;
 start | restart)
   prepare
   if [ ! -d /run/systemd/system ]; then
-    echo "tswarm: systemd does not run this host: start tswarmd yourself, as root" >&2
+    echo "tswarm: systemd is not running: start tswarmd manually as root" >&2
   elif [ "$1" = start ]; then
     systemctl daemon-reload
     # shellcheck disable=SC2086

@@ -30,7 +30,7 @@ if [ -d /run/systemd/system ]; then
   if [ -z "$2" ] || [ -e /run/tswarm/fresh ]; then
     deb-systemd-invoke start tswarm-manager.path tswarmd.service >/dev/null || :
   else
-    # What a person has stopped stays so. The manager first, so that the agent finds it.
+    # Stopped units stay stopped. The manager comes first, so that the agent finds it.
     for unit in tswarm-manager.service tswarm-manager.path tswarmd.service; do
       if systemctl --quiet is-active "$unit"; then
         deb-systemd-invoke restart "$unit" >/dev/null || :

@@ -23,13 +23,13 @@ if [ -d $state ]; then
   # The OCI runtime stays while containers need it.
   if grep -qs '"Runtime":"tswarm"' $state/runtime/containers/*/hostconfig.json; then
     rm -rf $state/runtime/attached
-    echo "tswarm: $state/runtime stays, because containers use it" >&2
+    echo "tswarm: keeping $state/runtime, because containers use it" >&2
   else
     rm -rf $state/runtime
   fi
   rm -f $state/volumes/.engine
   rmdir $state/volumes 2>/dev/null || :
-  rmdir $state 2>/dev/null || [ ! -d $state/volumes ] || echo "tswarm: the data of volumes stays in $state/volumes" >&2
+  rmdir $state 2>/dev/null || [ ! -d $state/volumes ] || echo "tswarm: keeping volume data in $state/volumes" >&2
 fi
 # Of ip(8) as well: only when nothing is in it.
 if [ -d /run/netns ] && [ -z "$(ls -A /run/netns)" ]; then

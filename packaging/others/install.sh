@@ -7,9 +7,9 @@ fail() {
   echo "install.sh: $*" >&2
   exit 1
 }
-[ "$(id -u)" = 0 ] || fail "files below /usr are root's: run it as root"
+[ "$(id -u)" = 0 ] || fail "must be run as root"
 if [ -e /var/lib/dpkg/info/tswarm.list ] || { command -v rpm >/dev/null && rpm --quiet -q tswarm; }; then
-  fail "a package of tswarm is installed on this host: upgrade or remove that"
+  fail "tswarm is installed as a package on this host: upgrade or remove it with the package manager"
 fi
 
 list=/usr/lib/tswarm/installed-files
@@ -28,20 +28,20 @@ case "$1" in
   settings=etc/default/tswarmd
   if [ -e /$settings ] && ! cmp -s "$(dirname "$0")/root/$settings" /$settings; then
     grep -vxF $settings $list >"$copy"
-    echo "your settings stay in /$settings"
+    echo "keeping your settings in /$settings"
   fi
   rm $list
   remove_files "$copy"
   rm "$copy"
   [ ! -d /run/systemd/system ] || systemctl daemon-reload
-  echo "tswarm is removed; what this node is in its cluster, and its volumes, stay in /var/lib/swarmd"
+  echo "tswarm was removed; the node's cluster state and volumes are kept in /var/lib/swarmd"
   exit 0
   ;;
-*) fail "\"$1\" is no option: --remove is the only one" ;;
+*) fail "unknown option \"$1\"; usage: install.sh [--remove]" ;;
 esac
 
 cd "$(dirname "$0")/root"
-./usr/lib/tswarm/bin/node --version >/dev/null || fail "this archive is for another machine, or for a newer glibc"
+./usr/lib/tswarm/bin/node --version >/dev/null || fail "this archive is for another architecture or needs a newer glibc"
 step=start
 old=$(mktemp)
 if [ -e $list ]; then
@@ -60,4 +60,4 @@ grep -vxFf $list "$old" >"$old.gone" || :
 remove_files "$old.gone"
 rm "$old" "$old.gone"
 /usr/lib/tswarm/bin/host-setup $step
-echo "tswarm $(/usr/lib/tswarm/bin/tswarmd --version) is installed: \"tsctl init\" begins a cluster, \"tsctl join\" joins one"
+echo "tswarm $(/usr/lib/tswarm/bin/tswarmd --version) is installed: run \"tsctl init\" to create a cluster or \"tsctl join\" to join one"

@@ -10,7 +10,7 @@ const EXIT_STATUS: readonly (readonly [string, string])[] = [
   ["0", "done"],
   ["1", "failed: the cluster refused, an object does not exist, tswarmd cannot be reached"],
   ["2", "wrong usage; nothing was changed"],
-  ["3", "net inspect --exit-code found drift, or a node gave no full answer"],
+  ["3", "net inspect --exit-code found drift, or a node did not respond completely"],
   ["130", "Ctrl-C ended the waiting; what was asked of the cluster stays asked"],
 ];
 

@@ -75,7 +75,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
   const node = new LocalNode(context);
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => {
-      log(`${signal}: stopping; tasks run on`);
+      log(`${signal}: stopping; tasks keep running`);
       stop(0).catch(fail);
     });
   }
@@ -110,7 +110,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
   }
   const status = node.isMember
     ? "member of a cluster"
-    : 'in no cluster: "tsctl init" begins one, "tsctl join" joins one';
+    : 'not part of a cluster: run "tsctl init" to create one or "tsctl join" to join one';
   if (!node.isMember) log(status);
   systemd.ready(status);
 }

@@ -35,7 +35,7 @@ export async function serveMetrics(
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
       const reason = REASONS[error.code ?? ""] ?? error.message;
-      reject(new Error(`cannot serve figures at ${formatHostPort(host, port)}: ${reason}; --metrics-addr says where`));
+      reject(new Error(`cannot serve metrics at ${formatHostPort(host, port)}: ${reason}; check --metrics-addr`));
     });
     server.listen(port, host, resolve);
   });
@@ -48,8 +48,8 @@ export async function serveMetrics(
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another program listens there",
-  EADDRNOTAVAIL: "this host has no such address",
+  EADDRINUSE: "address already in use",
+  EADDRNOTAVAIL: "not an address of this host",
 };
 
 function metricsHandler(metrics: MetricsCollector): RequestListener {
@@ -71,24 +71,24 @@ class MetricsCollector {
   readonly #sources: MetricsSources;
   /** The collection in progress, which concurrent requests share. */
   #pending: Promise<string> | undefined;
-  readonly #node = this.#gauge("swarm_node_info", "Which node of which cluster this is", "swarm_id", "node_id");
+  readonly #node = this.#gauge("swarm_node_info", "IDs of this node and its cluster", "swarm_id", "node_id");
   readonly #isManager = this.#gauge("swarm_node_manager", "Whether this node is a manager");
-  readonly #leads = this.#gauge("swarm_manager_leader", "Whether this manager leads the others");
-  readonly #hasQuorum = this.#gauge("tswarm_manager_quorum", "Whether this manager reaches more than half of them");
+  readonly #leads = this.#gauge("swarm_manager_leader", "Whether this manager is the leader");
+  readonly #hasQuorum = this.#gauge("tswarm_manager_quorum", "Whether this manager can reach a quorum of managers");
   /** The gauges for the manager's objects that are counted by their state, by the kind of object. */
   readonly #states = new Map([
-    ["node", this.#gauge("swarm_manager_nodes", "Nodes of the cluster", "state")],
-    ["task", this.#gauge("swarm_manager_tasks_total", "Tasks that the cluster remembers", "state")],
+    ["node", this.#gauge("swarm_manager_nodes", "Number of nodes, by state", "state")],
+    ["task", this.#gauge("swarm_manager_tasks_total", "Number of tasks, including task history, by state", "state")],
   ]);
   /** The gauges for the manager's other objects. */
   readonly #totals = new Map([
-    ["service", this.#gauge("swarm_manager_services_total", "Services")],
-    ["network", this.#gauge("swarm_manager_networks_total", "Networks")],
-    ["secret", this.#gauge("swarm_manager_secrets_total", "Secrets")],
-    ["config", this.#gauge("swarm_manager_configs_total", "Configs")],
+    ["service", this.#gauge("swarm_manager_services_total", "Number of services")],
+    ["network", this.#gauge("swarm_manager_networks_total", "Number of networks")],
+    ["secret", this.#gauge("swarm_manager_secrets_total", "Number of secrets")],
+    ["config", this.#gauge("swarm_manager_configs_total", "Number of configs")],
   ]);
-  readonly #connections = this.#gauge("tswarm_tracked_connections", "Connections that this host's kernel tracks");
-  readonly #connectionLimit = this.#gauge("tswarm_tracked_connections_limit", "How many it can track");
+  readonly #connections = this.#gauge("tswarm_tracked_connections", "Number of entries in the conntrack table");
+  readonly #connectionLimit = this.#gauge("tswarm_tracked_connections_limit", "Size of the conntrack table");
 
   constructor(sources: MetricsSources) {
     this.#sources = sources;

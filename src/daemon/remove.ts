@@ -11,7 +11,7 @@ import { readMembership } from "./state/membership.js";
 import { StateDirectory } from "./state/state-directory.js";
 
 async function main(stateDir: string | undefined): Promise<void> {
-  if (!stateDir) throw new Error("the state folder is due");
+  if (!stateDir) throw new Error("missing argument: the state directory");
   const membership = existsSync(stateDir) ? readMembership(stateDir) : undefined;
   if (membership) {
     const state = StateDirectory.open(stateDir);

@@ -22,7 +22,7 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 const ROUNDS = 2;
 
 async function main(stateDir: string | undefined): Promise<void> {
-  if (!stateDir) throw new Error("the state folder is due");
+  if (!stateDir) throw new Error("missing argument: the state directory");
   const socketPath = rememberedEngine(stateDir);
   if (socketPath === undefined || !existsSync(socketPath) || !hasRuntime(stateDir)) return;
   const nodeId = readMembership(stateDir)?.nodeId;

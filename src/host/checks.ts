@@ -61,8 +61,8 @@ export function runChecks(path: string): Check[] {
 }
 
 function kernelRemedy(name: string, reason: string): string {
-  if (/EPERM|EACCES/.test(reason)) return "run it as root: sudo tsctl doctor";
-  return `modprobe ${MODULES[name] ?? name}; where there is no such module, boot a kernel that has it`;
+  if (/EPERM|EACCES/.test(reason)) return "sudo tsctl doctor";
+  return `modprobe ${MODULES[name] ?? name}; if the module does not exist, use a kernel that has it`;
 }
 
 /** A setting that every node writes. */
@@ -72,12 +72,12 @@ function settingsCheck(): Check {
   const check = {
     name: "settings",
     need: "all nodes",
-    describe: "settings of the network, below /proc/sys",
+    describe: "network sysctls in /proc/sys",
     minimumKernel: "",
   } as const;
   try {
     closeSync(openSync(SETTING, "r+"));
-    return { ...check, state: "yes", reason: "can be written", remedy: "" };
+    return { ...check, state: "yes", reason: "writable", remedy: "" };
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "EACCES") return { ...check, state: "unknown", reason: message, remedy: "" };
@@ -97,7 +97,7 @@ function cgroupChecks(): Check[] {
   const groups = {
     name: "cgroups",
     need: "process tasks",
-    describe: "groups of a task's processes",
+    describe: "control groups for the processes of tasks",
     minimumKernel: "",
   } as const;
   if (hierarchies.length === 0) {
@@ -107,9 +107,7 @@ function cgroupChecks(): Check[] {
   if (readOnly) {
     const isRoot = process.getuid?.() === 0;
     const remedy = isRoot ? `mount -o remount,rw ${readOnly.mountPoint}` : "";
-    return [
-      { ...groups, state: isRoot ? "no" : "unknown", reason: `${readOnly.mountPoint} cannot be written`, remedy },
-    ];
+    return [{ ...groups, state: isRoot ? "no" : "unknown", reason: `${readOnly.mountPoint} is not writable`, remedy }];
   }
   const mounts = hierarchies.map(({ mountPoint, version }) => `${mountPoint} (version ${version})`).join(", ");
   return [
@@ -122,14 +120,14 @@ function cgroupChecks(): Check[] {
         state: hierarchy ? "yes" : "no",
         describe: `limits the ${name === "cpu" ? "CPU time" : name === "pids" ? "processes" : "memory"} of a task`,
         minimumKernel: "",
-        reason: hierarchy ? hierarchy.mountPoint : "no hierarchy has this controller",
+        reason: hierarchy ? hierarchy.mountPoint : "the controller is not enabled",
         remedy: hierarchy ? "" : `boot with cgroup_enable=${name} on the kernel's command line`,
       };
     }),
   ];
 }
 
-const NOT_PROBED = { available: false, reason: "not probed: that takes a network namespace" };
+const NOT_PROBED = { available: false, reason: "not checked: cannot create a network namespace" };
 
 function packetFilterCheck(name: PacketFilterName, canProbe: boolean): Check {
   const check = {
@@ -141,7 +139,7 @@ function packetFilterCheck(name: PacketFilterName, canProbe: boolean): Check {
   if (!canProbe) return { ...check, state: "unknown", reason: NOT_PROBED.reason, remedy: "" };
   try {
     inNewNetworkNamespace(() => choosePacketFilter({ only: name }));
-    return { ...check, state: "yes", reason: "write and remove rules of every kind", remedy: "" };
+    return { ...check, state: "yes", reason: "all kinds of rules can be added and removed", remedy: "" };
   } catch (error) {
     const reason = (error as Error).message.replace(/^no packet filter works here: /, "");
     return { ...check, state: "no", reason, remedy: `apt install ${name === "nftables" ? "nftables" : "iptables"}` };

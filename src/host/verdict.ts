@@ -43,20 +43,20 @@ export function assessHost(checks: readonly Check[]): Verdict {
   if (balancers.length === 0) {
     return {
       usable: false,
-      text: "this host cannot be a node: it has neither IPVS nor nf_tables to balance services with",
+      text: "this host cannot be a node: it has neither IPVS nor nf_tables for load balancing",
     };
   }
   const parts = [
     `this host can be a node: load balancer ${balancers.join(" or ")}, packet filter ${filters.join(" or ")}`,
   ];
   const without = namesWith("process tasks", "no");
-  if (without.length > 0) parts.push(`it cannot run tasks of the process runtime for want of ${without.join(", ")}`);
+  if (without.length > 0) parts.push(`it cannot run process tasks without ${without.join(", ")}`);
   const unlimited = namesWith("limits", "no");
-  if (unlimited.length > 0) parts.push(`tasks with limits are refused for want of ${unlimited.join(", ")}`);
+  if (unlimited.length > 0) parts.push(`it rejects tasks with resource limits without ${unlimited.join(", ")}`);
   const missingHere = namesWith("encrypted networks", "no");
   const kinds = ENCRYPTION.filter(({ features }) => features.some((name) => missingHere.includes(name)));
   if (kinds.length > 0) {
-    parts.push(`it takes no tasks of networks encrypted by ${kinds.map(({ name }) => name).join(" or ")}`);
+    parts.push(`it cannot run tasks on networks encrypted with ${kinds.map(({ name }) => name).join(" or ")}`);
   }
   return { usable: true, text: parts.join("; ") };
 }

@@ -214,5 +214,5 @@ test("net inspect of agents that hold no link says which", async (t) => {
   const { status, stdout } = await run("net", "inspect", "shop", "--exit-code");
   t.is(status, 3);
   t.regex(stdout, /^host1: .+$/m);
-  t.regex(stdout, /\n2 nodes gave no full answer; nothing drifted on the others\n$/);
+  t.regex(stdout, /\n2 nodes did not respond completely; no drift on the others\n$/);
 });

@@ -6,9 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { askEngine, assessEngine, containerSections, type EngineFacts } from "../../src/cli/doctor/containers.js";
+import { askEngine, assessEngine, type EngineFacts } from "../../src/cli/doctor/containers.js";
 import { containersText, engineOf } from "../../src/cli/node/containers.js";
-import { renderSections } from "../../src/cli/render/sections.js";
 
 const SOCKET = "/run/docker.sock";
 const GOOD: EngineFacts = {
@@ -18,48 +17,50 @@ const GOOD: EngineFacts = {
   CgroupDriver: "systemd",
   CgroupVersion: "2",
 };
-const page = (...args: Parameters<typeof assessEngine>) => renderSections([containerSections(assessEngine(...args))]);
+const page = (...args: Parameters<typeof assessEngine>) =>
+  assessEngine(...args)
+    .checks.map(({ name, found, remedy }) => `${name}: ${found}${remedy && `: ${remedy}`}\n`)
+    .join("");
 
 test("doctor on an engine that is ready, and on one that is not: each line ends with what to type", (t) => {
   t.is(
     page(SOCKET, { facts: GOOD }),
-    `Containers:
-  engine:          docker 20.10.24+dfsg1 at /run/docker.sock
-  OCI runtime:     tswarm is registered
-  live restore:    on: containers outlive a restart of the engine
-  control groups:  version 2, made by systemd
+    `engine: docker 20.10.24+dfsg1 at /run/docker.sock
+OCI runtime: tswarm is registered
+live restore: on: containers keep running when Docker Engine restarts
+control groups: version 2, driver systemd
 `,
   );
   t.true(assessEngine(SOCKET, { facts: GOOD }).usable);
   const plain = { ...GOOD, Runtimes: { runc: {} }, LiveRestoreEnabled: false };
   const text = page(SOCKET, { facts: plain });
   t.regex(text, /OCI runtime: .*: tswarmd engine-setup$/m);
-  t.regex(text, /live restore: .*"live-restore": true in \/etc\/docker\/daemon\.json, systemctl reload docker$/m);
+  t.regex(
+    text,
+    /live restore: .*"live-restore": true in \/etc\/docker\/daemon\.json, then run "systemctl reload docker"$/m,
+  );
   t.false(assessEngine(SOCKET, { facts: plain }).usable);
   t.true(assessEngine(SOCKET, { facts: { ...GOOD, LiveRestoreEnabled: false } }).usable, "it is advice");
   t.false(assessEngine(SOCKET, { facts: { ...GOOD, ServerVersion: "19.03.15" } }).usable);
   const inSwarm = { ...plain, Swarm: { LocalNodeState: "active" } };
-  t.regex(page(SOCKET, { facts: inSwarm }), /live restore: .*: docker swarm leave, then set it$/m);
+  t.regex(page(SOCKET, { facts: inSwarm }), /live restore: .*: run "docker swarm leave", then enable live-restore$/m);
 });
 
 test("doctor tells what the daemon has found out about the engine, and knows Podman without it", (t) => {
   const node = { engine: "docker 20.10.24", engineProblem: "a test container does not start: check runc" };
-  t.regex(page(SOCKET, { facts: GOOD }, node), /^ {2}tasks: +a test container does not start: check runc$/m);
+  t.regex(page(SOCKET, { facts: GOOD }, node), /^tasks: a test container does not start: check runc$/m);
   t.false(assessEngine(SOCKET, { facts: GOOD }, node).usable);
   t.true(assessEngine(SOCKET, { facts: GOOD }, { ...node, engineProblem: "" }).usable);
-  t.regex(page(SOCKET, { facts: { ...GOOD, BuildahVersion: "1.28.2" } }), /^Containers: {2}Podman at /);
+  t.regex(page(SOCKET, { facts: { ...GOOD, BuildahVersion: "1.28.2" } }), /^engine: Podman at /);
 });
 
 test("doctor without an engine is one line", (t) => {
   const away = (code: string | undefined) => page(SOCKET, { code, reason: "refused" });
-  t.is(
-    away("ENOENT"),
-    `Containers:  no Docker Engine at ${SOCKET}: apt install docker.io, then tswarmd engine-setup\n`,
-  );
-  t.is(away("ECONNREFUSED"), `Containers:  the Docker Engine at ${SOCKET} does not run: systemctl start docker\n`);
-  t.regex(away("EACCES"), /may not be asked: sudo tsctl doctor\n$/);
-  t.regex(away(undefined), /does not answer \(refused\): journalctl -u docker\n$/);
-  t.regex(page("off", undefined), /^Containers: {2}none, as tswarmd was told: /);
+  t.is(away("ENOENT"), `engine: no Docker Engine at ${SOCKET}: apt install docker.io, then tswarmd engine-setup\n`);
+  t.is(away("ECONNREFUSED"), `engine: the Docker Engine at ${SOCKET} is not running: systemctl start docker\n`);
+  t.regex(away("EACCES"), /permission denied .*: sudo tsctl doctor\n$/);
+  t.regex(away(undefined), /does not respond \(refused\): journalctl -u docker\n$/);
+  t.regex(page("off", undefined), /^engine: disabled by --engine-socket off: /);
 });
 
 test("the engine is asked at its socket; one that fails says so", async (t) => {
@@ -77,7 +78,7 @@ test("the engine is asked at its socket; one that fails says so", async (t) => {
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   t.deepEqual(await askEngine(socket), { facts: GOOD });
   status = 500;
-  t.deepEqual(await askEngine(socket), { code: undefined, reason: "it answers with status 500" });
+  t.deepEqual(await askEngine(socket), { code: undefined, reason: "HTTP status 500" });
 });
 
 test("a node says by which engine it runs containers, or why it runs none", (t) => {

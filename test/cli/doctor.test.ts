@@ -1,5 +1,6 @@
 import test from "ava";
 import { conntrackWarnings } from "../../src/cli/doctor/doctor.js";
+import { renderReport } from "../../src/cli/doctor/report.js";
 import { assessHost, type Check, obstacles } from "../../src/host/verdict.js";
 import { Peer } from "./peer.js";
 import { start, tsctl } from "./run.js";
@@ -35,7 +36,7 @@ const rows: readonly (readonly [string, readonly Check[], boolean, RegExp])[] = 
     "no cgroup memory",
     [...whole, check("cgroup memory", "limits", "no")],
     true,
-    /tasks with limits are refused for want of cgroup memory$/,
+    /it rejects tasks with resource limits without cgroup memory$/,
   ],
   [
     "settings that cannot be written",
@@ -43,7 +44,7 @@ const rows: readonly (readonly [string, readonly Check[], boolean, RegExp])[] = 
     false,
     /cannot be a node: settings: settings refused$/,
   ],
-  ["no nsenter", without("nsenter"), true, /cannot run tasks of the process runtime for want of nsenter$/],
+  ["no nsenter", without("nsenter"), true, /cannot run process tasks without nsenter$/],
 ];
 
 for (const [title, checks, usable, text] of rows) {
@@ -59,6 +60,26 @@ test("a missing feature blocks a host only when it has no alternative", (t) => {
   t.deepEqual(names(whole), []);
   t.deepEqual(names(without("nf_tables")), ["nf_tables", "ipvs"]);
   t.deepEqual(names(without("nsenter")), ["nsenter"]);
+});
+
+test("the report begins with the worst problem, and a wrapped command can be pasted", (t) => {
+  const remedy = "firewall-cmd --permanent --zone=trusted --add-interface=tswarm0 && firewall-cmd --reload";
+  const findings = [
+    { name: "tunnels", state: "pass", reason: "open", remedy: "" },
+    { name: "to tasks", state: "warn", reason: "blocked\x1b", remedy },
+  ] as const;
+  t.is(
+    renderReport({ checks: without("vxlan"), groups: [{ title: "FIREWALL", findings }] }, 80, false),
+    String.raw`FAIL  vxlan: vxlan refused (needed for all nodes)
+      Fix: get vxlan
+WARN  to tasks: blocked\x1b
+      Fix: firewall-cmd --permanent --zone=trusted --add-interface=tswarm0 && \
+           firewall-cmd --reload
+
+this host cannot be a node: vxlan: vxlan refused
+1 failure, 1 warning (--verbose lists all checks)
+`,
+  );
 });
 
 const asRoot = process.getuid?.() === 0 ? test : test.skip;
@@ -106,13 +127,17 @@ asRoot("without root nothing can be probed, and doctor says so", async (t) => {
   t.is(checks.find(({ name }) => name === "vxlan")?.state, "unknown");
 });
 
-asRoot("doctor finds the daemon, and prints a table", async (t) => {
+asRoot("doctor finds the daemon, and lists all checks only with --verbose", async (t) => {
   const peer = await Peer.start();
   try {
-    const { stdout } = await tsctl(peer, "doctor");
-    t.true(stdout.includes(`answers at ${peer.socket}\n`));
-    t.regex(stdout, /^FEATURE +HERE +NEEDED FOR +KERNEL +WHAT IT IS/m);
-    t.regex(stdout, /^netns +yes +all nodes/m);
+    const brief = await tsctl(peer, "doctor");
+    t.regex(brief.stdout, /\(--verbose lists all checks\)\n$/);
+    const { stdout, status } = await tsctl(peer, "doctor", "--verbose");
+    t.is(status, brief.status);
+    t.true(stdout.includes(`${peer.socket}\n`));
+    t.regex(stdout, /^netns +yes +/m);
+    t.notRegex(brief.stdout, /^netns/m);
+    t.notRegex(stdout + brief.stdout, /^.{81}/m);
   } finally {
     peer.stop();
   }

@@ -191,7 +191,7 @@ test("a locked manager is unlocked with a key from standard input", async (t) =>
 });
 
 test("debug snapshot takes a snapshot, and debug transfer moves leadership", async (t) => {
-  t.is(await output(t, "debug", "snapshot"), "Snapshot of index 4711: 3MiB, in 12ms.\n");
+  t.is(await output(t, "debug", "snapshot"), "Snapshot at index 4711: 3MiB, in 12ms.\n");
   t.deepEqual(JSON.parse(await output(t, "debug", "snapshot", "--format", "json")), {
     index: 4711,
     bytes: 3 * 1024 * 1024,

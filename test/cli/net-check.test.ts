@@ -55,14 +55,14 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
     "a port of a service on internal networks alone",
     [checked({ ...PORT, isInternal: true }, refused)],
     [],
-    [/^it leads to no task: the service is on internal networks alone$/],
+    [/^no task is reachable: the service is only on internal networks$/],
   ],
   ["datagrams for tasks that run", [checked(DATAGRAMS, { ...answered, found: "10.0.0.6 10.0.0.7" })], [], []],
   [
     "datagrams for a task that stops",
     [checked(DATAGRAMS, { ...answered, found: "10.0.0.5 10.0.0.6" })],
     [],
-    [/^they go on to 10\.0\.0\.5, which stops$/],
+    [/^still forwarded to 10\.0\.0\.5, which is stopping$/],
   ],
   ["a datagram that nobody refuses", [checked({ ...PORT, port: "53/udp" }, silent)], [], []],
   [
@@ -73,7 +73,7 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
       checked({ kind: "same-port", service: "web", port: "8080/tcp" }, silent),
     ],
     [],
-    [/^no answer: the tunnel between one and two is shut$/, /^two itself does not answer one$/],
+    [/^no answer: the tunnel between one and two is shut$/, /^host two is unreachable from one$/],
   ],
   [
     "a firewall between the hosts that drops ESP",
@@ -85,7 +85,7 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
     "one that drops every tunnel",
     [checked(ENCRYPTED, silent, hostsAnswer), checked(TUNNEL, silent, hostsAnswer)],
     [],
-    [/^nothing comes through the tunnel$/, /^nothing comes through the tunnel$/],
+    [/^no packets pass the tunnel$/, /^no packets pass the tunnel$/],
   ],
   [
     "one that drops the packets of WireGuard",
@@ -109,9 +109,9 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
 
 test("what to do about a firewall that drops an encrypted network's packets", (t) => {
   const remedyOf = (subject: ProbeSubject) => diagnose([checked(subject, silent, hostsAnswer)], [], 4789)[0]?.remedy;
-  t.is(remedyOf(TUNNEL), "let UDP port 4789 pass between the hosts, both ways");
-  t.regex(remedyOf(ENCRYPTED) ?? "", /^let IP protocol 50 \(ESP\) pass between the hosts, both ways/);
-  t.is(remedyOf(BY_WIREGUARD), "let UDP port 4788 pass between the hosts, both ways");
+  t.is(remedyOf(TUNNEL), "allow UDP port 4789 between the hosts, in both directions");
+  t.regex(remedyOf(ENCRYPTED) ?? "", /^allow IP protocol 50 \(ESP\) between the hosts, in both directions/);
+  t.is(remedyOf(BY_WIREGUARD), "allow UDP port 4788 between the hosts, in both directions");
 });
 
 for (const [title, probes, observations, expected] of rows) {

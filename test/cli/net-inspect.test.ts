@@ -53,13 +53,13 @@ test("extra objects are drift and are not wanted", (t) => {
 test("the verdict says no drift only when every node answered", (t) => {
   t.is(verdict([good]), "no drift");
   t.is(verdict([good, bad]), "3 objects drifted on 1 node");
-  t.is(verdict([good, silent]), "1 node gave no full answer; nothing drifted on the others");
-  t.is(verdict([bad, silent]), "1 node gave no full answer; 3 objects drifted on 1 node");
+  t.is(verdict([good, silent]), "1 node did not respond completely; no drift on the others");
+  t.is(verdict([bad, silent]), "1 node did not respond completely; 3 objects drifted on 1 node");
   t.is(
     verdict([observed("h", [], { error: "cut short" })]),
-    "1 node gave no full answer; nothing drifted on the others",
+    "1 node did not respond completely; no drift on the others",
   );
-  t.is(verdict([]), "no node takes part");
+  t.is(verdict([]), "not in use on any node");
 });
 
 test("the summary: counts by kind, every drifted object, destinations, DNS, paths", (t) => {
@@ -75,14 +75,14 @@ test("the summary: counts by kind, every drifted object, destinations, DNS, path
   t.regex(text, /^ {2}web +network shop +found web +present$/m);
   t.true(text.includes("  path: web.1 → 10.0.1.3\n"));
   t.true(text.includes("host3: the agent has no link\n"));
-  t.true(text.endsWith("\n1 node gave no full answer; 3 objects drifted on 1 node\n"));
+  t.true(text.endsWith("\n1 node did not respond completely; 3 objects drifted on 1 node\n"));
 });
 
 test("drift that needs manual repair shows its command in full", (t) => {
   const remedy = "nft insert rule inet filter forward oifname tswarm0 accept";
   const shut = item("firewall", "to tasks", ItemState.ITEM_DIFFERENT, { remedy });
   const text = renderObservations("", [observed("h", [shut])], { ...PLAIN, all: false });
-  t.true(text.includes(`\n  to do: ${remedy}\n`));
+  t.true(text.includes(`\n  fix: ${remedy}\n`));
   t.false(renderObservations("", [good], { ...PLAIN, all: true }).includes("to do"));
 });
 
@@ -131,7 +131,7 @@ test("long values are cut so that their difference stays in sight", (t) => {
 test("long lists of what did not drift are cut", (t) => {
   const items = Array.from({ length: 100 }, (_, at) => item("dns", `name${at}`));
   const short = renderObservations("", [observed("h", items)], { ...PLAIN, all: false });
-  t.true(short.includes("  and 60 more: --all shows them\n"));
+  t.true(short.includes("  and 60 more (use --all to show them)\n"));
   t.true(short.includes("name39 ") && !short.includes("name40 "));
   const drifted = items.map((one) => ({ ...one, state: ItemState.ITEM_MISSING }));
   const long = renderObservations("", [observed("h", drifted)], { ...PLAIN, all: false });

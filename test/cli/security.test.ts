@@ -186,9 +186,8 @@ asRoot("the page shows results, and what to do about those that do not pass", as
   await makeNode(t);
   const { status: code, stdout } = await tsctl(t.context.peer, "doctor");
   t.is(code, 1, "the manager is root");
-  t.regex(stdout, /^SECURITY +RESULT +FOUND$/m);
-  t.regex(stdout, /^What to do:\n( {2}.+\n)* {2}separate users \(fail\): run the manager by tswarm-manager\.service/m);
-  t.regex(stdout, /^ {2}autolock \(warn\): "tsctl update --autolock"/m);
+  t.regex(stdout, /^FAIL {2}separate users: .*\n +Fix: run the manager with tswarm-manager\.service/m);
+  t.regex(stdout, /^WARN {2}autolock: .*\n.*\n +Fix: run "tsctl update --autolock"/m);
 });
 
 /** Ways to make a node insecure, each with the probe that detects it. */
@@ -236,7 +235,7 @@ const SPOILT: readonly (readonly [string, FindingState, RegExp, (stateDir: strin
   [
     "join tokens",
     "fail",
-    /of another root: worker, manager/,
+    /issued for another root CA: worker, manager/,
     (_, peer) => {
       const other = makeRootCa(NOW).certificatePem;
       const joinTokens = { worker: joinToken(other), manager: joinToken(other) };
@@ -293,7 +292,7 @@ test("found: a manager that lists its nodes to clients without a certificate", a
     const info = { controlAvailable: true } as never;
     const ask: SecurityProbeContext["ask"] = (at, what) => askManager(at, what, undefined);
     const [result] = await runProbes(probe, { ...emptyWorld(), info, manager, ask });
-    const reason = open ? `${address} shows the nodes of the swarm to anybody` : `${address}: who are you?`;
+    const reason = open ? `${address} lists the cluster's nodes without authentication` : `${address}: who are you?`;
     t.like(result, { state: open ? "fail" : "pass", reason });
   }
 });
@@ -417,7 +416,7 @@ for (const [skewMs, state] of skewRows) {
 }
 
 const validityRows: readonly (readonly [number, number, FindingState, RegExp])[] = [
-  [0, 100, "pass", /50 % of its time is over/],
+  [0, 100, "pass", /50 % of its lifetime used/],
   [-10, 60, "warn", /85 % .* should have been renewed/],
   [-50, 50, "fail", /it expired/],
   [60, 100, "fail", /not valid before/],

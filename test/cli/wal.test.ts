@@ -72,16 +72,16 @@ test("entries are described by what they change, and no secret's data is shown",
   const { status, stdout, stderr } = await wal(folder);
   t.deepEqual([status, stderr], [0, ""]);
   for (const line of [
-    /^segment \S+\.wal: .*, key [0-9a-f]{16}, goes on after entry 0$/m,
+    /^segment \S+\.wal: .*, key [0-9a-f]{16}, continues after entry 0$/m,
     new RegExp(`^ +\\d+ {2}entry 1 term 1: add member ff \\(node ${id("n1")} at 10\\.0\\.0\\.1:4242\\)$`, "m"),
-    /^ +\d+ {2}entry 2 term 2: empty: a new leader's first$/m,
+    /^ +\d+ {2}entry 2 term 2: empty (first entry of a new leader)$/m,
     new RegExp(`^ +\\d+ {2}entry 3 term 2: create service ${id("web")} web \\(version 3\\)$`, "m"),
     new RegExp(
       `entry 4 term 2:\\n +update secret ${id("secret")} password \\(version 4\\)\\n +remove service ${id("web")}`,
     ),
     /^ +\d+ {2}term 2, vote ff, commit 4$/m,
-    /^ +\d+ {2}stopped in an orderly way$/m,
-    /^ +\d+ {2}END: nothing was written from here on$/m,
+    /^ +\d+ {2}clean shutdown$/m,
+    /^ +\d+ {2}END: no data after this offset$/m,
   ])
     t.regex(stdout, line);
   const json = await wal(folder, "--format", "json");
@@ -126,7 +126,7 @@ test("a locked log shows only its structure, and its entries with the unlock key
   const folder = await stateFolder(t, KEK);
   const without = await wal(folder);
   t.is(without.status, 1);
-  t.regex(without.stderr, /^tsctl: \S+keys\.json is locked, --unlock-key-file opens it: [^\n]+\n$/);
+  t.regex(without.stderr, /^tsctl: \S+keys\.json is locked \(use --unlock-key-file\): [^\n]+\n$/);
   t.regex(without.stdout, /LOCKED: sealed with key [0-9a-f]{16}, which is not known/);
   t.notRegex(without.stdout, /entry/);
   const keyFile = join(folder, "key");
@@ -147,6 +147,6 @@ test("a folder without a log is one clear line", async (t) => {
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const { status, stderr } = await wal(folder);
   t.is(status, 1);
-  t.regex(stderr, /tsctl: \S+ holds no manager's log \(--state-dir names another folder\)\n$/);
+  t.regex(stderr, /tsctl: \S+ contains no Raft log \(use --state-dir to choose another directory\)\n$/);
   t.deepEqual(readdirSync(folder), [], "nothing is made");
 });

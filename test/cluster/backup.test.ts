@@ -37,9 +37,9 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
       });
       return { status, stderr };
     };
-    t.regex(restore(file).stderr, /another tswarmd .* runs on the state folder/);
+    t.regex(restore(file).stderr, /another tswarmd .* is using the state directory/);
     await cluster.stopDaemon("host1", "SIGKILL");
-    t.regex(restore(file).stderr, /holds a node of a cluster: .*tswarmd leave --force/);
+    t.regex(restore(file).stderr, /already belongs to a node of a cluster: .*tswarmd leave --force/);
     cluster.leave("host1");
     rmSync(stateDir, { recursive: true, force: true });
 

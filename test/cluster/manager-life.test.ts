@@ -170,7 +170,7 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     t.is(locked.status, 1);
     t.regex(locked.stderr, /^tsctl: Swarm is encrypted and needs to be unlocked [^\n]*tsctl unlock[^\n]*\n$/);
     await cluster.until("the log says what to do", () =>
-      story.log("host1").includes('the manager is locked: "tsctl unlock"'),
+      story.log("host1").includes('the manager is locked: run "tsctl unlock"'),
     );
     t.deepEqual(story.answers("host1").length, 2, "its tasks and ports go on");
     const wrong = story.run("host1", ["unlock"], "SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\n");

@@ -49,7 +49,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
       ...["service", "create", "--name", "web", "--mode", "global", "--network", "shop", "--publish", "8080:80"],
       ...webServer(),
     ]);
-    t.deepEqual(await check(cluster), { status: 0, text: "all 37 probes came through\n" });
+    t.deepEqual(await check(cluster), { status: 0, text: "all 37 probes succeeded\n" });
 
     // Reset the conntrack settings of the ingress sandbox to the kernel's defaults.
     const ingress = `tsw-${cluster.nodeId("host2").slice(0, 8)}-sbx-ingress`;
@@ -61,7 +61,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     await cluster.until("a late segment ends connections", async () => (await found(cluster, PORT)).length > 0);
     t.deepEqual(
       (await found(cluster, PORT)).map((text) => text.replace(/: sysctl .*/, "")),
-      ["beside host2 to host2: a segment that comes late ends connections"],
+      ["beside host2 to host2: a late TCP segment resets connections"],
     );
     // The agent keeps restoring the settings, so a single check may find them correct.
     let halfClosed = "";
@@ -71,7 +71,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     });
     t.regex(
       halfClosed,
-      /^host2 to : forgotten after (59 seconds|about a minute), and answers that take longer are lost/,
+      /^host2 to : expire after (59 seconds|about a minute), so slower responses are lost/,
     );
     defaults.kill();
 
@@ -101,7 +101,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     shut("input", "udp dport 4789 udp length > 1200 drop");
     t.deepEqual(
       await found(cluster, "network ingress"),
-      reached.map((way) => `${way}: packets of 1450 bytes are lost, short ones are not`),
+      reached.map((way) => `${way}: packets of 1450 bytes are lost, but small ones pass`),
     );
   });
 });
@@ -132,8 +132,8 @@ test("net check detects colliding connections from one source port, and UDP flow
     await cluster.until("it runs", () => running(cluster, "web").length === 1);
     // Which path is affected depends on where the task runs.
     t.regex(
-      (await found(cluster, `${PORT}, two nodes asked from one source port`)).join("\n"),
-      /^host\d to host\d: one of two connections has no answer$/,
+      (await found(cluster, `${PORT}, from two nodes with the same source port`)).join("\n"),
+      /^host\d to host\d: no answer on one of two connections$/,
     );
 
     // A client keeps sending to a task that is slow to stop.
@@ -148,6 +148,6 @@ test("net check detects colliding connections from one source port, and UDP flow
     const subject = "datagrams for port 9000/udp of statistics";
     t.deepEqual(await found(cluster, subject), []);
     leadDatagrams(cluster, "host3", 9000, address);
-    t.deepEqual(await found(cluster, subject), [`host3 to : they go on to ${address}, which stops`]);
+    t.deepEqual(await found(cluster, subject), [`host3 to : still forwarded to ${address}, which is stopping`]);
   });
 });

@@ -32,7 +32,7 @@ test("a machine of a LAN that is 10.0.0.0/24 reaches a published port", async (t
   await once(before.stdout!, "data");
   await node!.start();
   const { notes } = await node!.node.init({ advertiseAddr: "10.0.0.1" });
-  t.deepEqual(notes, ["networks get addresses of 10.128.0.0/9, since this host has routes to others of 10.0.0.0/8"]);
+  t.deepEqual(notes, ["using the address pool 10.128.0.0/9, because this host's routes overlap 10.0.0.0/8"]);
   const service = ["--detach", "--name", "web", "-p", "8080:80", "--", "node", "-e", SERVER];
   const taken = "port 8080/tcp is answered by the service, and not any more by the program that listens there on h1";
   t.true(tsctl(node!, "service", "create", ...service).endsWith(`${taken}\n`));
@@ -47,7 +47,9 @@ test("a machine of a LAN that is 10.0.0.0/24 reaches a published port", async (t
     }
   });
   t.true(
-    tsctl(node!, "net", "inspect", "--no-trunc", "web").includes("the host's own program at this port gets nothing"),
+    tsctl(node!, "net", "inspect", "--no-trunc", "web").includes(
+      "the host's own listener on this port gets no traffic",
+    ),
   );
 });
 
@@ -75,7 +77,7 @@ test("a node whose LAN overlaps the ingress subnet is warned on joining, with th
   const text = `network ingress (10.0.0.0/24) has addresses of 10.0.0.0/23, to which this host has a route: its tasks do not reach machines there; while no port is published, "${cure}" gives it others`;
   t.deepEqual(networkProblems, [text]);
   t.true(tsctl(first, "node", "ls").includes(`h2: ${text}\n`));
-  t.true(tsctl(second, "doctor").includes("tsctl network rm ingress"));
+  t.true(tsctl(second, "doctor").replaceAll(/\s+/g, " ").includes("tsctl network rm ingress"));
 
   for (const command of cure.split(" && ")) tsctl(first, ...command.split(" ").slice(1));
   await until("ingress has a subnet that leaves the LAN alone", () =>

@@ -46,5 +46,5 @@ for (const [title, finds, expected] of rows) {
 
 test("a repeated error is logged once", async (t) => {
   const { lines } = await watched(["no address", "no address", "no address", home], 0);
-  t.deepEqual(lines, ["other nodes may not reach this one: no address"]);
+  t.deepEqual(lines, ["this node may be unreachable from other nodes: no address"]);
 });

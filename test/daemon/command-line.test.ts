@@ -25,13 +25,14 @@ function refused(t: ExecutionContext, ...args: readonly string[]): string {
 }
 
 const wrong: readonly (readonly [readonly string[], RegExp])[] = [
-  [["--join-addr", "host1:0"], /--join-addr .*HOST or HOST:PORT is due, several with commas/],
-  [["--join-addr", "host1,,host2"], /--join-addr .*HOST or HOST:PORT is due/],
-  [["--raft-tick-ms", "1"], /--raft-tick-ms .*whole number from 10 to 10000/],
-  [["--election-tick", "1.5"], /--election-tick .*whole number from 2 to 1000/],
-  [["--listen-addr", "a b"], /--listen-addr .*ADDRESS\[:PORT\] or INTERFACE\[:PORT\] is due/],
-  [["--advertise-addr", "eth0:99999"], /--advertise-addr .*ADDRESS\[:PORT\] or INTERFACE\[:PORT\] is due/],
-  [["--data-path-port", "80"], /--data-path-port .*whole number from 1024 to 49151/],
+  [["--join-addr", "host1:0"], /--join-addr .*Must be a comma-separated list of HOST/],
+  [["--join-addr", "host1,,host2"], /--join-addr .*Must be a comma-separated list of HOST/],
+  [["--log-level", "loud"], /--log-level .*debug, info, warn, error/],
+  [["--raft-tick-ms", "1"], /--raft-tick-ms .*integer between 10 and 10000/],
+  [["--election-tick", "1.5"], /--election-tick .*integer between 2 and 1000/],
+  [["--listen-addr", "a b"], /--listen-addr .*Must be ADDRESS\[:PORT\] or INTERFACE\[:PORT\]/],
+  [["--advertise-addr", "eth0:99999"], /--advertise-addr .*Must be ADDRESS\[:PORT\] or INTERFACE\[:PORT\]/],
+  [["--data-path-port", "80"], /--data-path-port .*integer between 1024 and 49151/],
 ];
 
 for (const [args, message] of wrong) {
@@ -47,13 +48,13 @@ asRoot("flags that a new node cannot have", (t) => {
   const socket = ["--listen-control-api", join(state, "manager", "swarmd.sock")];
   const refusedHere = (...args: readonly string[]) => refused(t, "-d", state, ...socket, ...args);
   t.regex(refusedHere("--join-addr", "10.0.0.1"), /^tswarmd: --join-addr needs --join-token-file/);
-  t.regex(refusedHere("--force-new-cluster"), /^tswarmd: --force-new-cluster: \S+ holds no manager's log/m);
+  t.regex(refusedHere("--force-new-cluster"), /^tswarmd: --force-new-cluster: \S+ contains no Raft log/m);
   t.regex(
     refusedHere("--init", "--advertise-addr", "eth99"),
     /^tswarmd: eth99: advertise address must be a non-zero IP/m,
   );
   t.regex(refusedHere("--init", "--advertise-addr", "224.0.0.1"), /^tswarmd: 224\.0\.0\.1: advertise address must be/m);
-  t.regex(refusedHere("--manager-user", "no-such-user"), /^tswarmd: --manager-user: \S+ knows no user no-such-user/m);
+  t.regex(refusedHere("--manager-user", "no-such-user"), /^tswarmd: --manager-user: user no-such-user not found/m);
   t.deepEqual(readdirSync(state), [], "it is not of any cluster by that");
 });
 

@@ -36,7 +36,7 @@ test("connections are answered while the thread that serves them begins, ends an
   t.teardown(close);
   t.false(listener.isServed);
   t.is(statSync(path).mode & 0o777, 0o660);
-  await t.throwsAsync(listenUnix(path, undefined), { message: /another tswarmd listens there/ });
+  await t.throwsAsync(listenUnix(path, undefined), { message: /in use by another tswarmd/ });
   const ask = () =>
     new Promise<number>((resolve, reject) => {
       const call = request({ socketPath: path, path: "/_ping", agent: false }, (answer) => {
@@ -65,7 +65,7 @@ test("a file in the place of the socket is not removed", async (t) => {
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const path = join(folder, "docker.sock");
   writeFileSync(path, "mine");
-  await t.throwsAsync(listenUnix(path, undefined), { message: /a file is in its place/ });
+  await t.throwsAsync(listenUnix(path, undefined), { message: /a file exists at that path/ });
   t.is(statSync(path).size, 4);
 });
 

@@ -47,7 +47,7 @@ test("the configuration's indentation is preserved", (t) => {
 for (const text of ["{", "[]", "null", '{"a": 1,}']) {
   test(`a configuration that the engine could not read is named and left alone: ${text}`, (t) => {
     t.throws(() => withRuntime(text, "/etc/docker/daemon.json", PATH), {
-      message: /^\/etc\/docker\/daemon\.json .*: correct it, and run this again$/,
+      message: /\/etc\/docker\/daemon\.json.*: fix it and try again$/,
     });
   });
 }
@@ -62,10 +62,15 @@ test("set-up makes the runtime and the configuration, and its removal leaves nei
   };
   // The pid file is stale, and another process has reused its pid.
   writeFileSync(setup.pidFile, `${process.pid}\n`);
-  t.regex(await setUpEngine(folder, setup), /was added; no Docker Engine runs now/);
+  t.regex(await setUpEngine(folder, setup), /added the runtime tswarm; Docker Engine is not running/);
   const { runtimes } = JSON.parse(readFileSync(setup.configFile, "utf8")) as typeof OURS;
   t.is(statSync(runtimes.tswarm.path).mode & 0o777, 0o700);
-  t.regex(await setUpEngine(folder, setup), /has the runtime tswarm already/);
+  t.regex(await setUpEngine(folder, setup), /already has the runtime tswarm/);
+  const other = join(folder, "other");
+  t.true(
+    (await setUpEngine(other, setup)).includes(`replaced the runtime tswarm (${runtimes.tswarm.path}) with ${other}/`),
+  );
+  t.regex(await setUpEngine(folder, setup), /it belonged to another state directory/);
   await setUpEngine(folder, { ...setup, isRemoval: true });
   t.false(existsSync(setup.configFile) || existsSync(runtimes.tswarm.path));
 });

@@ -63,12 +63,12 @@ test("a manager that exits later is restarted with backoff, whatever the cause",
   await until("serving", 5);
   await until("next start", 4);
   t.deepEqual(
-    events.filter((event) => event.startsWith("the manager ended")),
+    events.filter((event) => event.startsWith("the manager exited")),
     [
-      "the manager ended: ended by SIGKILL; next start in 1 ms",
-      "the manager ended: the disk is full; next start in 2 ms",
-      "the manager ended: the disk is full; next start in 4 ms",
-      "the manager ended: ended by SIGKILL; next start in 4 ms",
+      "the manager exited: killed by SIGKILL; restarting in 1 ms",
+      "the manager exited: the disk is full; restarting in 2 ms",
+      "the manager exited: the disk is full; restarting in 4 ms",
+      "the manager exited: killed by SIGKILL; restarting in 4 ms",
     ],
   );
   t.true(supervisor.isKept);
@@ -99,7 +99,7 @@ test("a manager that was removed while it was down does not fail the start", asy
 test("a locked manager counts as serving, and the unlock command is logged", async (t) => {
   const { supervisor, events } = keep(t, "locked");
   await supervisor.begin(FIRST);
-  t.regex(events.join("\n"), /the manager is locked: "tsctl unlock"[^\n]*\nserving/);
+  t.regex(events.join("\n"), /the manager is locked: run "tsctl unlock"[^\n]*\nserving/);
 });
 
 test("a node that is made a manager while it runs tries again until the manager comes up", async (t) => {

@@ -41,7 +41,7 @@ test("the manager runs as the default user, or as a configured one", (t) => {
     undefined,
   );
   t.is(findManagerUser(undefined, 1000, passwd), undefined, "only root can be another");
-  t.throws(() => findManagerUser("eve", 0, passwd), { message: /--manager-user: \S+ knows no user eve/ });
+  t.throws(() => findManagerUser("eve", 0, passwd), { message: /--manager-user: user eve not found/ });
 });
 
 test("the manager's process has no groups or capabilities, cannot gain privileges, and gets a minimal environment", (t) => {
@@ -112,9 +112,9 @@ asRoot("a socket where it can make none is a link to one that it can", (t) => {
   t.is(linkedSocket(socket, undefined), socket);
   t.false(readdirSync(path).includes("swarm.sock"), "the link is gone");
   writeFileSync(socket, "kept");
-  t.throws(() => linkedSocket(socket, USER), { message: /is a file and no socket/ });
+  t.throws(() => linkedSocket(socket, USER), { message: /exists and is not a socket/ });
   chmodSync(path, 0o700);
-  t.throws(() => linkedSocket(join(path, "other.sock"), USER), { message: /may not enter .*: chmod o\+x/ });
+  t.throws(() => linkedSocket(join(path, "other.sock"), USER), { message: /has no permission to access .*: chmod o\+x/ });
 });
 
 asRoot("whether it can reach its program is seen before it tries", (t) => {

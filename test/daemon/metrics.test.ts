@@ -44,8 +44,5 @@ test("metrics have Docker Engine's names, and an address in use is reported", as
   const [program, ...args] = inNamespaceCommand(daemon.host.namespace, [...other, "--metrics-addr", ADDRESS]);
   const { status, stderr } = spawnSync(program!, args, { encoding: "utf8" });
   t.is(status, 1);
-  t.is(
-    stderr,
-    `tswarmd: cannot serve figures at ${ADDRESS}: another program listens there; --metrics-addr says where\n`,
-  );
+  t.is(stderr, `tswarmd: cannot serve metrics at ${ADDRESS}: address already in use; check --metrics-addr\n`);
 });

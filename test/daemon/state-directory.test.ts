@@ -32,7 +32,7 @@ test("the lock is exclusive, and is released when its holder gets SIGKILL", asyn
   const { path, lockFile } = folder(t);
   const child = await holder(t, path);
   t.throws(() => StateDirectory.open(path), {
-    message: `another tswarmd (process ${child.pid}) runs on the state folder ${path}`,
+    message: `another tswarmd (process ${child.pid}) is using the state directory ${path}`,
   });
   child.kill("SIGKILL");
   await once(child, "exit");
@@ -92,6 +92,6 @@ test("an error names the folder that cannot be created or written", (t) => {
   const { path } = folder(t);
   writeFileSync(join(path, "file"), "");
   t.throws(() => StateDirectory.open(join(path, "file", "state")), {
-    message: /^cannot make the state folder .*ENOTDIR/,
+    message: /^cannot create the state directory .*ENOTDIR/,
   });
 });

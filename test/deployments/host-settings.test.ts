@@ -25,8 +25,11 @@ test.afterEach.always((t) => {
 test.after.always(() => cluster?.remove());
 
 const onHost = (script: string) => cluster.run(HOST, ["sh", "-euc", script]);
+/** Returns doctor's verbose report, with its wrapped lines joined. */
 const doctor = () =>
-  cluster.run(HOST, ["sh", "-c", '"$@" || :', "", process.execPath, CONTROL, "-s", cluster.socket, "doctor"]);
+  cluster
+    .run(HOST, ["sh", "-c", '"$@" --verbose || :', "", process.execPath, CONTROL, "-s", cluster.socket, "doctor"])
+    .replaceAll(/\n +/g, " ");
 
 async function untilServed(): Promise<void> {
   const get = ["sh", "-c", `curl -s -m 2 http://${cluster.host(HOST).address}:8080/ || :`];
@@ -48,12 +51,12 @@ test.serial("a runtime of another state folder is named by node ls, doctor and t
   await cluster.until("the task has it", () => cause.test(cluster.control(["service", "ps", "web", "--no-trunc"])));
   setUpEngine(cluster.stateDir(HOST));
   await untilServed();
-  t.regex(doctor(), /tasks: +tswarmd starts containers here/);
+  t.regex(doctor(), /tasks +pass +tswarmd starts containers here/);
 });
 
 test.serial("doctor reports a host that an earlier release left routing, and its command ends that", async (t) => {
   onHost("iptables -P FORWARD ACCEPT");
-  const [, command] = /forwarding \(warn\): (sysctl [^,]*)/.exec(doctor()) ?? [];
+  const [, command] = /WARN +forwarding: .* Fix: (sysctl [^,]*)/.exec(doctor()) ?? [];
   onHost(command!);
   await cluster.until("the policy is DROP", () => onHost("iptables -S FORWARD").startsWith("-P FORWARD DROP"));
   await untilServed();

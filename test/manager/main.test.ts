@@ -6,12 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Metadata } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { MANAGER } from "../../scripts/fabric/programs.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import {
   HealthService,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../../src/api/generated/docker/swarmkit/v1/health.js";
+import { logLevelFile } from "../../src/log/level.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { nodeId } from "./test-cluster.js";
@@ -187,12 +189,21 @@ test("a manager without a cluster does not create one by itself", async (t) => {
   await oneLine(t, flags(dir, ...bootstrap(dir)), /a cluster was begun in \S+\/state before/);
 });
 
-test("the manager exits when the file of --while-exists is removed", async (t) => {
+test("a manager with --while-exists follows its log level, and exits when that file is removed", async (t) => {
   const dir = folder(t);
   const file = join(dir, "enabled");
   writeFileSync(file, "");
-  const { ready, ended } = run(t, flags(dir, "--while-exists", file, ...bootstrap(dir)), "ignore");
+  const { child, ready, ended } = run(t, flags(dir, "--while-exists", file, ...bootstrap(dir)), "ignore");
   await ready;
+  const client = openChannel(grpcTarget(join(dir, "control.sock")), skipVerifyCredentials());
+  t.teardown(() => client.close());
+  let logged = "";
+  child.stderr!.on("data", (text) => (logged += text));
+  writeFileSync(logLevelFile(join(dir, "state")), "debug\n");
+  await until("a failed call is logged", async () => {
+    await t.throwsAsync(callUnary(client, ControlService.getTask, { taskId: "x" }, { timeoutMs: 10_000 }));
+    return /^debug: RPC \S+GetTask failed: NOT_FOUND/m.test(logged);
+  });
   rmSync(file);
   t.is((await ended).code, 0);
 });

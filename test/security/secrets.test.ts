@@ -154,12 +154,24 @@ asRoot(
     story.watch.stop();
     t.deepEqual(printed(story), [], "what tsctl printed");
     t.deepEqual(logged(story), [], "what was logged");
+    for (const { log } of hosts.hosts) t.false(log.includes(ENVIRONMENT_VALUE));
     t.deepEqual(shown(story), [], "arguments and environments");
     t.true(story.watch.programs.has(MANAGER), "managers were looked at");
     t.true(story.watch.programs.has(CONTROL), "tsctl was looked at");
     t.true(story.search.count > 20, `${story.search.count} secrets`);
   },
 );
+
+const ENVIRONMENT_VALUE = "not-for-the-log";
+/** The hosts log at the debug level, so that the search covers these lines too. */
+const DEBUG_LINES = [
+  /tswarmd: debug: assignment received: task \w+ \(web\.\d\), desired RUNNING/,
+  /tswarmd: debug: task \w+ \(web\.\d\): STARTING -> RUNNING/,
+  /tswarmd: debug: data plane: add veth /,
+  /tswarmd: debug: data plane: set the load balancer of sandbox ingress: 8080\/tcp backends=\d/,
+  /manager: debug: store version \d+: update task \w+ \(web\.\d\): ASSIGNED, desired RUNNING, node \w+/,
+  /manager: debug: RPC \S+ failed: /,
+];
 
 interface NodeRow {
   readonly hostname: string;
@@ -180,7 +192,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
       const { status, stdout } = await story.look(one, ["node", "ls", "--format", "json"]);
       return status === 0 && holds(JSON.parse(stdout) as readonly NodeRow[]);
     });
-  await Promise.all([one, two, three].map((host) => host.start()));
+  await Promise.all([one, two, three].map((host) => host.start("--log-level", "debug")));
 
   const begun = await story.does(one, ["init", "--autolock", "--advertise-addr", "eth0"], {
     shows: ["the workers' join token at first", "the unlock key at first"],
@@ -206,7 +218,9 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   await untilAll("all are ready", (rows) => rows.filter(({ status }) => status === "ready").length === 3);
   for (const host of [one, two, three]) await story.keys(host, firstKey);
 
-  await story.does(one, ["service", "create", "--name", "web", "--replicas", "3", "--", "/bin/sleep", "1000"]);
+  const web = ["--name", "web", "--replicas", "3", "-p", "8080:80", "--env", `KEY=${ENVIRONMENT_VALUE}`];
+  await story.does(one, ["service", "create", ...web, "--", "/bin/sleep", "1000"]);
+  for (const line of DEBUG_LINES) await until(`${line} is logged`, () => line.test(one.log));
   await story.does(one, ["node", "promote", "h2"]);
   await untilAll("h2 manages", (rows) =>
     rows.some(({ hostname, managerStatus }) => hostname === "h2" && managerStatus === "reachable"),

@@ -105,9 +105,9 @@ life("the disk fills: what runs goes on, and the manager too once there is room"
 life("NetworkManager and firewalld start beside it; what doctor says opens the way", async (t) => {
   await machine.run("apt-get install -y --no-install-recommends network-manager firewalld");
   await machine.run("systemctl restart NetworkManager firewalld");
-  const advice = await machine.run("tsctl doctor | sed -n '/^What to do/,$p'");
+  const advice = await machine.run("tsctl doctor || :");
   t.log(advice);
-  for (const [, command] of advice.matchAll(/\((?:warn|fail)\): (firewall-cmd .*)/g)) await machine.run(command!);
+  for (const [, command] of advice.matchAll(/Fix: (firewall-cmd (?:.*\\\n)*.*)/g)) await machine.run(command!);
   await isWhole();
   t.notRegex(await machine.run("nmcli --terse --fields DEVICE,STATE device"), /^t(sw|1).*:connected$/m);
 });

@@ -3,26 +3,26 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl debug`. */
 export const DEBUG_GROUP: GroupEntry = {
   name: "debug",
-  summary: "Look into a manager and its log",
+  summary: "Debug a manager and its Raft log",
   commands: [
     {
       usage: "raft",
-      summary: "Show the manager that answers: role, term, its peers and its log",
+      summary: "Show a manager's Raft status: role, term, peers and log",
       load: async () => (await import("./raft.js")).DEBUG_RAFT_COMMAND,
     },
     {
       usage: "wal",
-      summary: "Read the log of a manager that does not run, also a damaged one",
+      summary: "Print the write-ahead log of a stopped manager, even if it is damaged",
       load: async () => (await import("./wal.js")).DEBUG_WAL_COMMAND,
     },
     {
       usage: "snapshot",
-      summary: "Let the manager that answers write a snapshot now",
+      summary: "Write a Raft snapshot now",
       load: async () => (await import("./raft.js")).DEBUG_SNAPSHOT_COMMAND,
     },
     {
       usage: "transfer [node]",
-      summary: "Hand leadership to another manager, the most advanced one unless said otherwise",
+      summary: "Transfer leadership to another manager (default: the most up-to-date one)",
       load: async () => (await import("./raft.js")).DEBUG_TRANSFER_COMMAND,
     },
   ],

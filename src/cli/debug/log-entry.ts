@@ -40,7 +40,7 @@ export function viewEntry({ Index: index, Term: term, Type: type, Data: data }: 
     else if (type === EntryType.EntryConfChangeV2) changes = viewMembers(ConfChangeV2.decode(data));
     else changes = codec.decode(data, (reason) => notes.push(reason)).map(viewChange);
   } catch (error) {
-    notes.push(`its data cannot be read: ${(error as Error).message}`);
+    notes.push(`cannot decode its data: ${(error as Error).message}`);
   }
   return { index, term, bytes: data.length, changes, notes };
 }
@@ -83,7 +83,7 @@ const MEMBER_ACTIONS = {
 
 function viewMember(change: Pick<ConfChange, "type" | "nodeId" | "context">): ChangeView {
   const action = MEMBER_ACTIONS[change.type];
-  if (!action) throw new RangeError(`membership change ${change.type} is not known`);
+  if (!action) throw new RangeError(`unknown membership change ${change.type}`);
   const { nodeId, addr } = RaftMember.decode(change.context);
   return { action, raftId: BigInt(change.nodeId).toString(16), nodeId, address: addr };
 }

@@ -30,27 +30,27 @@ export function viewItem(item: LogItem): readonly ItemView[] {
     case "segment":
       return at(
         0,
-        `${formatSize(item.sizeBytes)}, key ${item.keyId}${item.state ? `, goes on after entry ${item.state.lastIndex}` : ""}`,
+        `${formatSize(item.sizeBytes)}, key ${item.keyId}${item.state ? `, continues after entry ${item.state.lastIndex}` : ""}`,
       );
     case "end":
-      return at(item.offset, "nothing was written from here on");
+      return at(item.offset, "no data after this offset");
     case "torn":
-      return at(item.offset, `a write of ${item.bytes} bytes that was cut off: the next start drops it`);
+      return at(item.offset, `incomplete write of ${item.bytes} bytes, discarded at the next start`);
     case "damage":
       return at(item.offset, item.reason);
     case "locked":
-      return at(0, `sealed with key ${item.keyId || "?"}, which is not known`);
+      return at(0, `encrypted with unknown key ${item.keyId || "?"}`);
     case "other":
-      return at(0, "no part of the log");
+      return at(0, "not part of the log");
   }
 }
 
 function viewRecord({ file, offset, bytes, content }: Extract<LogItem, { kind: "record" }>): readonly ItemView[] {
   const state = (text: string): ItemView => ({ kind: "state", file, offset, text });
-  if (!content) return [state(`a sealed record of ${bytes} bytes`)];
+  if (!content) return [state(`encrypted record of ${bytes} bytes`)];
   const { restart, entries, hardState, identity, kept, mark } = content;
   return [
-    ...(restart ? [state(`the log is empty and goes on after the snapshot of index ${restart.index}`)] : []),
+    ...(restart ? [state(`the log is empty and continues after the snapshot at index ${restart.index}`)] : []),
     ...entries.map((entry): ItemView => ({ kind: "entry", file, offset, ...viewEntry(entry) })),
     ...(hardState
       ? [state(`term ${hardState.term}, vote ${hexadecimal(hardState.vote)}, commit ${hardState.commit}`)]
@@ -59,11 +59,11 @@ function viewRecord({ file, offset, bytes, content }: Extract<LogItem, { kind: "
     ...(kept
       ? [
           state(
-            `leans on the snapshot of index ${kept.snapshot.index}; segments before ${kept.firstSequence} are dropped`,
+            `based on the snapshot at index ${kept.snapshot.index}; segments before ${kept.firstSequence} are dropped`,
           ),
         ]
       : []),
-    ...(mark ? [state(mark === "closed" ? "stopped in an orderly way" : "the next segment is begun")] : []),
+    ...(mark ? [state(mark === "closed" ? "clean shutdown" : "continued in the next segment")] : []),
   ];
 }
 
@@ -76,7 +76,7 @@ export function itemText(view: ItemView): readonly string[] {
     return [`  ${offsetText(view.offset)}  ${name}${view.text}`];
   }
   const lines = [...view.changes.map(changeText), ...view.notes];
-  if (lines.length === 0) lines.push("empty: a new leader's first");
+  if (lines.length === 0) lines.push("empty (first entry of a new leader)");
   const head = `  ${offsetText(view.offset)}  entry ${view.index} term ${view.term}`;
   return lines.length === 1
     ? [`${head}: ${lines[0]}`]

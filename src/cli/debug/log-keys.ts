@@ -28,11 +28,11 @@ export async function openLogKeys(
   try {
     const state = await KeyFile.look(file);
     if (state === "missing") {
-      say(`there is no key file ${path}: only what is not sealed can be shown`);
+      say(`key file ${path} not found: showing only unencrypted data`);
       return NO_KEYS;
     }
     if (state === "sealed" && unlockKeyFile === undefined) {
-      say(`${path} is locked, --unlock-key-file opens it: only what is not sealed can be shown`);
+      say(`${path} is locked (use --unlock-key-file): showing only unencrypted data`);
       return NO_KEYS;
     }
     const kek = state === "sealed" ? parseUnlockKey(await readUnlockKey(unlockKeyFile!, terminal)) : undefined;

@@ -62,7 +62,7 @@ export const takeSnapshot: Action = async (invocation) => {
     printJson(invocation, canonicalJson(TakeSnapshotResponse.toJSON(answer), {}));
   } else {
     const took = answer.took ? formatMeasured(answer.took) : "no time";
-    invocation.terminal.write(`Snapshot of index ${answer.index}: ${formatSize(answer.bytes)}, in ${took}.\n`);
+    invocation.terminal.write(`Snapshot at index ${answer.index}: ${formatSize(answer.bytes)}, in ${took}.\n`);
   }
   return undefined;
 };
@@ -81,7 +81,7 @@ export const transferLeadership: Action = async (invocation) => {
     return undefined;
   }
   const nameOf = await namesOf(invocation, connection, "node", [leaderNodeId]);
-  invocation.terminal.write(`${nameOf(leaderNodeId)} leads.\n`);
+  invocation.terminal.write(`${nameOf(leaderNodeId)} is now the leader.\n`);
   return undefined;
 };
 
@@ -97,7 +97,7 @@ function describe(status: ManagerStatusResponse, nameOf: NameOf): string {
     ["Raft id", hexadecimal(status.raftId)],
     ["Role", status.raftId === "0" ? "" : word(RaftRole[status.role], "RAFT_")],
     ["Leader", leader ? nameOf(leader.nodeId) : status.raftId === "0" ? "" : "none"],
-    ["Quorum", status.lostQuorum ? "lost: fewer than half of the managers can be reached" : ""],
+    ["Quorum", status.lostQuorum ? "lost: a majority of the managers cannot be reached" : ""],
     ["Term", String(status.term)],
     ["Commit", String(status.commit)],
     ["Applied", String(status.applied)],
@@ -111,7 +111,7 @@ function describe(status: ManagerStatusResponse, nameOf: NameOf): string {
             ["Size", `${formatSize(log.bytes)} in ${log.segments} segment${log.segments === 1 ? "" : "s"}`],
             [
               "Snapshot",
-              log.snapshotIndex > 0 ? `of index ${log.snapshotIndex}, ${formatSize(log.snapshotBytes)}` : "none",
+              log.snapshotIndex > 0 ? `at index ${log.snapshotIndex}, ${formatSize(log.snapshotBytes)}` : "none",
             ],
             ["Sync", `p50 ${measured(log.syncP50)}, p99 ${measured(log.syncP99)}`],
             ["Key", `${log.keyId}, ${log.keys} in use`],
@@ -167,5 +167,5 @@ function text(duration: Duration | undefined): string {
 }
 
 function measured(duration: Duration | undefined): string {
-  return duration ? formatMeasured(duration) : "not known";
+  return duration ? formatMeasured(duration) : "unknown";
 }

@@ -43,7 +43,7 @@ export const debugWal: Action = async ({ flags: values, settings, terminal }) =>
     if (!(error instanceof DiskError)) throw error;
     throw new CommandError(
       error.code === "not-found"
-        ? `${stateDir} holds no manager's log (--state-dir names another folder)`
+        ? `${stateDir} contains no Raft log (use --state-dir to choose another directory)`
         : error.message,
     );
   }
@@ -55,9 +55,9 @@ export const DEBUG_WAL_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("-d, --state-dir <dir>", "the node's state folder (default /var/lib/swarmd)")
-      .option("--from <index>", "begin at this entry")
-      .option("--limit <number>", "show at most so many entries (default all)")
-      .option("--unlock-key-file <path>", "file with the unlock key, - for standard input");
+      .option("--from <index>", "Start at this entry")
+      .option("--limit <number>", "Maximum number of entries to show (default: all)")
+      .option("--unlock-key-file <path>", "File with the unlock key, or - for standard input");
   },
   run: debugWal,
 };

@@ -3,7 +3,6 @@
 import { send } from "../../client/image/http.js";
 import { OCI_RUNTIME } from "../../model/oci-runtime.js";
 import type { NodeEngine } from "../node/containers.js";
-import type { Section } from "../render/sections.js";
 
 /** The fields of the engine's answer to `GET /info` that matter here. */
 export interface EngineFacts {
@@ -47,12 +46,12 @@ export async function askEngine(socketPath: string): Promise<EngineAnswer> {
   try {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     const { status, body } = await send({ url: new URL("http://docker/info"), socketPath, signal });
-    if (status !== 200) return { code: undefined, reason: `it answers with status ${status}` };
+    if (status !== 200) return { code: undefined, reason: `HTTP status ${status}` };
     return { facts: JSON.parse(body.toString("utf8")) as EngineFacts };
   } catch (error) {
     const { code, name, message } = error as NodeJS.ErrnoException;
     const isTimeout = name === "TimeoutError" || name === "AbortError";
-    return { code, reason: isTimeout ? `no answer within ${TIMEOUT_MS / 1000} seconds` : message };
+    return { code, reason: isTimeout ? `no response within ${TIMEOUT_MS / 1000} seconds` : message };
   }
 }
 
@@ -67,7 +66,7 @@ export function assessEngine(
   node?: NodeEngine,
 ): ContainerVerdict {
   if (answer === undefined) {
-    const found = "none, as tswarmd was told";
+    const found = "disabled by --engine-socket off";
     return { usable: false, checks: [check("engine", "no", found, "start tswarmd without --engine-socket off")] };
   }
   if (!("facts" in answer))
@@ -75,20 +74,15 @@ export function assessEngine(
   const { facts } = answer;
   if (facts.BuildahVersion !== undefined) {
     const found = `Podman at ${socketPath}, whose containers would have no network`;
-    return { usable: false, checks: [check("engine", "no", found, "apt install docker.io in its place")] };
+    return {
+      usable: false,
+      checks: [check("engine", "no", found, "replace it with Docker Engine: apt install docker.io")],
+    };
   }
   const registered = runtime(facts);
   const tested = node?.engine && registered.state === "yes" ? [containers(node)] : [];
   const checks = [version(socketPath, facts), registered, ...tested, liveRestore(facts), cgroups(facts)];
   return { usable: checks.every(({ state }) => state !== "no"), checks };
-}
-
-/** Formats the verdict: one line when no engine answers, otherwise one for each check. A check that does not pass ends with what to type. */
-export function containerSections({ checks }: ContainerVerdict): Section {
-  const line = ({ found, remedy }: ContainerCheck) => (remedy === "" ? found : `${found}: ${remedy}`);
-  const [first, ...others] = checks;
-  if (first && others.length === 0) return ["Containers", line(first)];
-  return ["Containers", checks.map((one) => [one.name, line(one)] as const)];
 }
 
 function check(name: string, state: ContainerCheck["state"], found: string, remedy = ""): ContainerCheck {
@@ -99,9 +93,9 @@ function absent(socketPath: string, { code, reason }: { readonly code: string | 
   const what = `the Docker Engine at ${socketPath}`;
   if (code === "ENOENT")
     return check("engine", "no", `no Docker Engine at ${socketPath}`, `apt install docker.io, then ${SETUP}`);
-  if (code === "EACCES") return check("engine", "unknown", `${what} may not be asked`, "sudo tsctl doctor");
-  if (code === "ECONNREFUSED") return check("engine", "no", `${what} does not run`, "systemctl start docker");
-  return check("engine", "no", `${what} does not answer (${reason})`, "journalctl -u docker");
+  if (code === "EACCES") return check("engine", "unknown", `permission denied for ${what}`, "sudo tsctl doctor");
+  if (code === "ECONNREFUSED") return check("engine", "no", `${what} is not running`, "systemctl start docker");
+  return check("engine", "no", `${what} does not respond (${reason})`, "journalctl -u docker");
 }
 
 function version(socketPath: string, { ServerVersion = "" }: EngineFacts): ContainerCheck {
@@ -115,7 +109,7 @@ function version(socketPath: string, { ServerVersion = "" }: EngineFacts): Conta
 
 function runtime({ Runtimes }: EngineFacts): ContainerCheck {
   if (Object.hasOwn(Runtimes ?? {}, OCI_RUNTIME)) return check("OCI runtime", "yes", `${OCI_RUNTIME} is registered`);
-  return check("OCI runtime", "no", `the engine does not know ${OCI_RUNTIME}`, SETUP);
+  return check("OCI runtime", "no", `${OCI_RUNTIME} is not registered with Docker Engine`, SETUP);
 }
 
 function containers({ engineProblem }: NodeEngine): ContainerCheck {
@@ -125,13 +119,18 @@ function containers({ engineProblem }: NodeEngine): ContainerCheck {
 /** Checks the engine's live restore, which an engine that is in a swarm of Docker's own does not allow. */
 function liveRestore({ LiveRestoreEnabled, Swarm }: EngineFacts): ContainerCheck {
   const name = "live restore";
-  if (LiveRestoreEnabled) return check(name, "yes", "on: containers outlive a restart of the engine");
-  const found = "off, so a restart of the engine ends containers";
+  if (LiveRestoreEnabled) return check(name, "yes", "on: containers keep running when Docker Engine restarts");
+  const found = "off: restarting Docker Engine stops containers";
   const isInSwarm = !["", "inactive"].includes(Swarm?.LocalNodeState ?? "");
-  if (isInSwarm) return check(name, "advice", found, "docker swarm leave, then set it");
-  return check(name, "advice", found, '"live-restore": true in /etc/docker/daemon.json, systemctl reload docker');
+  if (isInSwarm) return check(name, "advice", found, 'run "docker swarm leave", then enable live-restore');
+  return check(
+    name,
+    "advice",
+    found,
+    'set "live-restore": true in /etc/docker/daemon.json, then run "systemctl reload docker"',
+  );
 }
 
 function cgroups({ CgroupDriver = "", CgroupVersion = "1" }: EngineFacts): ContainerCheck {
-  return check("control groups", "yes", `version ${CgroupVersion}, made by ${CgroupDriver || "an unknown driver"}`);
+  return check("control groups", "yes", `version ${CgroupVersion}, driver ${CgroupDriver || "unknown"}`);
 }

@@ -4,36 +4,21 @@ import { ClientError } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
 import { formatSocketAddress } from "../../client/socket-address.js";
 import { type TrackedConnections, trackedConnections } from "../../host/tracked-connections.js";
-import { assessHost, type Check, obstacles } from "../../host/verdict.js";
+import { assessHost, type Check } from "../../host/verdict.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
-import { renderSections } from "../render/sections.js";
-import { type Column, renderTable } from "../render/table.js";
-import { askEngine, assessEngine, type ContainerVerdict, containerSections } from "./containers.js";
+import { askEngine, assessEngine, type ContainerVerdict } from "./containers.js";
+import { containerFinding, type Finding, renderReport } from "./report.js";
 import { runProbes, type SecurityResult } from "./security/probe.js";
 
 /** The timeout for the daemon's host checks; it exceeds the daemon's own limit of 30 seconds, so that the daemon gives up first. */
 const PROBE_TIMEOUT_MS = 40_000;
 const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";
 
-const COLUMNS: readonly Column<Check>[] = [
-  { title: "FEATURE", value: ({ name }) => name },
-  { title: "HERE", value: ({ state }) => state },
-  { title: "NEEDED FOR", value: ({ need }) => need },
-  { title: "KERNEL", value: ({ minimumKernel }) => minimumKernel },
-  { title: "WHAT IT IS", value: ({ describe }) => describe },
-  { title: "WHY NOT", value: ({ state, reason }) => (state === "yes" ? "" : reason) },
-];
-
-const resultColumns = (title: string): readonly Column<SecurityResult>[] => [
-  { title, value: ({ name }) => name },
-  { title: "RESULT", value: ({ state }) => state },
-  { title: "FOUND", value: ({ reason }) => reason },
-];
-
-const ALL_PASS = "\nnothing that was looked at stands open\n";
+/** The report is prose, which is harder to read in longer lines. */
+const MAX_WIDTH = 80;
 
 /**
  * Implements `tsctl doctor`. It exits with status 1 when this host cannot be a node, or is exposed where it must not be. A daemon that does not
@@ -66,35 +51,15 @@ export const doctor: Action = async (invocation) => {
       ...(isPreflight ? { installation: security } : { security, secure: failed.length === 0 }),
     });
   } else {
-    invocation.terminal.write(
-      `${renderSections([
-        ["Kernel", host.kernel],
-        ["Node.js", host.node],
-        ["User", host.user === 0 ? "root" : `${host.user}: without root, little can be probed`],
-        ["Connections", connections ? `${connections.used} tracked, room for ${connections.limit}` : "not tracked"],
-        ["tswarmd", daemon.error === "" ? `answers at ${daemon.socket}${daemon.state}` : daemon.error],
-      ])}\n${renderTable(COLUMNS, checks)}\n${text}\n\n${renderSections([containerSections(containers)])}`,
-    );
-    invocation.terminal.write(`\n${renderTable(resultColumns("FIREWALL"), firewall)}`);
-    invocation.terminal.write(`\n${renderTable(resultColumns("VOLUMES"), volumes)}`);
-    const title = isPreflight ? "INSTALLATION" : "SECURITY";
-    if (security.length > 0) invocation.terminal.write(`\n${renderTable(resultColumns(title), security)}`);
-    const addressWarnings = (info?.networkProblems ?? []).map((remedy) => ({
-      name: "addresses",
-      state: "warn" as const,
-      remedy,
-    }));
-    const blockers = obstacles(checks).map((check) => ({ ...check, state: "fail" as const }));
-    invocation.terminal.write(
-      remedies([
-        ...blockers,
-        ...conntrackWarnings(connections),
-        ...addressWarnings,
-        ...firewall,
-        ...volumes,
-        ...security,
-      ]) || (security.length > 0 ? ALL_PASS : ""),
-    );
+    const groups = [
+      { title: "HOST", findings: hostFindings(host, isPreflight ? undefined : daemon, info) },
+      { title: "CONTAINERS", findings: containers.checks.map(containerFinding) },
+      { title: "FIREWALL", findings: firewall },
+      { title: "VOLUMES", findings: volumes },
+      { title: isPreflight ? "INSTALLATION" : "SECURITY", findings: security },
+    ];
+    const width = Math.min(invocation.terminal.outputColumns() || MAX_WIDTH, MAX_WIDTH);
+    invocation.terminal.write(renderReport({ checks, groups }, width, invocation.flags.verbose === true));
   }
   return usable && failed.length === 0 ? ExitCode.success : ExitCode.failure;
 };
@@ -103,10 +68,11 @@ export const doctor: Action = async (invocation) => {
 export const DOCTOR_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--before-install", "look at what an installation needs, and for no daemon")
+      .option("--before-install", "Check the requirements for installation, without contacting tswarmd")
+      .option("--verbose", "List all checks, not only the problems")
       .addHelpText(
         "after",
-        "\nWorks without a running tswarmd. Probes run in namespaces of their own; without root they say so.",
+        "\nWorks without a running tswarmd. Most checks need root; kernel checks run in temporary namespaces.",
       );
   },
   run: doctor,
@@ -114,7 +80,7 @@ export const DOCTOR_COMMAND: CommandDefinition = {
 
 const NOT_INSTALLED = {
   info: undefined,
-  daemon: { socket: "", state: "", error: "is not asked before the installation" },
+  daemon: { socket: "", state: "", error: "not checked before installation" },
 };
 
 async function preflight(): Promise<readonly SecurityResult[]> {
@@ -122,15 +88,37 @@ async function preflight(): Promise<readonly SecurityResult[]> {
   return preflightChecks();
 }
 
-/** Returns what to do, with one line for each check that does not pass. */
-function remedies(results: readonly Pick<SecurityResult, "name" | "state" | "remedy">[]): string {
-  const open = results.filter(({ state, remedy }) => state !== "pass" && state !== "unknown" && remedy !== "");
-  if (open.length === 0) return "";
-  return `\n${renderSections([["What to do", open.map(({ name, state, remedy }) => `${name} (${state}): ${remedy}`)]])}`;
+interface Host {
+  readonly kernel: string;
+  readonly node: string;
+  readonly user: number;
+  readonly connections: TrackedConnections | undefined;
+}
+
+/** @param daemon undefined when it was not contacted */
+function hostFindings(host: Host, daemon: Daemon | undefined, info: NodeInfoResponse | undefined): readonly Finding[] {
+  const finding = (name: string, state: Finding["state"], reason: string, remedy = "") => ({
+    name,
+    state,
+    reason,
+    remedy,
+  });
+  const { user, connections } = host;
+  const [full] = conntrackWarnings(connections);
+  const usage = connections ? `${connections.used} of ${connections.limit} entries used` : "not loaded";
+  const answer = daemon && (daemon.error || `responds at ${daemon.socket}${daemon.state}`);
+  return [
+    finding("kernel", "pass", host.kernel),
+    finding("Node.js", "pass", host.node),
+    user === 0 ? finding("user", "pass", "root") : finding("user", "note", `${user}: most checks need root`),
+    finding("conntrack table", full?.state ?? "pass", usage, full?.remedy),
+    ...(answer ? [finding("tswarmd", daemon.error === "" ? "pass" : "warn", answer)] : []),
+    ...(info?.networkProblems ?? []).map((problem) => finding("addresses", "warn", problem)),
+  ];
 }
 
 /**
- * Lets the daemon run the checks, since as a systemd unit it may have fewer rights than root.
+ * Lets the daemon run the checks, since as a systemd unit it may have fewer privileges than root.
  * @returns undefined when the daemon cannot be asked, or is of an earlier version
  */
 async function probeByDaemon(invocation: Invocation): Promise<Check[] | undefined> {
@@ -150,9 +138,7 @@ async function probe({ terminal }: Invocation): Promise<Check[]> {
   try {
     ({ runChecks } = await import("../../host/checks.js"));
   } catch (error) {
-    throw new CommandError(
-      `the native bindings cannot be loaded, so nothing can be probed: ${(error as Error).message}`,
-    );
+    throw new CommandError(`cannot check this host: failed to load the native bindings: ${(error as Error).message}`);
   }
   return runChecks(terminal.env.PATH ?? "");
 }
@@ -210,5 +196,5 @@ export function conntrackWarnings(
 ): readonly Pick<SecurityResult, "name" | "state" | "remedy">[] {
   if (!connections || connections.used < 0.9 * connections.limit) return [];
   const remedy = `sysctl -w net.netfilter.nf_conntrack_max=${2 * connections.limit}`;
-  return [{ name: "room for connections", state: "warn", remedy }];
+  return [{ name: "conntrack table", state: "warn", remedy }];
 }

@@ -25,7 +25,7 @@ export function checkFirewall(info: NodeInfoResponse | undefined): readonly Secu
         name,
         describe,
         state: obstacles.length === 0 ? "pass" : "warn",
-        reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `shut by ${found}`).join("; "),
+        reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `blocked by ${found}`).join("; "),
         remedy: obstacles.map(({ remedy }) => remedy).join("; "),
       }),
     );
@@ -42,18 +42,18 @@ export function checkFirewall(info: NodeInfoResponse | undefined): readonly Secu
  * @param root the folder below which the host's sysctl.d folders are
  */
 export function checkForwarding(root = "/"): SecurityResult {
-  const check = { name: "forwarding", describe: "packets of other hosts that this one routes", remedy: "" };
+  const check = { name: "forwarding", describe: "whether this host forwards packets of other hosts", remedy: "" };
   if (!isForwarding()) return { ...check, state: "pass", reason: "off" };
   const route = findOpenRoute(GATEWAY_BRIDGE);
   const file = configuredForwarding(root);
-  if (!route) return { ...check, state: "pass", reason: "the host routes nothing between its own links" };
-  if (file !== undefined) return { ...check, state: "pass", reason: `the host is a router by ${file}` };
+  if (!route) return { ...check, state: "pass", reason: "the host does not forward between its own interfaces" };
+  if (file !== undefined) return { ...check, state: "pass", reason: `configured as a router in ${file}` };
   return {
     ...check,
     state: "warn",
-    reason: `the host routes from ${route.from} to ${route.to}: an earlier tswarm may have turned that on`,
+    reason: `the host routes from ${route.from} to ${route.to}: an earlier tswarm release may have enabled forwarding`,
     remedy:
-      "sysctl -w net.ipv4.ip_forward=0, and tswarmd turns it on again for tasks and containers only; " +
+      "sysctl -w net.ipv4.ip_forward=0, and tswarmd re-enables it for tasks and containers only; " +
       "on a router or VPN gateway, echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-router.conf instead",
   };
 }

@@ -17,27 +17,27 @@ export async function preflightChecks(): Promise<readonly SecurityResult[]> {
   return [
     {
       name: "manager's port",
-      describe: `TCP port ${MANAGER_PORT}, where managers answer`,
-      remedy: `ss -ltnp sport = :${MANAGER_PORT} shows who has it; a swarm of Docker's own ends with docker swarm leave`,
+      describe: `TCP port ${MANAGER_PORT}, on which managers listen`,
+      remedy: `ss -ltnp sport = :${MANAGER_PORT} shows the process that uses it; if that is Docker Swarm, run "docker swarm leave"`,
       ...(await portIsFree(`TCP port ${MANAGER_PORT}`, listenTcp)),
     },
     {
       name: "tunnels' port",
-      describe: `UDP port ${DEFAULT_DATA_PATH_PORT}, where overlay networks arrive`,
-      remedy: `ss -lunp sport = :${DEFAULT_DATA_PATH_PORT} shows who has it; tsctl init --data-path-port takes another`,
+      describe: `UDP port ${DEFAULT_DATA_PATH_PORT}, for overlay network traffic`,
+      remedy: `ss -lunp sport = :${DEFAULT_DATA_PATH_PORT} shows the process that uses it; "tsctl init --data-path-port" selects another port`,
       ...(await portIsFree(`UDP port ${DEFAULT_DATA_PATH_PORT}`, listenUdp)),
     },
     {
       name: "disk",
-      describe: `room in ${STATE_PARENT}`,
-      remedy: `make room: df -h ${STATE_PARENT}`,
+      describe: `free space in ${STATE_PARENT}`,
+      remedy: `free up disk space: df -h ${STATE_PARENT}`,
       ...diskFinding(STATE_PARENT),
     },
     {
       name: "systemd",
-      describe: "starts tswarmd, and keeps tasks through its restarts",
-      remedy: "start tswarmd yourself, as root: tswarmd --help",
-      ...(existsSync("/run/systemd/system") ? pass("it runs this host") : warn("it does not run this host")),
+      describe: "starts tswarmd and keeps tasks running when it restarts",
+      remedy: "start tswarmd manually as root: see tswarmd --help",
+      ...(existsSync("/run/systemd/system") ? pass("running") : warn("not running")),
     },
   ];
 }
@@ -48,7 +48,7 @@ async function portIsFree(port: string, listen: () => Promise<void>): Promise<Se
     return pass(`${port} is free`);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    return code === "EADDRINUSE" ? fail(`${port} is taken`) : unknown(message);
+    return code === "EADDRINUSE" ? fail(`${port} is in use`) : unknown(message);
   }
 }
 

@@ -43,7 +43,7 @@ export function checkRsync(path: string): SecurityResult {
   return { ...about, state: "warn", reason: "not installed, so no volume can move to or from this host" };
 }
 
-const PINS = { name: "pinned volumes", describe: "each pinned volume is on a node that takes tasks" };
+const PINS = { name: "pinned volumes", describe: "each pinned volume is on a node that accepts tasks" };
 
 function checkPins({ volumes, nodes, pins }: KnownListing, nowMs: number): readonly SecurityResult[] {
   const drained = new Set(nodes.filter(({ spec }) => spec?.availability === Availability.DRAIN).map(({ id }) => id));
@@ -73,7 +73,7 @@ function checkManagers({ pins, outdatedManagers }: Pins): readonly SecurityResul
       name: "managers",
       describe: "every manager keeps tasks with their volumes",
       state: "warn",
-      reason: `an earlier release, which ignores pins as leader: ${names}`,
+      reason: `running an older release, which ignores pins when it is the leader: ${names}`,
       remedy: `upgrade tswarm on ${names}`,
     },
   ];

@@ -3,7 +3,7 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl net`. */
 export const NET_GROUP: GroupEntry = {
   name: "net",
-  summary: "Compare networks with what the kernels of the nodes hold",
+  summary: "Inspect and test the data plane",
   commands: [
     {
       usage: "ls",
@@ -13,13 +13,12 @@ export const NET_GROUP: GroupEntry = {
     },
     {
       usage: "check",
-      summary:
-        "Send packets between all nodes, to published ports, virtual addresses and names, and say where they are lost",
+      summary: "Test connectivity between nodes, to published ports, virtual IPs and DNS names",
       load: async () => (await import("./check/check.js")).NET_CHECK_COMMAND,
     },
     {
       usage: "inspect <network|service>",
-      summary: "Ask every node what its kernel holds for a network or service, and mark what drifted",
+      summary: "Show each node's kernel state for a network or service, and any drift",
       load: async () => (await import("./inspect.js")).NET_INSPECT_COMMAND,
     },
   ],

@@ -53,14 +53,14 @@ export function nodeError(node: NodeObservation): string {
 
 /** Returns the last line: `no drift` only when every node answered, otherwise how much drifted and where. */
 export function verdict(nodes: readonly NodeObservation[]): string {
-  if (nodes.length === 0) return "no node takes part";
+  if (nodes.length === 0) return "not in use on any node";
   const { drifted, driftedNodes, silentNodes } = tally(nodes);
   if (silentNodes === 0 && drifted === 0) return "no drift";
   const drift =
     drifted === 0
-      ? "nothing drifted on the others"
+      ? "no drift on the others"
       : `${plural(drifted, "object")} drifted on ${plural(driftedNodes, "node")}`;
-  return silentNodes === 0 ? drift : `${plural(silentNodes, "node")} gave no full answer; ${drift}`;
+  return silentNodes === 0 ? drift : `${plural(silentNodes, "node")} did not respond completely; ${drift}`;
 }
 
 function plural(count: number, noun: string): string {

@@ -32,7 +32,7 @@ export const inspectNet: Action = async (invocation) => {
   const connection = await invocation.connect();
   const { name, networkId, serviceId, title, isNodeLocal } = await findTarget(connection, argument);
   if (isNodeLocal) {
-    throw new CommandError(`network ${name} is each node's own: the cluster makes nothing for it that could drift`);
+    throw new CommandError(`network ${name} is local to each node: the cluster does not manage its kernel state`);
   }
   const { nodes } = await connection.call(InspectorService.observe, { requestId: 0, networkId, serviceId });
   const sorted = [...nodes].sort((a, b) => byName(a.hostname, b.hostname) || byName(a.nodeId, b.nodeId));
@@ -57,9 +57,9 @@ export const inspectNet: Action = async (invocation) => {
 export const NET_INSPECT_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("-a, --all", "show every object, not only those that drifted")
-      .option("--no-trunc", "show long values in full")
-      .option("--exit-code", "end with status 3 when something drifted or a node gave no answer")
+      .option("-a, --all", "Show all objects, not only those that drifted")
+      .option("--no-trunc", "Do not truncate output")
+      .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond")
       .addHelpText(
         "after",
         "\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect shop --exit-code --format json",

@@ -83,11 +83,11 @@ function renderNode(
   if (!options.all) text += renderKinds(items);
   text += table(itemColumns(options.full), options.all ? items : items.filter(isDrifted));
   const remedies = items.filter(isDrifted).flatMap(({ remedy }) => (remedy === "" ? [] : [remedy]));
-  if (remedies.length > 0) text += `\n${remedies.map((remedy) => `  to do: ${visible(remedy)}\n`).join("")}`;
+  if (remedies.length > 0) text += `\n${remedies.map((remedy) => `  fix: ${visible(remedy)}\n`).join("")}`;
   const some = (columns: readonly Column<ObservedItem>[], items: readonly ObservedItem[]) =>
     options.all || items.length <= MAX_ROWS
       ? table(columns, items)
-      : `${table(columns, items.slice(0, MAX_ROWS))}  and ${items.length - MAX_ROWS} more: --all shows them\n`;
+      : `${table(columns, items.slice(0, MAX_ROWS))}  and ${items.length - MAX_ROWS} more (use --all to show them)\n`;
   text += some(DESTINATION_COLUMNS, ofKind(items, "destination"));
   text += some(DNS_COLUMNS, ofKind(items, "dns"));
   if (result.paths.length > 0)

@@ -47,7 +47,7 @@ export class AddressWatch {
       this.#problem = "";
     } catch (error) {
       const problem = (error as Error).message;
-      if (problem !== this.#problem) log(`other nodes may not reach this one: ${problem}`, "warning");
+      if (problem !== this.#problem) log(`this node may be unreachable from other nodes: ${problem}`, "warning");
       this.#problem = problem;
     }
     if (this.#isStopped) return;

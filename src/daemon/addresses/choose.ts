@@ -105,7 +105,7 @@ export function systemAddress(interfaces: readonly HostInterface[], flag = "--ad
   const [only, ...others] = found;
   if (!only) throw new AddressError(`${NO_ADDRESS} - ${remedy(flag)}`);
   if (others.length === 0) return only.address;
-  const purpose = flag === "--advertise-addr" ? "to advertise" : "for the overlays";
+  const purpose = flag === "--advertise-addr" ? "to advertise" : "for the data path";
   const choose = `could not choose an IP address ${purpose} ${SEVERAL}`;
   if (others.every(({ name }) => name === only.name)) {
     const all = inWords(found.map(({ address }) => address));
@@ -140,7 +140,7 @@ function dataPathAddress(given: string | undefined, interfaces: readonly HostInt
   const address = addressOf(given, interfaces) ?? given;
   if (!isReachable(address)) throw new AddressError(`${given}: ${BAD_DATA_PATH}`);
   if (!interfaces.some(({ addresses }) => addresses.includes(address))) {
-    throw new AddressError(`${given}: this host has no such address`);
+    throw new AddressError(`${given}: not an address of this host`);
   }
   return address;
 }

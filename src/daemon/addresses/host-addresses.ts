@@ -97,7 +97,7 @@ function steadyMtu(underlay: Underlay, before: Underlay): number {
 export function describeAddressChange(before: HostAddresses, now: HostAddresses): string {
   const changes = [
     ["advertised address", before.advertiseAddress, now.advertiseAddress],
-    ["overlays by", before.underlay.address, now.underlay.address],
+    ["data path address", before.underlay.address, now.underlay.address],
     ["link", before.underlay.linkName, now.underlay.linkName],
     ["MTU", before.underlay.mtu, now.underlay.mtu],
   ];
@@ -137,7 +137,7 @@ function underlayAt(interfaces: readonly HostInterface[], address: string, other
   const link = linkWith(interfaces, address);
   if (!link) {
     throw new HostFactsError(
-      `${address} cannot carry the overlays: an address of this host is due (--data-path-addr), which has ${list(interfaces)}`,
+      `${address} cannot be the data path address: --data-path-addr must be an address of this host, which has ${list(interfaces)}`,
     );
   }
   const known = (others.length > 0 ? others : [address]).flatMap((peer) => pathMtu(peer) ?? []);
@@ -162,7 +162,7 @@ function sourceTowards(manager: string): string | undefined {
     const source = socket.routeTo({ destination: manager }).preferredSource;
     return source?.startsWith("127.") ? undefined : source;
   } catch (error) {
-    throw new HostFactsError(`no route leads to the manager: ${(error as Error).message}`);
+    throw new HostFactsError(`no route to the manager: ${(error as Error).message}`);
   }
 }
 
@@ -175,11 +175,11 @@ async function resolveFirst(hosts: readonly string[]): Promise<string | undefine
     try {
       return (await lookup(host)).address;
     } catch (error) {
-      errors.push(`${host} has no address (${(error as NodeJS.ErrnoException).code})`);
+      errors.push(`cannot resolve ${host} (${(error as NodeJS.ErrnoException).code})`);
     }
   }
   if (errors.length === 0) return undefined;
-  throw new HostFactsError(`no manager can be found: ${errors.join(", ")}`);
+  throw new HostFactsError(`cannot find a manager: ${errors.join(", ")}`);
 }
 
 function hostOf(address: string): string {

@@ -33,7 +33,7 @@ export function checkAddressPools(pools: readonly string[], maskLength: number):
   const ranges = pools.map((text) => {
     const range = parseRange(text);
     if (range?.family !== 4) {
-      throw new AddressError(`invalid default address pool "${text}": an IPv4 subnet is due, 10.20.0.0/16 for example`);
+      throw new AddressError(`invalid default address pool "${text}": must be an IPv4 subnet, such as 10.20.0.0/16`);
     }
     if (range.length > length) {
       throw new AddressError(`the default address pool ${text} is smaller than one subnet of /${length}`);
@@ -75,6 +75,6 @@ export function freePool(routes: readonly string[]): string | undefined {
 /** Checks that the VXLAN port is in the permitted range. @param port the UDP port of the overlays; 0 for the default @throws AddressError */
 export function checkDataPathPort(port: number): void {
   if (port !== 0 && (port < MIN_PORT || port > MAX_PORT)) {
-    throw new AddressError(`the data path port ${port} is out of range: ${MIN_PORT} to ${MAX_PORT} are valid`);
+    throw new AddressError(`the data path port ${port} is out of range: must be between ${MIN_PORT} and ${MAX_PORT}`);
   }
 }

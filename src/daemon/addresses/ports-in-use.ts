@@ -53,7 +53,7 @@ export class PortsInUse {
       .filter(({ protocol, publishedPort }) => listening.has(`${protocol.toLowerCase()}/${publishedPort}`))
       .map(
         ({ protocol, publishedPort }) =>
-          `:${publishedPort}/${protocol.toLowerCase()} → the host's own program at this port gets nothing`,
+          `:${publishedPort}/${protocol.toLowerCase()} → the host's own listener on this port gets no traffic`,
       );
   }
 

@@ -22,7 +22,7 @@ import {
 
 /** How often connections are counted per idle timeout, so that the timeout is accurate to 5 % with few wake-ups. */
 const IDLE_CHECKS = 20;
-const READING_TASK = `this socket permits reading only: the container has the label ${READ_ONLY_SOCKET_LABEL}`;
+const READING_TASK = `this socket is read-only: the container has the label ${READ_ONLY_SOCKET_LABEL}`;
 
 const { listeners, managerUid, tls, idleMs, isDebug, ...sockets } = workerData as ApiThreadData;
 const port = parentPort!;
@@ -33,7 +33,7 @@ const api = openEngineApi({ ...sockets, log: (line) => post({ kind: "log", line 
 /** Whoever controls the engine is root on this host, so the unprivileged user of the manager is refused. */
 function checkLocalAccess(socket: Socket): "all" {
   if (managerUid !== undefined && peerUser(descriptorOf(socket)) === managerUid) {
-    throw new ApiError(403, "the manager's own user may not use this socket");
+    throw new ApiError(403, "permission denied: the manager's user may not use this socket");
   }
   return "all";
 }

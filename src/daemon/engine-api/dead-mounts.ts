@@ -81,7 +81,7 @@ function sourceOf(path: string): MountSource {
     const [, id] = /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8")) ?? [];
     const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
     const [, , device, root, point] = lines.find((line) => line.startsWith(`${id} `))?.split(" ") ?? [];
-    if (!device || !root || !point) throw new Error(`the file system of ${path} is not among the mounts`);
+    if (!device || !root || !point) throw new Error(`cannot find the mount that contains ${path}`);
     return {
       path,
       device,

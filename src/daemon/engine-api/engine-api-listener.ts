@@ -113,7 +113,7 @@ export class EngineApiListener implements LocalServer {
       else if (message.kind === "loaded") optimizeFor("memory");
       else if (releaseThread()) this.#open();
     });
-    thread.on("error", (error) => log(`the Docker Engine API begins anew: ${error.message}`, "warning"));
+    thread.on("error", (error) => log(`restarting the Docker Engine API: ${error.message}`, "warning"));
     thread.on("exit", () => {
       // Without the pause, each client would start a thread that cannot run.
       if (releaseThread()) setTimeout(() => this.#open(), RESTART_DELAY_MS).unref();

@@ -60,7 +60,7 @@ export async function listenForTasks(
   mkdirSync(folder, { recursive: true, mode: PRIVATE_FOLDER_MODE });
   const found = lstatSync(folder);
   if (!found.isDirectory() || found.uid !== process.getuid!()) {
-    throw new Error(`cannot make the socket ${path}: ${folder} is not a folder of this user: remove it`);
+    throw new Error(`cannot create the socket ${path}: ${folder} is not a directory owned by this user: remove it`);
   }
   chmodSync(folder, PRIVATE_FOLDER_MODE);
   const listening = await listenAt(kind, path, isKept, (socket) => {
@@ -113,8 +113,8 @@ async function listenAt(
 async function checkReplaceable(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (!found || isPlaceholder(found) || (found.isDirectory() && readdirSync(path).length === 0)) return;
-  if (!found.isSocket()) throw new Error(`cannot make the socket ${path}: a file is in its place`);
-  if (await isServed(path)) throw new Error(`cannot listen on the socket ${path}: another tswarmd listens there`);
+  if (!found.isSocket()) throw new Error(`cannot create the socket ${path}: a file exists at that path`);
+  if (await isServed(path)) throw new Error(`cannot listen on the socket ${path}: in use by another tswarmd`);
 }
 
 /** The package puts an empty file in the socket's place when the host starts. */

@@ -24,16 +24,16 @@ export async function renewMounts(sockets: readonly string[], log: Log, signal: 
     for (let attempt = 0; attempt < ATTEMPTS && dead.length > 0; attempt++) {
       await wait(attempt * RETRY_DELAY_MS, undefined, { signal });
       const said = await remount(sockets);
-      if (said !== "") log(`the Docker Engine API's socket was not mounted again: ${said}`, "warning");
+      if (said !== "") log(`cannot remount the Docker Engine API socket: ${said}`, "warning");
       dead = await findDeadMounts(sockets);
     }
-    if (count > dead.length) log(`mounts of the Docker Engine API's socket renewed: ${count - dead.length}`);
+    if (count > dead.length) log(`remounted the Docker Engine API socket in containers: ${count - dead.length}`);
     if (dead.length === 0) return;
     const pids = [...new Set(dead.map(({ pid }) => pid))].slice(0, MAX_NAMED).join(", ");
-    log(`a dead socket of the Docker Engine API stays mounted: restart the container of process ${pids}`, "warning");
+    log(`a stale Docker Engine API socket is still mounted: restart the container of process ${pids}`, "warning");
   } catch (error) {
     if (signal.aborted) return;
-    log(`containers that mount the Docker Engine API's socket need a restart: ${(error as Error).message}`, "warning");
+    log(`restart the containers that mount the Docker Engine API socket: ${(error as Error).message}`, "warning");
   }
 }
 
@@ -54,7 +54,12 @@ async function remount(sockets: readonly string[]): Promise<string> {
 function asUnit(command: readonly string[]): readonly string[] {
   const properties = ["Type=oneshot", `TimeoutStartSec=${TIMEOUT_S}`, "SyslogIdentifier=tswarmd"];
   return [
-    ...["systemd-run", "--quiet", "--collect", "--description=tswarm: containers get the new socket"],
+    ...[
+      "systemd-run",
+      "--quiet",
+      "--collect",
+      "--description=tswarm: remount the Docker Engine API socket in containers",
+    ],
     ...properties.map((one) => `--property=${one}`),
     // systemd expands variables in a command line.
     ...["--", ...command.map((word) => word.replaceAll("$", () => "$$"))],

@@ -61,12 +61,12 @@ async function tcpSocket({ host, port }: { readonly host: string; readonly port:
   } catch (error) {
     const reason = REASONS[(error as NodeJS.ErrnoException).code ?? ""] ?? (error as Error).message;
     throw new Error(
-      `cannot serve the Docker Engine API at ${formatHostPort(host, port)}: ${reason}; --docker-api-addr says where`,
+      `cannot serve the Docker Engine API at ${formatHostPort(host, port)}: ${reason}; check --docker-api-addr`,
     );
   }
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another program listens there",
-  EADDRNOTAVAIL: "this host has no such address",
+  EADDRINUSE: "address already in use",
+  EADDRNOTAVAIL: "not an address of this host",
 };

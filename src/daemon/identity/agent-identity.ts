@@ -56,14 +56,16 @@ export class AgentIdentity {
       random: options.random,
       onFailure: (error, retryInMs) => {
         const line = `${this.problem ?? "this node's certificate was not renewed"}: ${(error as Error).message}`;
-        options.log(`${line}; next try in ${Math.round(retryInMs / 1000)} s`);
+        options.log(`${line}; retrying in ${Math.round(retryInMs / 1000)} s`);
       },
     });
     this.#renewer.onChange((next) => {
       const isSame = next.certificatePem === this.tls.current?.certificatePem;
       this.tls.replace(next);
       const until = new Date(this.expiresAtMs).toISOString();
-      options.log(isSame ? "the cluster trusts other roots" : `this node's certificate is valid until ${until}`);
+      options.log(
+        isSame ? "updated the trusted root CA certificates" : `this node's certificate is valid until ${until}`,
+      );
     });
   }
 
@@ -101,7 +103,7 @@ export class AgentIdentity {
     const { expiresAtMs } = this;
     if (expiresAtMs > this.#options.clock.now()) return undefined;
     const since = new Date(expiresAtMs).toISOString();
-    return `this node's certificate has expired (${since}): managers refuse it. A manager of this node renews it once it is unlocked and has a leader; where there is none: "tsctl leave", then join again with a token`;
+    return `this node's certificate has expired (${since}): managers reject it. On a manager node it is renewed once the manager is unlocked and has a leader; on a worker, run "tsctl leave" and join again with a token`;
   }
 
   /** Renews the certificate when the node's object asks for that. */
@@ -111,7 +113,7 @@ export class AgentIdentity {
     const rotation = `${id} ${certificate.certificate.toString("base64")}`;
     if (rotation === this.#lastRotation) return;
     this.#lastRotation = rotation;
-    this.#options.log("the cluster asks for a new certificate of this node");
+    this.#options.log("the cluster requested a renewal of this node's certificate");
     void this.#renewer.renewNow();
   }
 
@@ -120,7 +122,7 @@ export class AgentIdentity {
     this.#renewer.trust(rootPem).catch((error: unknown) => {
       if (!(error instanceof CertificateFilesError)) throw error;
       // The certificate was signed by a root that is no longer trusted, so the node needs another one.
-      this.#options.log(`the cluster's roots have changed: ${error.message}`, "warning");
+      this.#options.log(`the cluster's root CA certificates have changed: ${error.message}`, "warning");
       void this.#renewer.renewNow();
     });
   }

@@ -29,7 +29,7 @@ export async function fetchRoot(address: string, digest: string, timeoutMs: numb
   const found = rootDigest(certificate);
   if (found !== digest) {
     throw new ForeignClusterError(
-      `remote CA does not match fingerprint. Expected: ${digest.replace("sha256:", "")}: the manager at ${address} is of another cluster than the token, or its root was changed since; "tsctl join-token" there shows the token that holds`,
+      `remote CA does not match fingerprint. Expected: ${digest.replace("sha256:", "")}: the manager at ${address} belongs to a different cluster than the token, or its root CA was rotated; run "tsctl join-token" there to get the current token`,
     );
   }
   const pem = certificate.toString("latin1");

@@ -85,9 +85,9 @@ export async function joinCluster(options: JoinOptions): Promise<JoinOutcome> {
     }
     const why = reasons.join("; ");
     if (performance.now() - begun > (isThrottled ? THROTTLED_RETRY_TIMEOUT_MS : RETRY_TIMEOUT_MS)) {
-      throw isThrottled ? resourceExhausted(why) : unavailable(`no manager of the cluster takes this node in: ${why}`);
+      throw isThrottled ? resourceExhausted(why) : unavailable(`no manager accepted this node: ${why}`);
     }
-    if (round === 0) log(`no manager takes this node in yet (${why}): asking on`, "warning");
+    if (round === 0) log(`no manager has accepted this node yet (${why}): retrying`, "warning");
     await sleep(BACKOFF_STEP_MS * (0.5 + random()) * Math.min(round + 1, 8));
   }
 }
@@ -153,7 +153,9 @@ async function joinSwarmKit(
     { timeoutMs: ISSUE_TIMEOUT_MS },
   );
   if (answer.status?.state !== Issuance.ISSUED || !answer.certificate) {
-    throw unavailable(`the manager at ${address} signed no certificate: ${answer.status?.err || "it gives no reason"}`);
+    throw unavailable(
+      `the manager at ${address} did not issue a certificate: ${answer.status?.err || "no reason given"}`,
+    );
   }
   const certificatePem = answer.certificate.certificate.toString();
   const unit = parseCertificatePem(certificatePem).subject.organizationalUnit;

@@ -66,7 +66,7 @@ export async function renewCertificate(
       reasons.push(`${endpoint.address}: ${details}`);
     }
   }
-  throw unavailable(reasons.length > 0 ? reasons.join("; ") : "no manager of the cluster is known");
+  throw unavailable(reasons.length > 0 ? reasons.join("; ") : "no manager address is known");
 }
 
 async function renewAt(
@@ -91,8 +91,7 @@ async function renewSwarmKit(
   { role, csr }: RenewalRequest,
   { nodeId, rootPem }: SwarmKitNode,
 ): Promise<IssuedCertificate> {
-  if (role === NodeRole.MANAGER)
-    throw permissionDenied("a cluster of SwarmKit's managers takes no manager of tswarm in");
+  if (role === NodeRole.MANAGER) throw permissionDenied("a tswarm node cannot be a manager in a SwarmKit cluster");
   const request = { role, csr, token: "", availability: 0 };
   await callUnary(client, NodeCAService.issueNodeCertificate, request, { timeoutMs: CALL_TIMEOUT_MS });
   const answer = await callUnary(
@@ -103,7 +102,7 @@ async function renewSwarmKit(
   );
   const { status: issuance, certificate } = answer;
   if (issuance?.state !== Issuance.ISSUED || !certificate) {
-    throw unavailable(`no certificate was signed: ${issuance?.err || "no reason is given"}`);
+    throw unavailable(`no certificate was issued: ${issuance?.err || "no reason given"}`);
   }
   return { certificate: certificate.certificate, rootCa: Buffer.from(rootPem) };
 }

@@ -27,7 +27,7 @@ export function localContainersService(attachments: () => ContainerAttachments |
     setNetworks: unary(
       async ({ containerId, networkMode: mode, networks: configs, known, engineConnects }: SetNetworksRequest) => {
         const here = attachments();
-        if (!here) throw failedPrecondition("this node attaches no containers to networks");
+        if (!here) throw failedPrecondition("this node cannot attach containers to networks");
         const networks = configs.map(({ target, aliases, addresses }) => ({ target, aliases, addresses }));
         try {
           await here.setNetworks(containerId, { mode, networks, known, isEngineConnecting: engineConnects === true });

@@ -96,9 +96,9 @@ async function bind(server: Server, path: string, credentials: ReturnType<typeof
 export async function removeStale(path: string): Promise<void> {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (!stat) return;
-  if (!stat.isSocket()) throw new LocalServerError(`cannot make the socket ${path}: a file is in its place`);
+  if (!stat.isSocket()) throw new LocalServerError(`cannot create the socket ${path}: a file exists at that path`);
   if (await isServed(path))
-    throw new LocalServerError(`cannot listen on the socket ${path}: another tswarmd listens there`);
+    throw new LocalServerError(`cannot listen on the socket ${path}: in use by another tswarmd`);
   unlinkSync(path);
 }
 

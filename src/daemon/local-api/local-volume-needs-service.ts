@@ -31,7 +31,7 @@ export function localVolumeNeedsService(node: AskingNode, log: Log): LocalServic
         const { code = status.UNAVAILABLE, details, message } = error as Partial<ServiceError> & Error;
         if (code === status.UNIMPLEMENTED) return withoutPins;
         const isSilent = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
-        throw isSilent ? unavailable("this node reaches no leader") : new StatusError(code, details || message);
+        throw isSilent ? unavailable("this node cannot reach the leader") : new StatusError(code, details || message);
       } finally {
         manager?.release();
       }

@@ -72,7 +72,7 @@ export class ManagerClient {
   async cluster(): Promise<Cluster> {
     const { clusters } = await this.#call(ControlService.listClusters, { filters: undefined }, CALL_TIMEOUT_MS);
     const [cluster] = clusters;
-    if (!cluster) throw new Error("the manager knows no cluster yet");
+    if (!cluster) throw new Error("the manager has no cluster yet");
     return cluster;
   }
 

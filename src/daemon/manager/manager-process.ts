@@ -88,7 +88,7 @@ export class ManagerProcess {
         resolve({
           removed: code === REMOVED_STATUS,
           stopped: this.#stopping,
-          reason: signal ? `ended by ${signal}` : exitReason || `ended with status ${code}, its log says more`,
+          reason: signal ? `killed by ${signal}` : exitReason || `exit status ${code}, see its log`,
         }),
       );
     });

@@ -104,7 +104,7 @@ export class ManagerSupervisor implements ManagerRunner {
     const run = new ManagerProcess(program, flags(start), user, managerLog);
     this.#process = run;
     void run.ready.then(({ locked }) => {
-      if (locked) log('the manager is locked: "tsctl unlock" with the cluster\'s unlock key opens it; tasks go on');
+      if (locked) log('the manager is locked: run "tsctl unlock" with the cluster\'s unlock key; tasks keep running');
       onServing(true);
     });
     return run;
@@ -127,12 +127,12 @@ export class ManagerSupervisor implements ManagerRunner {
       if (end.signal.aborted) return;
       if (exit.removed) {
         end.abort();
-        log("this node is no manager of the cluster any more; its tasks go on");
+        log("this node was removed from the cluster's managers; its tasks keep running");
         onRemoved();
         return;
       }
       const pauseMs = exponentialBackoffMs({ firstMs, maxMs: lastMs }, failures++);
-      log(`the manager ended: ${exit.reason}; next start in ${pauseMs} ms`, "warning");
+      log(`the manager exited: ${exit.reason}; restarting in ${pauseMs} ms`, "warning");
       await systemClock.pause(pauseMs, end.signal);
       if (end.signal.aborted) return;
     }

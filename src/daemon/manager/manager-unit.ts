@@ -78,7 +78,7 @@ export class ManagerUnit implements ManagerRunner {
       if (reason !== undefined) {
         end.abort();
         await this.#stopUnit();
-        throw new Error(`${unit} does not come up: ${reason}`);
+        throw new Error(`${unit} failed to start: ${reason}`);
       }
     }
     // When the unit is restarted, the manager continues with the state that it has.
@@ -143,9 +143,8 @@ export class ManagerUnit implements ManagerRunner {
     const deadline = performance.now() + START_TIMEOUT_MS;
     while (!serves(await condition())) {
       const state = await this.#systemctl("show", "--value", "--property=Result", unit);
-      if (state.trim() !== "" && state.trim() !== "success")
-        return `${state.trim()}; "journalctl -u ${unit}" says more`;
-      if (performance.now() > deadline) return `it has not begun to serve; "journalctl -u ${unit}" says more`;
+      if (state.trim() !== "" && state.trim() !== "success") return `${state.trim()}; see "journalctl -u ${unit}"`;
+      if (performance.now() > deadline) return `timed out waiting for the manager; see "journalctl -u ${unit}"`;
       await systemClock.pause(pollIntervalMs, end.signal);
       if (end.signal.aborted) return "the daemon is stopping";
     }
@@ -163,7 +162,7 @@ export class ManagerUnit implements ManagerRunner {
       isServing = isNow;
       if (found === "away" && !existsSync(join(folder, ENABLED_FILE)) && !end.signal.aborted) {
         end.abort();
-        log("this node is no manager of the cluster any more; its tasks go on");
+        log("this node was removed from the cluster's managers; its tasks keep running");
         onRemoved();
         return;
       }

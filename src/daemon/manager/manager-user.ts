@@ -49,7 +49,7 @@ export function findManagerUser(
   const user = parseUser(passwd(), wanted);
   if (user) return user.uid === ownUid ? undefined : user;
   if (name === undefined) return undefined;
-  throw new ManagerUserError(`--manager-user: ${PASSWD} knows no user ${name}`);
+  throw new ManagerUserError(`--manager-user: user ${name} not found in ${PASSWD}`);
 }
 
 function parseUser(passwd: string, name: string): ManagerUser | undefined {

@@ -123,7 +123,7 @@ export class NodeManager {
       const closed = inaccessibleAncestor(path, managerUser);
       if (closed === undefined) continue;
       throw new ManagerUserError(
-        `the manager's user ${managerUser?.name} may not enter ${closed}, where ${path} is: install it elsewhere, or chmod o+x ${closed}`,
+        `the manager's user ${managerUser?.name} has no permission to access ${closed}, where ${path} is: install it elsewhere, or chmod o+x ${closed}`,
       );
     }
     const folder = dirname(sockets.control);
@@ -186,7 +186,7 @@ export class NodeManager {
     if (!managerUser && !this.#hasWarnedOfRoot) {
       this.#hasWarnedOfRoot = true;
       log(
-        `the manager runs as root: with a user ${DEFAULT_MANAGER_USER}, or another (--manager-user), it has no rights`,
+        `the manager runs as root: to run it unprivileged, create the user ${DEFAULT_MANAGER_USER} or set --manager-user`,
       );
     }
     allowTraversal(state.path, managerUser);
@@ -229,7 +229,7 @@ export class NodeManager {
     try {
       await this.client.setAddress(advertiseAddress());
     } catch (error) {
-      log(`the manager was not told of its address ${advertiseAddress()}: ${(error as Error).message}`, "warning");
+      log(`cannot update the manager's address to ${advertiseAddress()}: ${(error as Error).message}`, "warning");
     }
   }
 

@@ -22,7 +22,7 @@ export function checkFixedSettings(request: InitClusterRequest, cluster: Cluster
   for (const [flag, given, present] of fixed) {
     if (!given || given === present) continue;
     const kept = present === undefined ? "" : `, which stays ${present}`;
-    throw invalidArgument(`--force-new-cluster cannot change ${flag}${kept}: leave it out`);
+    throw invalidArgument(`--force-new-cluster cannot change ${flag}${kept}: omit the flag`);
   }
 }
 
@@ -36,7 +36,7 @@ export async function applySettings(client: ManagerClient, nodeId: string, reque
   } catch (error) {
     const { code, details } = error as { code?: number; details?: string };
     if (code === undefined) throw error;
-    throw new StatusError(code, `the cluster has begun anew, but a setting was not changed: ${details}`);
+    throw new StatusError(code, `the new cluster was created, but a setting could not be changed: ${details}`);
   }
 }
 

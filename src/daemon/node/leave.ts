@@ -23,7 +23,7 @@ export function checkLeave(membership: Membership | undefined): void {
   const others = membership.managers.filter((manager) => manager.nodeId !== membership.nodeId);
   if (others.length === 0 && otherManagers(membership).length === 0) return;
   throw new Error(
-    `this node is one of the cluster's ${others.length + 1} managers: start it and run "tsctl leave" on it first; --force leaves all the same, and the others then count it as dead`,
+    `this node is one of the cluster's ${others.length + 1} managers: start it and run "tsctl leave" instead, or use --force, after which the other managers see it as unreachable`,
   );
 }
 

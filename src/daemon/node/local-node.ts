@@ -149,7 +149,7 @@ export class LocalNode implements LocalNodeHost {
     const dataPathPort = request.dataPathPort || settings.dataPathPort;
     const pool = request.defaultAddrPool.length > 0 ? undefined : freePool(hostRoutes());
     const notes = pool
-      ? [`networks get addresses of ${pool}, since this host has routes to others of ${DEFAULT_ADDRESS_POOL}`]
+      ? [`using the address pool ${pool}, because this host's routes overlap ${DEFAULT_ADDRESS_POOL}`]
       : [];
     for (const note of notes) this.#context.log(note);
     await this.#enterCluster(
@@ -173,7 +173,7 @@ export class LocalNode implements LocalNodeHost {
     const node = this.#node;
     if (!node) throw failedPrecondition(NOT_MEMBER);
     if (node.membership.role !== "manager") {
-      throw failedPrecondition("This node is not a swarm manager: a cluster is begun anew from a manager's log");
+      throw failedPrecondition("This node is not a swarm manager: a new cluster can be forced only on a manager");
     }
     checkFixedSettings(request, await node.manager.client.cluster().catch(() => undefined));
     const requested = { listen: listenAddr, advertise: advertiseAddr, dataPath: dataPathAddr };
@@ -198,7 +198,7 @@ export class LocalNode implements LocalNodeHost {
     const addresses = request.remoteAddrs.map((text) => managerAddress(text));
     if (addresses.length === 0) throw invalidArgument("at least 1 RemoteAddr is required to join");
     const wrong = request.remoteAddrs[addresses.indexOf(undefined)];
-    if (wrong !== undefined) throw invalidArgument(`invalid remote address "${wrong}": HOST:PORT is due`);
+    if (wrong !== undefined) throw invalidArgument(`invalid remote address "${wrong}": must be HOST:PORT`);
     const settings = {
       ...flags.start.settings,
       ...addressSettings(addressesToJoin(this.#requestedAddresses(request), hostInterfaces())),
@@ -253,7 +253,7 @@ export class LocalNode implements LocalNodeHost {
   /** Removes what is left of an init or a join that a crash has interrupted. */
   #cleanUp(membership: Membership | undefined): void {
     if (membership === undefined) {
-      this.#context.log("an init or a join did not come to its end: what it left is removed", "warning");
+      this.#context.log("cleaning up after an interrupted init or join", "warning");
       removeClusterState(this.#context.state);
     }
   }
@@ -309,7 +309,7 @@ export class LocalNode implements LocalNodeHost {
     } catch (error) {
       const { code, details } = error as { code: number; details: string };
       if (!isForced) throw new StatusError(code, details);
-      this.#context.log(`the other managers still count on this one: ${details}`);
+      this.#context.log(`the other managers still list this node as a Raft member: ${details}`);
     }
   }
 

@@ -32,7 +32,8 @@ import type { ManagerStart, ResumePlan } from "./start-plan.js";
 
 /** The text with which managers reject every request of a node that was removed. */
 const REMOVED_TEXT = /was removed from swarm/;
-const REMOVED = 'the cluster has removed this node: "tsctl leave" ends its tasks, and it may join again with a token';
+const REMOVED =
+  'the cluster has removed this node: run "tsctl leave" to stop its tasks; it can then join again with a token';
 
 /** The poll interval of the wait for the first network. It is short, because a user waits for the join and the check only reads memory. */
 const NETWORKED_POLL_MS = 20;
@@ -76,7 +77,7 @@ export class ClusterNode {
       dataPathPort: () => this.dataPathPort,
       restart: () => this.#managerStart(),
       issue: (csr) => {
-        if (!this.#identity) throw failedPrecondition("this node has no certificate to ask with yet");
+        if (!this.#identity) throw failedPrecondition("this node has no certificate yet");
         return this.#identity.issueManagerCertificate(csr);
       },
       onOpen: (isOpen) => this.#onManager(isOpen),
@@ -131,7 +132,7 @@ export class ClusterNode {
     const certificate = await this.#store.load();
     if (!certificate) {
       throw new Error(
-        `${state.certificatesPath} holds no certificate: put back a copy of it, or leave ("tswarmd leave") and join again`,
+        `${state.certificatesPath} contains no certificate: restore it from a backup, or run "tswarmd leave" and join again`,
       );
     }
     await this.#initAddresses();
@@ -229,7 +230,7 @@ export class ClusterNode {
       onBroken: (reason) => this.#onSessionError(reason),
       version: version(),
       log,
-      onFailure: (error) => onFailure(`the data plane ended: ${error.message}`),
+      onFailure: (error) => onFailure(`the data plane failed: ${error.message}`),
     });
   }
 
@@ -312,7 +313,7 @@ export class ClusterNode {
   /** Applies a change of address or MTU: the agent restarts with the new values and other nodes learn of them, while tasks keep running. */
   #onAddressChange(addresses: HostAddresses): void {
     const { log, state } = this.#context;
-    log(`this node's way to the others has changed: ${describeAddressChange(this.#addresses!, addresses)}`);
+    log(`this node's network settings have changed: ${describeAddressChange(this.#addresses!, addresses)}`);
     const listenedAt = this.#listenAddress;
     this.#setAddresses(addresses);
     this.#updateLocalManager();
@@ -358,7 +359,7 @@ export class ClusterNode {
     this.#updateLocalManager();
     if (isOpen)
       this.#context.log(
-        `managing the cluster: control API at ${this.#context.sockets.control}, nodes join at ${this.advertiseAddress}`,
+        `manager is ready: control API at ${this.#context.sockets.control}, nodes join at ${this.advertiseAddress}`,
       );
   }
 
@@ -387,14 +388,14 @@ export class ClusterNode {
   }
 
   #promote(): void {
-    this.#context.log("this node is a manager from now on");
+    this.#context.log("this node was promoted to manager");
     this.#serialize(async () => {
       if (this.#membership.role === "manager") this.manager.promote(this.#managerStart());
     });
   }
 
   #demote(): void {
-    this.#context.log("this node is no manager from now on; its tasks go on");
+    this.#context.log("this node was demoted to worker; its tasks keep running");
     this.#serialize(async () => {
       await this.manager.stop();
       if (this.#membership.role === "worker") this.manager.dropState();
@@ -405,7 +406,7 @@ export class ClusterNode {
   #moveDataPath(dataPathPort: number): void {
     const { settings } = this.#membership;
     this.#saveMembership({ ...this.#membership, settings: { ...settings, dataPathPort } });
-    this.#context.log(`the cluster's overlays are carried by UDP port ${dataPathPort}`);
+    this.#context.log(`the cluster's data path port is UDP ${dataPathPort}`);
     this.#serialize(async () => {
       await this.#agent?.stop();
       if (!this.#isStopping) await this.#startAgent();

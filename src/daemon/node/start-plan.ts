@@ -53,7 +53,7 @@ export class StartRefusedError extends Error {
 export function planStart(flags: StartFlags, folder: StateFolder): StartPlan {
   const { membership } = folder;
   if (flags.init && flags.joinAddresses.length > 0)
-    throw new StartRefusedError("--init and --join-addr: a node begins a cluster, or joins one");
+    throw new StartRefusedError("--init and --join-addr cannot be used together");
   if (flags.forceNewCluster) return forcedStart(flags, folder);
   return membership ? nextStart(flags, folder, membership) : firstStart(flags, folder);
 }
@@ -78,12 +78,10 @@ export function forceNewCluster(membership: Membership, settings: NodeSettings):
 
 function forcedStart(flags: StartFlags, { path, membership, hasManagerLog }: StateFolder): ResumePlan {
   if (flags.joinAddresses.length > 0)
-    throw new StartRefusedError(
-      "--force-new-cluster and --join-addr: a new cluster is joined by nobody else's managers",
-    );
+    throw new StartRefusedError("--force-new-cluster and --join-addr cannot be used together");
   if (!hasManagerLog || !membership)
     throw new StartRefusedError(
-      `--force-new-cluster: ${path} holds no manager's log: it is for a manager that outlived the others`,
+      `--force-new-cluster: ${path} contains no Raft log: use the flag on a surviving manager`,
     );
   return forceNewCluster(membership, flags.settings);
 }
@@ -91,25 +89,23 @@ function forcedStart(flags: StartFlags, { path, membership, hasManagerLog }: Sta
 function firstStart({ init, joinAddresses, joinTokenFile }: StartFlags, { path, hasManagerLog }: StateFolder) {
   if (hasManagerLog)
     throw new StartRefusedError(
-      `${path} holds a manager's log, and no membership.json that says of which node: put back a copy of it, or empty the folder`,
+      `${path} contains a Raft log but no membership.json: restore that file, or empty the directory`,
     );
   if (init) return { kind: "init" } as const;
   if (joinAddresses.length === 0) {
     if (joinTokenFile !== undefined)
-      throw new StartRefusedError("--join-token-file needs --join-addr: where a manager is");
+      throw new StartRefusedError("--join-token-file needs --join-addr, the address of a manager");
     return { kind: "wait" } as const;
   }
   if (joinTokenFile === undefined)
-    throw new StartRefusedError(
-      "--join-addr needs --join-token-file: a file with the token of the role that it is to have",
-    );
+    throw new StartRefusedError("--join-addr needs --join-token-file, a file with a worker or manager join token");
   return { kind: "join", addresses: joinAddresses, tokenFile: joinTokenFile } as const;
 }
 
 function nextStart(flags: StartFlags, { path, hasManagerLog }: StateFolder, known: Membership): ResumePlan {
   if (known.role === "manager" && hasManagerLog && !fits(flags.joinAddresses, known))
     throw new StartRefusedError(
-      `--join-addr: this node is a manager of a cluster already (${path}), and ${flags.joinAddresses.join(", ")} is none of its managers; "tsctl leave" ends that`,
+      `--join-addr: this node is already a manager (${path}), and ${flags.joinAddresses.join(", ")} is not a manager of its cluster; run "tsctl leave" first`,
     );
   const joinAddresses = flags.joinAddresses.length > 0 ? flags.joinAddresses : known.joinAddresses;
   const membership = { ...known, joinAddresses, settings: { ...known.settings, ...flags.settings } };

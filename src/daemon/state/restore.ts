@@ -25,7 +25,7 @@ export interface RestoreFlags {
 export async function restore(stateDir: string, { backup, keyFile }: RestoreFlags): Promise<string> {
   if (readMembership(stateDir)) {
     throw new Error(
-      `${stateDir} holds a node of a cluster: a backup takes the place of none ("tswarmd leave --force -d ${stateDir}" removes it)`,
+      `${stateDir} already belongs to a node of a cluster: remove that first with "tswarmd leave --force -d ${stateDir}"`,
     );
   }
   const key = readKey(keyFile);
@@ -34,7 +34,7 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
   try {
     await unpackArchive(backup, key, scratch);
     const membership = readMembership(scratch);
-    if (!membership) throw new ArchiveError("it holds no manager");
+    if (!membership) throw new ArchiveError("it contains no manager state");
     // The file with the node's identity is moved last: until then the folder holds no node.
     const names = (await readdir(scratch)).sort((a, b) => Number(a.endsWith(".json")) - Number(b.endsWith(".json")));
     for (const name of names) {
@@ -42,9 +42,9 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
       renameSync(join(scratch, name), join(stateDir, name));
     }
     return [
-      `Manager ${membership.settings.hostname ?? membership.nodeId} is back in ${stateDir}. If the other managers of its cluster are lost, begin the cluster anew:`,
+      `Manager ${membership.settings.hostname ?? membership.nodeId} restored to ${stateDir}. If the other managers are lost, force a new cluster:`,
       `\n    tswarmd -d ${stateDir} --force-new-cluster\n`,
-      'Under systemd: "systemctl start tswarmd", then "tsctl init --force-new-cluster". Never start the machine that the backup is of again with its old folder.',
+      'Under systemd: "systemctl start tswarmd", then "tsctl init --force-new-cluster". Never start the original machine with its old state directory again.',
     ].join("\n");
   } catch (error) {
     if (error instanceof ArchiveError) throw new Error(`${backup} cannot be restored: ${error.message}`);
@@ -63,6 +63,6 @@ function readKey(path: string): Buffer {
     throw new Error(`--key-file: ${(error as Error).message}`);
   }
   const key = parseUnlockKey(text);
-  if (key.length !== KEK_BYTES) throw new Error("--key-file: it holds no key of a backup");
+  if (key.length !== KEK_BYTES) throw new Error("--key-file: not a valid backup key");
   return key;
 }

@@ -34,10 +34,13 @@ export function openRunFolder(nodeId: string, log: Log): string {
     mount("tswarm", folder, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=0700");
     if (!isSeenByHost(folder)) {
       umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW);
-      log(`${folder} stays on a disk: this daemon has mounts of its own, which the next one would not find`, "warning");
+      log(
+        `${folder} remains on disk: a tmpfs in this daemon's private mount namespace would be lost when it restarts`,
+        "warning",
+      );
     }
   } catch (error) {
-    log(`${folder} stays on a disk: ${(error as Error).message}`, "warning");
+    log(`${folder} remains on disk: cannot mount a tmpfs: ${(error as Error).message}`, "warning");
   }
   return folder;
 }

@@ -42,7 +42,7 @@ export class StateDirectory {
     try {
       mkdirSync(path, { recursive: true, mode: 0o700 });
     } catch (error) {
-      throw new StateDirectoryError(`cannot make the state folder ${path}: ${(error as Error).message}`);
+      throw new StateDirectoryError(`cannot create the state directory ${path}: ${(error as Error).message}`);
     }
     const lockFile = join(path, "tswarmd.pid");
     return new StateDirectory(path, lockFile, lock(path, lockFile));
@@ -90,7 +90,7 @@ function lock(path: string, lockFile: string): number {
     const [pid = "", started = ""] = readFileSync(file, "utf8").trim().split(" ");
     if (!isFree || isFirstRelease(pid, started)) {
       closeSync(file);
-      throw new StateDirectoryError(`another tswarmd (process ${pid}) runs on the state folder ${path}`);
+      throw new StateDirectoryError(`another tswarmd (process ${pid}) is using the state directory ${path}`);
     }
     // The lock's last holder may have removed the file meanwhile.
     if (fstatSync(file).ino === statSync(lockFile, { throwIfNoEntry: false })?.ino) {
@@ -100,14 +100,14 @@ function lock(path: string, lockFile: string): number {
     }
     closeSync(file);
   }
-  throw new StateDirectoryError(`the lock ${lockFile} does not stay where it is`);
+  throw new StateDirectoryError(`cannot lock ${lockFile}: another process keeps replacing it`);
 }
 
 function openLock(path: string, lockFile: string): number {
   try {
     return openSync(lockFile, constants.O_RDWR | constants.O_CREAT, 0o600);
   } catch (error) {
-    throw new StateDirectoryError(`cannot write to the state folder ${path}: ${(error as Error).message}`);
+    throw new StateDirectoryError(`cannot write to the state directory ${path}: ${(error as Error).message}`);
   }
 }
 

@@ -111,7 +111,7 @@ const inits: readonly Row[] = [
   ["to listen at a name", { listen: "example:2377" }, ONE, `example:2377: ${BAD_LISTEN}`],
   ["the data path by address", { dataPath: "10.0.2.15" }, ONE, { dataPath: "10.0.2.15" }],
   ["the data path by interface", { dataPath: "eth0" }, ONE, { dataPath: "10.0.2.15" }],
-  ["the data path nowhere", { dataPath: "10.9.9.9" }, ONE, "10.9.9.9: this host has no such address"],
+  ["the data path nowhere", { dataPath: "10.9.9.9" }, ONE, "10.9.9.9: not an address of this host"],
   [
     "the data path unspecified",
     { dataPath: "0.0.0.0" },

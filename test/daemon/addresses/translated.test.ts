@@ -21,7 +21,7 @@ asRoot(
     t.is(refused?.code, status.INVALID_ARGUMENT);
     t.regex(
       refused?.details ?? "",
-      /for the overlays .*198\.51\.100\.2 on wan0.* - specify one with --data-path-addr$/,
+      /for the data path .*198\.51\.100\.2 on wan0.* - specify one with --data-path-addr$/,
     );
     ip("route", "add", "default", "via", "198.51.100.1");
     t.like(await one.node.init({ advertiseAddr: "203.0.113.9" }), { managerAddr: "203.0.113.9:2377" });

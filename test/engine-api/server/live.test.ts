@@ -364,7 +364,7 @@ check("dockerode works: it copies a whole secret into the first line, and takes 
 check("the manager's own user may not use the socket that leads to the engine", (t) => {
   const asNobody = ["--reuid=nobody", "--regid=nogroup", "--clear-groups"];
   const ask = ["curl", "--silent", "--unix-socket", socket, "http://docker/containers/json"];
-  t.regex(execFileSync("setpriv", [...asNobody, ...ask], { encoding: "utf8" }), /manager's own user may not/);
+  t.regex(execFileSync("setpriv", [...asNobody, ...ask], { encoding: "utf8" }), /manager's user may not/);
 });
 
 check(

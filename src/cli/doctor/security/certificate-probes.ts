@@ -39,7 +39,7 @@ export function agentIdentity(
 
 export const agentFiles: SecurityProbe = {
   name: "agent certificate files",
-  describe: "the agent's key is readable for root alone",
+  describe: "only root can read the agent's key",
   remedy:
     "chown root and chmod 600 the key, chmod 644 the certificates; if others could read the key: leave and join again",
   probe: async (context) => filesIn(agentCertificates(context), context.agent?.uid ?? 0),
@@ -47,7 +47,7 @@ export const agentFiles: SecurityProbe = {
 
 export const managerFiles: SecurityProbe = {
   name: "manager certificate files",
-  describe: "the manager's key is readable for the manager's user alone",
+  describe: "only the manager's user can read the manager's key",
   remedy: "chown them to the manager's user, chmod 600 the key; if others could read it: demote and promote the node",
   probe: async (context) => {
     const folder = managerCertificates(context);
@@ -79,14 +79,15 @@ export const agentExpiry: SecurityProbe = {
   name: "agent certificate",
   describe: "the agent's certificate is valid and is renewed in time",
   remedy:
-    "see that a manager can be reached and that the clocks agree; a node whose certificate has expired renews it, or joins again",
+    "check that a manager is reachable and that the clocks are in sync; if an expired certificate is not renewed, leave and join again",
   probe: async (context) => expiryIn(agentCertificates(context), context.nowMs),
 };
 
 export const managerExpiry: SecurityProbe = {
   name: "manager certificate",
   describe: "the manager's certificate is valid and is renewed in time",
-  remedy: "see that a manager leads and that the clocks agree; restart the manager to let it ask at once",
+  remedy:
+    "check that the cluster has a leader and that the clocks are in sync; restart the manager to renew immediately",
   probe: async (context) => expiryIn(managerCertificates(context), context.nowMs),
 };
 
@@ -104,6 +105,6 @@ export function judgeValidity(notBeforeMs: number, notAfterMs: number, nowMs: nu
   if (nowMs >= notAfterMs) return fail(`it expired ${humanDuration(nowMs - notAfterMs)} ago`);
   if (nowMs < notBeforeMs) return fail(`it is not valid before ${new Date(notBeforeMs).toISOString()}`);
   const passed = (nowMs - notBeforeMs) / lifetimeMs;
-  const text = `expires in ${humanDuration(notAfterMs - nowMs)}, ${Math.floor(passed * 100)} % of its time is over`;
+  const text = `expires in ${humanDuration(notAfterMs - nowMs)}, ${Math.floor(passed * 100)} % of its lifetime used`;
   return passed > RENEWED_BY + RENEWAL_GRACE ? warn(`${text}: it should have been renewed`) : pass(text);
 }

@@ -13,8 +13,9 @@ const SKEW_RESOLUTION_MS = 2000;
 
 export const managersReachable: SecurityProbe = {
   name: "TLS to managers",
-  describe: "each known manager answers, proves itself by the swarm's root, and takes this node's certificate",
-  remedy: "see to the way there (port 2377/tcp), to the clocks, and that the manager's certificate has not expired",
+  describe:
+    "each known manager responds, has a certificate from the cluster's root CA, and accepts this node's certificate",
+  remedy: "check connectivity (port 2377/tcp), the clocks, and that the manager's certificate has not expired",
   probe: async (context) => {
     const replies = await askAll(context);
     if (replies.length === 0) return undefined;
@@ -26,18 +27,18 @@ export const managersReachable: SecurityProbe = {
 
 export const clock: SecurityProbe = {
   name: "clock",
-  describe: "this host's clock and the managers' agree: certificates are valid by it",
-  remedy: "let the hosts keep time (systemd-timesyncd, chrony)",
+  describe: "this host's clock is in sync with the managers', as certificate validation requires",
+  remedy: "enable time synchronization on all hosts (systemd-timesyncd, chrony)",
   probe: async (context) => {
     const replies = await askAll(context);
     if (replies.length === 0) return undefined;
     const skews = replies.flatMap(([address, { skewMs }]) => (skewMs === undefined ? [] : [{ address, skewMs }]));
-    if (skews.length === 0) return unknown("no manager says what time it is");
+    if (skews.length === 0) return unknown("no manager reported its time");
     const worst = skews.reduce((a, b) => (Math.abs(b.skewMs) > Math.abs(a.skewMs) ? b : a));
     const seconds = Math.round(Math.abs(worst.skewMs) / 1000);
     const text = `${worst.address} is ${seconds} s ${worst.skewMs > 0 ? "ahead" : "behind"}`;
     if (Math.abs(worst.skewMs) > MAX_SKEW_MS) return fail(text);
-    return pass(Math.abs(worst.skewMs) <= SKEW_RESOLUTION_MS ? "no difference that can be seen" : text);
+    return pass(Math.abs(worst.skewMs) <= SKEW_RESOLUTION_MS ? "no measurable difference" : text);
   },
 };
 

@@ -2,12 +2,12 @@
 import { fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
 
 const NOT_SEEN =
-  "which process listens at the sockets cannot be seen: run tsctl as root, in the daemon's network namespace";
+  "cannot identify the processes that own the sockets: run tsctl as root, in the daemon's network namespace";
 
 export const separateUsers: SecurityProbe = {
   name: "separate users",
   describe: "agent and manager run as different users, the manager not as root",
-  remedy: "run the manager by tswarm-manager.service, or give tswarmd a user for it that exists",
+  remedy: "run the manager with tswarm-manager.service, or pass an existing user to tswarmd --manager-user",
   probe: async ({ info, agent, manager }) => {
     if (!manager || !agent) return info?.controlAvailable ? unknown(NOT_SEEN) : undefined;
     if (manager.uid === 0) return fail(`the manager (process ${manager.pid}) runs as root`);
@@ -18,8 +18,8 @@ export const separateUsers: SecurityProbe = {
 
 export const noCapabilities: SecurityProbe = {
   name: "manager capabilities",
-  describe: "the manager has no capabilities and can get none",
-  remedy: "run the manager by tswarm-manager.service as it was installed, or by tswarmd",
+  describe: "the manager has no capabilities and cannot gain any",
+  remedy: "run the manager with the unmodified tswarm-manager.service, or let tswarmd start it",
   probe: async ({ info, manager }) => {
     if (!manager) return info?.controlAvailable ? unknown(NOT_SEEN) : undefined;
     const { capabilities, noNewPrivileges, pid } = manager;

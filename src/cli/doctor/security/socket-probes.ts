@@ -5,9 +5,9 @@ import { fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
 
 export const socketModes: SecurityProbe = {
   name: "local sockets",
-  describe: "who may open a socket controls the node or the swarm, so nobody else may",
+  describe: "other users cannot open the sockets that control the node and the cluster",
   remedy:
-    "chmod 600 tswarmd.sock, chmod 660 swarmd.sock, agent.sock and docker.sock, chmod 750 the manager's folder; restart tswarmd to have it done",
+    "chmod 600 tswarmd.sock, chmod 660 swarmd.sock, agent.sock and docker.sock, chmod 750 the manager's directory, or restart tswarmd to reset them",
   probe: async ({ sockets }) => {
     const rules = [
       { path: sockets.node, others: 0o077 },
@@ -33,11 +33,11 @@ export const socketModes: SecurityProbe = {
 
 export const listeners: SecurityProbe = {
   name: "listen addresses",
-  describe: "the manager's port alone is open to other hosts",
-  remedy: "start tswarmd and the manager without further listeners, or shut their ports in the host's firewall",
+  describe: "only the manager's port is open to other hosts",
+  remedy: "start tswarmd and the manager without additional listeners, or block their ports in the host's firewall",
   probe: async ({ info, agent, manager }) => {
     if (!info || (!agent && !manager))
-      return info ? unknown("the processes cannot be seen: run tsctl as root") : undefined;
+      return info ? unknown("cannot inspect the processes: run tsctl as root") : undefined;
     const ofAgent = (agent?.listeners ?? []).filter(isExposed);
     const ofManager = (manager?.listeners ?? []).filter(isExposed);
     if (ofAgent.length > 0) return warn(`the agent listens at ${ofAgent.join(", ")}`);
@@ -52,14 +52,14 @@ function isExposed(address: string): boolean {
 
 export const anonymousRefused: SecurityProbe = {
   name: "strangers",
-  describe: "the manager refuses who has no certificate",
-  remedy: "this must not be: stop the manager, and report it",
+  describe: "the manager rejects clients without a certificate",
+  remedy: "stop the manager and report this as a security vulnerability",
   probe: async ({ info, manager, ask }) => {
     const at = manager?.listeners[0] ?? "";
     if (!info?.controlAvailable || at === "") return undefined;
     const address = at.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]:/, "[::1]:");
     const { outcome, reason } = await ask(address, "nodes", "nobody");
-    if (outcome === "answered") return fail(`${address} shows the nodes of the swarm to anybody`);
+    if (outcome === "answered") return fail(`${address} lists the cluster's nodes without authentication`);
     return outcome === "refused" ? pass(`${address}: ${reason}`) : unknown(`${address}: ${reason}`);
   },
 };

@@ -9,9 +9,9 @@ import { fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
 
 export const logFiles: SecurityProbe = {
   name: "log and key files",
-  describe: "the managers' log, its snapshots and their keys are readable for the manager's user alone",
+  describe: "only the manager's user can read the Raft log, its snapshots and their keys",
   remedy:
-    "chown -R them to the manager's user, chmod -R go= the folder; rotate the unlock key if others could read them",
+    "chown -R them to the manager's user, chmod -R go= the directory; rotate the unlock key if others could read them",
   probe: async ({ info, manager }) => {
     const folder = info?.stateDir ? join(info.stateDir, "manager") : "";
     const stats = folder === "" ? undefined : statOf(folder);
@@ -25,20 +25,20 @@ export const logFiles: SecurityProbe = {
 
 export const autolock: SecurityProbe = {
   name: "autolock",
-  describe: "a stolen disk of a manager opens with the unlock key alone",
-  remedy: '"tsctl update --autolock" locks managers; then each restart of one takes "tsctl unlock"',
+  describe: "a manager's disk cannot be decrypted without the unlock key",
+  remedy: 'run "tsctl update --autolock"; managers then need "tsctl unlock" after each restart',
   probe: async ({ swarm, swarmError }) => {
     if (!swarm) return swarmError === "" ? undefined : unknown(swarmError);
     return hasAutolock(swarm.cluster)
       ? pass("on")
-      : warn("off: the key of the managers' log lies beside it, and so does the key of the root CA in it");
+      : warn("off: anyone with a manager's disk can decrypt the Raft log, including the root CA key");
   },
 };
 
 export const rootRotation: SecurityProbe = {
   name: "root rotation",
-  describe: "no node is left with certificates of an old root",
-  remedy: 'bring the nodes that are waited for back, or remove them by "tsctl node rm --force"',
+  describe: "no node still has a certificate from an old root CA",
+  remedy: 'bring the remaining nodes back online, or remove them with "tsctl node rm --force"',
   probe: async ({ swarm }) => {
     if (!swarm) return undefined;
     if (!isRotating(swarm.cluster)) return pass("none in progress");
@@ -52,14 +52,14 @@ export const rootRotation: SecurityProbe = {
 
 export const joinTokens: SecurityProbe = {
   name: "join tokens",
-  describe: "join tokens name the swarm's root, so that nodes join this swarm and no other",
-  remedy: '"tsctl join-token --rotate worker" and "… manager" make new ones',
+  describe: "the join tokens match the cluster's root CA, so that nodes cannot join another cluster by mistake",
+  remedy: 'run "tsctl join-token --rotate worker" and "tsctl join-token --rotate manager"',
   probe: async ({ swarm }) => {
     const { worker = "", manager = "" } = swarm?.cluster.rootCa?.joinTokens ?? {};
     if (!swarm || worker === "" || isRotating(swarm.cluster)) return undefined;
     const { digest } = desiredRoot(swarm.cluster);
     const wrong = Object.entries({ worker, manager }).filter(([, token]) => parseJoinToken(token).digest !== digest);
-    if (wrong.length > 0) return fail(`of another root: ${wrong.map(([role]) => role).join(", ")}`);
-    return worker === manager ? fail("one token for both roles") : pass("both name the present root");
+    if (wrong.length > 0) return fail(`issued for another root CA: ${wrong.map(([role]) => role).join(", ")}`);
+    return worker === manager ? fail("one token for both roles") : pass("both match the current root CA");
   },
 };

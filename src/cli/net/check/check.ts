@@ -49,7 +49,7 @@ const checkNet: Action = async (invocation) => {
   ]);
   const facts = { nodes, networks, services, tasks };
   const plan = planProbes(facts);
-  if (plan.length === 0) throw new CommandError("nothing to check: there is one node, and nothing is published");
+  if (plan.length === 0) throw new CommandError("nothing to check: the cluster has one node and no published ports");
   const { terminal, settings } = invocation;
   if (terminal.isScreen) terminal.writeError(`sending ${plan.length} probes …\n`);
   const results = await send(connection, plan);
@@ -82,14 +82,13 @@ function print(
 ): void {
   const findings = [...lost, ...clients];
   if (findings.length === 0) {
-    terminal.write(`all ${probes} probes came through\n`);
+    terminal.write(`all ${probes} probes succeeded\n`);
     return;
   }
   terminal.write(renderTable(COLUMNS, findings, { columns: terminal.outputColumns() }));
   const remedies = [...new Set(findings.flatMap(({ remedy }) => (remedy === "" ? [] : [remedy])))];
   if (remedies.length > 0) terminal.write(`\n${renderSections([["What to do", remedies]])}`);
-  const outcome =
-    lost.length === 0 ? `all ${probes} probes came through` : `${lost.length} of ${probes} probes did not come through`;
+  const outcome = lost.length === 0 ? `all ${probes} probes succeeded` : `${lost.length} of ${probes} probes failed`;
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
   terminal.write(`\n${outcome}${hidden}\n`);
 }

@@ -32,7 +32,8 @@ export interface NetworkFinding {
   readonly remedy: string;
 }
 
-const MTU_REMEDY = "lower the MTU of the hosts' links, or make networks with --opt com.docker.network.driver.mtu=BYTES";
+const MTU_REMEDY =
+  "lower the MTU of the hosts' links, or create networks with --opt com.docker.network.driver.mtu=BYTES";
 
 /** The least conntrack lifetime of a half-closed connection: the hour that nodes configure, less ten seconds for the probe itself. */
 const HALF_CLOSED_SECONDS = 3590;
@@ -44,7 +45,7 @@ export function describeSubject(subject: ProbeSubject): string {
     case "port":
       return `port ${subject.port} of ${subject.service}`;
     case "same-port":
-      return `port ${subject.port} of ${subject.service}, two nodes asked from one source port`;
+      return `port ${subject.port} of ${subject.service}, from two nodes with the same source port`;
     case "name":
       return `name on ${subject.network}`;
     case "virtual":
@@ -112,7 +113,7 @@ interface Transport {
 }
 
 const ESP_ADVICE =
-  " (a router with Linux: iptables -I FORWARD -p esp -j ACCEPT); networks made with --opt encryption=wireguard need UDP alone";
+  " (on a Linux router: iptables -I FORWARD -p esp -j ACCEPT); networks created with --opt encryption=wireguard need only UDP";
 
 class Diagnosis {
   readonly #checked: readonly CompletedProbe[];
@@ -135,8 +136,8 @@ class Diagnosis {
         return this.#port(one, subject);
       case "same-port":
         return {
-          found: "one of two connections has no answer",
-          remedy: "load balancers need hosts that filter packets by nf_tables: tswarmd --packet-filter auto",
+          found: "no answer on one of two connections",
+          remedy: "load balancing needs the nf_tables packet filter: tswarmd --packet-filter auto",
         };
       case "name":
         return result.outcome === Outcome.PROBE_SILENT
@@ -147,23 +148,26 @@ class Diagnosis {
       case "half-closed":
         return this.#lost(
           one,
-          `forgotten after ${humanDuration(result.seconds * 1000)}, and answers that take longer are lost`,
-          "balance services by nf_tables: tswarmd --load-balancer nftables",
+          `expire after ${humanDuration(result.seconds * 1000)}, so slower responses are lost`,
+          "use the nf_tables load balancer: tswarmd --load-balancer nftables",
         );
       case "datagrams":
-        return this.#lost(one, `they go on to ${staleDestinations(subject.stopped, result).join(", ")}, which stops`);
+        return this.#lost(
+          one,
+          `still forwarded to ${staleDestinations(subject.stopped, result).join(", ")}, which is stopping`,
+        );
     }
   }
 
   #tunnel(one: CompletedProbe): Cause {
     const { result, followUp } = one;
     if (result.outcome === Outcome.PROBE_TOO_LONG || followUp?.shortPasses) {
-      return { found: `packets of ${result.bytes} bytes are lost, short ones are not`, remedy: MTU_REMEDY };
+      return { found: `packets of ${result.bytes} bytes are lost, but small ones pass`, remedy: MTU_REMEDY };
     }
     if (followUp && !followUp.hostAnswers) {
       return {
-        found: `${one.to} itself does not answer ${one.from}`,
-        remedy: `look at the hosts' network: ping ${one.to}`,
+        found: `host ${one.to} is unreachable from ${one.from}`,
+        remedy: `check the network between the hosts: ping ${one.to}`,
       };
     }
     const { trafficPaths, packets, advice = "" } = this.#transportOf(one.subject);
@@ -171,9 +175,9 @@ class Diagnosis {
     if (blocked) return blocked;
     const open = this.#openTunnelBeside(one);
     const found = open
-      ? `nothing comes through the tunnel, though that of ${describeSubject(open)} is open: ${packets} is dropped on the way`
-      : "nothing comes through the tunnel";
-    return this.#lost(one, found, `let ${packets} pass between the hosts, both ways${advice}`);
+      ? `no packets pass the tunnel, though that of ${describeSubject(open)} works: ${packets} is dropped on the way`
+      : "no packets pass the tunnel";
+    return this.#lost(one, found, `allow ${packets} between the hosts, in both directions${advice}`);
   }
 
   #transportOf(subject: ProbeSubject): Transport {
@@ -207,15 +211,14 @@ class Diagnosis {
   ): Cause {
     if (isInternal) {
       return {
-        found: "it leads to no task: the service is on internal networks alone",
+        found: "no task is reachable: the service is only on internal networks",
         remedy: `tsctl service update --network-add NETWORK ${service}`,
       };
     }
     if (one.result.outcome === Outcome.PROBE_REFUSED) {
-      return { found: "refused", remedy: `the program of the task must listen on 0.0.0.0 at its port ${target}` };
+      return { found: "refused", remedy: `the task must listen on 0.0.0.0:${target}` };
     }
-    if (one.result.outcome === Outcome.PROBE_RESET)
-      return this.#lost(one, "a segment that comes late ends connections");
+    if (one.result.outcome === Outcome.PROBE_RESET) return this.#lost(one, "a late TCP segment resets connections");
     const blocked = this.#firewall(one, "to tasks");
     if (blocked) return blocked;
     const tunnel = this.#checked.find(
@@ -226,7 +229,7 @@ class Diagnosis {
     );
     if (tunnel) {
       const { remedy } = this.#tunnel(tunnel);
-      return { found: `no answer: the tunnel between ${tunnel.from} and ${tunnel.to} is shut`, remedy };
+      return { found: `no answer: the tunnel between ${tunnel.from} and ${tunnel.to} is blocked`, remedy };
     }
     const localProbe = this.#checked.find(
       (other) =>
@@ -234,8 +237,8 @@ class Diagnosis {
     );
     if (localProbe && probeSucceeded(localProbe) && one.nodeId !== one.toNodeId) {
       return {
-        found: "no answer, though the host has one for its neighbours",
-        remedy: `let TCP port ${port.split("/")[0]} pass between the hosts`,
+        found: "no answer, though the port works from the host itself",
+        remedy: `allow TCP port ${port.split("/")[0]} between the hosts`,
       };
     }
     return this.#lost(one, "no answer");
@@ -264,7 +267,7 @@ class Diagnosis {
     const more = others.length > 0 ? ` and ${others.length} more` : "";
     return {
       text: `${first.kind} ${first.key} is ${itemState(first)}${more}`,
-      remedy: first.remedy || '"tsctl net inspect" shows what the nodes\' kernels hold; they mend it within seconds',
+      remedy: first.remedy || '"tsctl net inspect" shows each node\'s kernel state; nodes repair drift within seconds',
     };
   }
 }
