@@ -11,7 +11,7 @@ const { version } = JSON.parse(readFileSync(join(project, "package.json"), "utf8
 
 const files = new Map([
   ...[...tsctlPages(version)].map(([name, text]) => [join("man", name), text] as const),
-  [join("man", "tswarmd.8"), tswarmdPage(join(project, "build/src/daemon/main.js"), version)],
+  [join("man", "tswarmd.8"), tswarmdPage(version)],
   [join("completion", "tsctl.bash"), completionScript("bash")],
   [join("completion", "_tsctl"), completionScript("zsh")],
   [join("completion", "tsctl.fish"), completionScript("fish")],

@@ -3,10 +3,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fillBlocks } from "./markdown.js";
 import { tsctlBlocks } from "./tsctl-reference.js";
+import { tswarmdBlocks } from "./tswarmd-page.js";
 
 /** The pages that have generated blocks. */
 export const REFERENCE_PAGES: Readonly<Record<string, () => ReadonlyMap<string, string>>> = {
   "docs/tsctl.md": tsctlBlocks,
+  "docs/tswarmd.md": tswarmdBlocks,
 };
 
 if (process.argv[1] === import.meta.filename) {

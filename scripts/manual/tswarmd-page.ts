@@ -1,60 +1,51 @@
-/** Generates tswarmd.8 from the daemon's output for --help. */
-import { execFileSync } from "node:child_process";
+/** Generates tswarmd.8, and the generated blocks of docs/tswarmd.md, from the daemon's command line. */
+import { type Command, Help, type Option } from "commander";
+import { daemonProgram } from "../../src/daemon/options.js";
+import { flagTables } from "./markdown.js";
 import { bold, definition, escaped, page } from "./roff.js";
 
-interface HelpText {
-  readonly description: string;
-  readonly options: readonly (readonly [flags: string, meaning: string])[];
+const help = new Help();
+const program = daemonProgram(() => {});
+const commands = [program, ...program.commands];
+const nameOf = (command: Command): string => (command === program ? "tswarmd" : `tswarmd ${command.name()}`);
+const usageOf = (command: Command): string =>
+  [nameOf(command), ...command.registeredArguments.map((argument) => `<${argument.name()}>`)].join(" ");
+
+/** Returns a command's flags, with their choices and defaults in their descriptions. */
+function flagsOf({ options }: Command): readonly Option[] {
+  return options.map((option) => Object.assign(Object.create(option), { description: help.optionDescription(option) }));
 }
 
-const OWN = /(?:-h, --help|--version) /;
+export function tswarmdBlocks(): ReadonlyMap<string, string> {
+  const block = (command: Command) =>
+    `### \`${usageOf(command)}\`\n\n${command.description().replace(/\.?$/, ".")}\n\n${flagTables(flagsOf(command))}`;
+  return new Map(commands.map((command) => [nameOf(command), block(command)]));
+}
 
-/** @param programFile the compiled daemon */
-export function tswarmdPage(programFile: string, version: string): string {
-  const help = (...args: string[]) =>
-    readHelp(execFileSync(process.execPath, [programFile, ...args, "--help"], { encoding: "utf8" }));
-  const run = help();
-  const leave = help("leave");
-  const flags = ({ options }: HelpText) => options.map(([term, meaning]) => definition(term, meaning)).join("");
+export function tswarmdPage(version: string): string {
+  const list = (rows: readonly (readonly [string, string])[]) => rows.map((row) => definition(...row)).join("");
+  const flags = (command: Command) => list(flagsOf(command).map((option) => [option.flags, option.description]));
   return page({ name: "tswarmd", section: 8, version }, [
-    ["NAME", escaped("tswarmd - the daemon of a tswarm node")],
-    ["SYNOPSIS", `${bold("tswarmd")} [\\fIflags\\fR]\n.br\n${bold("tswarmd leave")} [\\fIflags\\fR]`],
-    ["DESCRIPTION", escaped(run.description)],
-    ["FLAGS", flags(run)],
-    ["TSWARMD LEAVE", `${escaped(leave.description)}\n${flags(leave)}`],
+    ["NAME", escaped("tswarmd - the tswarm node daemon")],
+    ["SYNOPSIS", commands.map((command) => `${bold(usageOf(command))} [\\fIflags\\fR]`).join("\n.br\n")],
+    ["DESCRIPTION", escaped(program.description())],
+    ["FLAGS", flags(program)],
+    ...program.commands.map(
+      (one) => [nameOf(one).toUpperCase(), `${escaped(one.description())}.\n${flags(one)}`] as const,
+    ),
+    ["SIGNALS", list([["SIGTERM, SIGINT", "Stop the daemon. Tasks keep running, and the next daemon adopts them."]])],
+    ["EXIT STATUS", escaped("0 on success or after a stop by signal, 1 on any error.")],
     [
       "FILES",
-      definition(
-        "/var/lib/swarmd",
-        "what must outlive the daemon: certificates, tasks, on a manager the log of the cluster",
-      ) +
-        definition("/run/tswarm/tswarmd.sock", "for tsctl init, join, leave and info; root alone may open it") +
-        definition("/run/tswarm/info.sock", "for tsctl info; the group of the manager's user may open it") +
-        definition("/run/tswarm/manager/swarmd.sock", "the manager's control socket"),
+      list([
+        ["/etc/default/tswarmd", "Additional flags under systemd, in TSWARMD_FLAGS"],
+        ["/var/lib/swarmd", "State directory: certificates, tasks and, on a manager, the Raft log"],
+        ["/run/tswarm/tswarmd.sock", "Socket for tsctl init, join, leave and info; for root only"],
+        ["/run/tswarm/info.sock", "Socket for tsctl info; also for the manager's group"],
+        ["/run/tswarm/manager/swarmd.sock", "The manager's control socket"],
+        ["/run/tswarm/docker.sock", "The Docker Engine API"],
+      ]),
     ],
-    ["SEE ALSO", `${bold("tsctl")}(1)`],
+    ["SEE ALSO", `${bold("tsctl")}(1), ${escaped("/usr/share/doc/tswarm/tswarmd.md.gz")}`],
   ]);
-}
-
-/** @throws Error when the help text has an unexpected form */
-export function readHelp(text: string): HelpText {
-  const [usage = "", ...rest] = text.split(/\n\n+/);
-  const options = rest.find((part) => part.startsWith("Options:"));
-  if (!usage.startsWith("Usage:") || options === undefined) throw new Error(`help of another kind: ${usage}`);
-  const rows: [string, string][] = [];
-  for (const line of options.split("\n").slice(1)) {
-    const [, flags, meaning] = /^ {2}(-\S.*?) {2,}(\S.*)$/.exec(line) ?? [];
-    if (flags !== undefined && meaning !== undefined) rows.push([flags, meaning]);
-    else if (rows.length > 0) rows.at(-1)![1] += ` ${line.trim()}`;
-  }
-  const description = rest[0] === options ? "" : (rest[0] ?? "");
-  const own = rows.filter(([flags]) => !OWN.test(`${flags} `));
-  // The default for the hostname flag is that of the build host, so it is left out.
-  return {
-    description: description.replaceAll("\n", " "),
-    options: own.map(([flags, meaning]) => [
-      flags,
-      flags.startsWith("--hostname") ? meaning.replace(/ \(default .*\)$/, " (default: the host's)") : meaning,
-    ]),
-  };
 }

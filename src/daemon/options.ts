@@ -1,9 +1,10 @@
 /** Reads and checks the command line of `tswarmd`. */
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
 import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane/data-plane-protocol.js";
+import { WrappingCommand } from "../help/wrapping-command.js";
 import { DEFAULT_LOG_LEVEL, LOG_LEVELS, type LogLevel } from "../log/level.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import type { Privilege } from "../model/labels/spec-labels.js";
@@ -40,7 +41,7 @@ export interface ContainerSettings {
   readonly apiSockets?: TaskSockets | undefined;
 }
 
-/** The flags as given on the command line. What is not given comes from the state folder, or has a default. */
+/** The flags as given on the command line. What is not given comes from the state directory, or has a default. */
 export interface RunFlags {
   readonly stateDir: string;
   readonly logLevel: LogLevel;
@@ -92,7 +93,16 @@ type Flags = Readonly<Record<string, unknown>>;
 /** Reads the command line. Exits with a message of one line when it is not valid, and for --help and --version. */
 export function readCommandLine(argv: readonly string[]): DaemonCommand {
   let command: DaemonCommand | undefined;
-  const program = new Command("tswarmd")
+  daemonProgram((read) => {
+    command = read;
+  }).parse([...argv], { from: "user" });
+  if (!command) throw new Error("no command was read");
+  return command;
+}
+
+/** Defines the commands and flags. @param accept called with the command when a command line is parsed */
+export function daemonProgram(accept: (command: DaemonCommand) => void): Command {
+  const program = new WrappingCommand("tswarmd")
     .description(
       'Run a tswarm node: its tasks, its networks and, on a manager node, the manager. A new node waits for "tsctl init" or "tsctl join", and keeps its cluster membership and addresses in the state directory across restarts.',
     )
@@ -200,7 +210,7 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
           `error: --image-gc-low-threshold (${lowPercent}) must not exceed --image-gc-high-threshold (${highPercent})`,
         );
       }
-      command = { kind: "run", flags: readRunFlags(flags) };
+      accept({ kind: "run", flags: readRunFlags(flags) });
     });
   program
     .command("leave")
@@ -208,7 +218,7 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
     .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
     .option("-f, --force", "Leave even if this node is still a Raft member")
     .action((flags: Flags, self: Command) => {
-      command = { kind: "leave", stateDir: stateDirOf(self, program), force: flags.force === true };
+      accept({ kind: "leave", stateDir: stateDirOf(self, program), force: flags.force === true });
     });
   program
     .command("restore")
@@ -218,7 +228,7 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
     .option("--key-file <file>", "File with the backup key, or '-' for standard input", "-")
     .action((backup: string, flags: Flags, self: Command) => {
       const restoring = { backup: resolve(backup), keyFile: String(flags.keyFile) };
-      command = { kind: "restore", stateDir: stateDirOf(self, program), restoring };
+      accept({ kind: "restore", stateDir: stateDirOf(self, program), restoring });
     });
   program
     .command("engine-setup")
@@ -230,7 +240,7 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
     .option("--pid-file <file>", "Docker Engine PID file", DEFAULT_ENGINE_PID_FILE)
     .option("--remove", "Unregister the runtime")
     .action((flags: Flags, self: Command) => {
-      command = {
+      accept({
         kind: "engine-setup",
         stateDir: stateDirOf(self, program),
         setup: {
@@ -238,15 +248,12 @@ export function readCommandLine(argv: readonly string[]): DaemonCommand {
           pidFile: resolve(String(flags.pidFile)),
           isRemoval: flags.remove === true,
         },
-      };
+      });
     });
-  program.enablePositionalOptions();
-  program.parse([...argv], { from: "user" });
-  if (!command) throw new Error("no command was read");
-  return command;
+  return program.enablePositionalOptions();
 }
 
-/** Returns the state folder, whose flag may also be given before the subcommand. */
+/** Returns the state directory, whose flag may also be given before the subcommand. */
 function stateDirOf(command: Command, program: Command): string {
   const own = command.getOptionValueSource("stateDir") === "cli" ? command : program;
   return resolve(String(own.opts().stateDir));

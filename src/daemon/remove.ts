@@ -5,8 +5,8 @@
 
 import { existsSync } from "node:fs";
 import { logTo } from "../log/log.js";
-import { clearHost } from "./agent/clear-host.js";
 import { logLine } from "../log/log-line.js";
+import { clearHost } from "./agent/clear-host.js";
 import { readMembership } from "./state/membership.js";
 import { StateDirectory } from "./state/state-directory.js";
 

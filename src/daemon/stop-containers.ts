@@ -8,8 +8,8 @@ import { EngineClient } from "../agent/engine/engine-client.js";
 import { isStatus } from "../agent/engine/engine-error.js";
 import type { ContainerSummary } from "../agent/engine/engine-types.js";
 import { hasRuntime, rememberedEngine } from "../agent/engine/oci-runtime.js";
-import { NODE_LABEL, TASK_LABEL } from "../model/labels/spec-labels.js";
 import { logLine } from "../log/log-line.js";
+import { NODE_LABEL, TASK_LABEL } from "../model/labels/spec-labels.js";
 import { readMembership } from "./state/membership.js";
 
 /** How long the engine may take to answer a question, so that a hung one does not hold up the shutdown. */

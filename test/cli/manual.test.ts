@@ -3,13 +3,11 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import test from "ava";
 import { tsctlPages } from "../../scripts/manual/tsctl-pages.js";
-import { readHelp, tswarmdPage } from "../../scripts/manual/tswarmd-page.js";
+import { tswarmdPage } from "../../scripts/manual/tswarmd-page.js";
 import { buildProgram } from "../../src/cli/program.js";
 
-const DAEMON = fileURLToPath(new URL("../../src/daemon/main.js", import.meta.url));
 const pages = tsctlPages("1.2.3");
 const plain = (text: string) =>
   text
@@ -47,21 +45,10 @@ test("the same sources give the same bytes", (t) => {
 });
 
 test("tswarmd.8 has the flags that the daemon knows", (t) => {
-  const text = plain(tswarmdPage(DAEMON, "1.2.3"));
-  for (const flag of ["--state-dir <dir>", "--listen-addr <address:port>", "--join-token-file <file>", "--force"])
+  const text = plain(tswarmdPage("1.2.3"));
+  for (const flag of ["--state-dir <dir>", "--listen-addr <address:port>", "--key-file <file>", "--force", "--remove"])
     t.true(text.includes(flag), flag);
   t.false(text.includes("--help"));
-});
-
-test("help of another layout is refused", (t) => {
-  t.deepEqual(
-    readHelp("Usage: x\n\nDoes\nthings.\n\nOptions:\n  -a, --all  all of\n             them\n  -h, --help  help\n"),
-    {
-      description: "Does things.",
-      options: [["-a, --all", "all of them"]],
-    },
-  );
-  t.throws(() => readHelp("x: not found"), { message: /help of another kind/ });
 });
 
 const onMan = spawnSync("man", ["--version"]).status === 0 ? test : test.skip;
@@ -69,7 +56,7 @@ const onMan = spawnSync("man", ["--version"]).status === 0 ? test : test.skip;
 onMan("man reads every page without a warning", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "tswarm-man-"));
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
-  for (const [name, text] of pages) {
+  for (const [name, text] of [...pages, ["tswarmd.8", tswarmdPage("1.2.3")] as const]) {
     writeFileSync(join(directory, name), text);
     const run = spawnSync("man", ["--warnings", "-l", join(directory, name)], {
       encoding: "utf8",

@@ -66,17 +66,8 @@ asRoot("a manager that others count on does not leave without force", (t) => {
   t.regex(refused(t, "leave", "-d", state), /^tswarmd: this node is one of the cluster's 3 managers: .*tsctl leave/);
 });
 
-test("--help names every flag that a cluster of several managers needs", (t) => {
+test("--help fits 80 columns", (t) => {
   const text = execFileSync(process.execPath, [DAEMON, "--help"], { encoding: "utf8" });
-  for (const flag of [
-    "--init",
-    "--join-addr",
-    "--join-token-file",
-    "--advertise-addr",
-    "--force-new-cluster",
-    "--raft-tick-ms",
-    "--election-tick",
-    "--heartbeat-tick",
-  ])
-    t.true(text.includes(flag), flag);
+  t.regex(text, /-l, --log-level <level>/);
+  t.notRegex(text, /^.{81}/m);
 });

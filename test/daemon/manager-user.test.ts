@@ -114,7 +114,9 @@ asRoot("a socket where it can make none is a link to one that it can", (t) => {
   writeFileSync(socket, "kept");
   t.throws(() => linkedSocket(socket, USER), { message: /exists and is not a socket/ });
   chmodSync(path, 0o700);
-  t.throws(() => linkedSocket(join(path, "other.sock"), USER), { message: /has no permission to access .*: chmod o\+x/ });
+  t.throws(() => linkedSocket(join(path, "other.sock"), USER), {
+    message: /has no permission to access .*: chmod o\+x/,
+  });
 });
 
 asRoot("whether it can reach its program is seen before it tries", (t) => {

@@ -54,7 +54,7 @@ export const debugWal: Action = async ({ flags: values, settings, terminal }) =>
 export const DEBUG_WAL_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("-d, --state-dir <dir>", "the node's state folder (default /var/lib/swarmd)")
+      .option("-d, --state-dir <dir>", "State directory (default: /var/lib/swarmd)")
       .option("--from <index>", "Start at this entry")
       .option("--limit <number>", "Maximum number of entries to show (default: all)")
       .option("--unlock-key-file <path>", "File with the unlock key, or - for standard input");
