@@ -73,13 +73,13 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
       checked({ kind: "same-port", service: "web", port: "8080/tcp" }, silent),
     ],
     [],
-    [/^no answer: the tunnel between one and two is shut$/, /^host two is unreachable from one$/],
+    [/^no answer: the tunnel between one and two is blocked$/, /^host two is unreachable from one$/],
   ],
   [
     "a firewall between the hosts that drops ESP",
     [checked(ENCRYPTED, silent, hostsAnswer), checked(TUNNEL, answered, hostsAnswer)],
     [],
-    [/though that of network ingress is open: IP protocol 50 \(ESP\) is dropped on the way$/],
+    [/though that of network ingress works: IP protocol 50 \(ESP\) is dropped on the way$/],
   ],
   [
     "one that drops every tunnel",
@@ -91,7 +91,7 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
     "one that drops the packets of WireGuard",
     [checked(BY_WIREGUARD, silent, hostsAnswer), checked(ENCRYPTED, answered, hostsAnswer)],
     [],
-    [/though that of network shop is open: UDP port 4788 is dropped on the way$/],
+    [/though that of network shop works: UDP port 4788 is dropped on the way$/],
   ],
   [
     "a host's own firewall, which stops each kind by itself",

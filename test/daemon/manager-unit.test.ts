@@ -81,7 +81,7 @@ test("a unit that fails to start is reported, and not supervised", async (t) => 
   const { runner, bed, enabled } = unit(t, "exit-code");
   bed.starts = false;
   await t.throwsAsync(runner.begin(FIRST), {
-    message: /^m\.service failed to start: exit-code; "journalctl -u m\.service"/,
+    message: /^m\.service failed to start: exit-code; see "journalctl -u m\.service"/,
   });
   t.false(runner.isKept);
   t.false(existsSync(enabled));

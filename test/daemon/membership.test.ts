@@ -57,7 +57,7 @@ test("a corrupt membership file is rejected in one line with a remedy", (t) => {
     writeFileSync(join(path, "membership.json"), text);
     const error = t.throws(() => readMembership(path), {
       name: "MembershipError",
-      message: /membership\.json .*: put back a copy/,
+      message: /membership\.json .*: restore it from a backup/,
     });
     t.false(error?.message.includes("\n"));
   }

@@ -68,7 +68,7 @@ test("a running daemon of the first release is detected, although it holds no fi
   await once(child, "spawn");
   const ticks = readFileSync(`/proc/${child.pid}/stat`, "utf8").split(" ")[21];
   writeFileSync(lockFile, `${child.pid} ${ticks}@${readlinkSync(`/proc/${child.pid}/ns/pid`)}\n`);
-  t.throws(() => StateDirectory.open(path), { message: /^another tswarmd \(process \d+\) runs on/ });
+  t.throws(() => StateDirectory.open(path), { message: /^another tswarmd \(process \d+\) is using/ });
   t.true(existsSync(lockFile));
 });
 

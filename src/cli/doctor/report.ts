@@ -63,7 +63,7 @@ function hostProblems(checks: readonly Check[]): readonly Finding[] {
   return [...obstacles(checks), ...missing].map((check) => ({
     ...check,
     state: states[check.need] ?? "fail",
-    reason: `${check.reason} (needed for ${check.need})`,
+    reason: `${check.reason}; needed for ${check.need}`,
   }));
 }
 

@@ -38,5 +38,6 @@ for (const [title, routes, pool] of free) {
 
 test("the data path port is validated", (t) => {
   for (const port of [0, 1024, 4789, 49_151]) t.notThrows(() => checkDataPathPort(port));
-  for (const port of [1, 1023, 49_152]) t.throws(() => checkDataPathPort(port), { message: /1024 to 49151 are valid/ });
+  for (const port of [1, 1023, 49_152])
+    t.throws(() => checkDataPathPort(port), { message: /must be between 1024 and 49151/ });
 });

@@ -84,7 +84,7 @@ async function agent(t: ExecutionContext, authority: Authority, options: BedOpti
       const look = () => {
         if (lines.some((line) => text.test(line))) return resolve();
         // A request may time out on a busy machine, and its retry is scheduled on the test's clock.
-        const pauses = lines.slice(seen).flatMap((line) => /next try in (\d+) s$/.exec(line)?.[1] ?? []);
+        const pauses = lines.slice(seen).flatMap((line) => /retrying in (\d+) s$/.exec(line)?.[1] ?? []);
         seen = lines.length;
         for (const seconds of pauses) setImmediate(() => clock.advance((Number(seconds) + 1) * 1000));
       };
@@ -188,7 +188,7 @@ test("an expired certificate is reported with a remedy, and is rejected by manag
     identity.problem ?? "",
     /^this node's certificate has expired \(\S+\): .*"tsctl leave" and join again with a token$/,
   );
-  await until(/next try in \d+ s$/);
+  await until(/retrying in \d+ s$/);
   t.is(lines[0], identity.problem);
 });
 

@@ -430,7 +430,7 @@ check("tasks get tswarm's socket for Docker's, and mounted sockets work after a 
     }
     for (const path of [full, reader]) t.like(statSync(path), { uid: 0, gid: 4242, mode: statSync(engineSocket).mode });
     t.regex(ask(full, "/swarm"), /SWMTKN/);
-    t.regex(ask(reader, "/swarm"), /permits reading only/);
+    t.regex(ask(reader, "/swarm"), /this socket is read-only/);
     t.notRegex(ask(reader, "/info"), /SWMTKN/);
     t.throws(() => chownSync(reader, 1, 1), { code: "EROFS" });
   };
