@@ -54,7 +54,7 @@ async function ask<Answer>(
   try {
     return { location, answer: await call(node, name) };
   } catch (error) {
-    if (error instanceof TimeoutError) return { location, problem: `node ${name} has not answered in time` };
+    if (error instanceof TimeoutError) return { location, problem: `node ${name} did not respond in time` };
     if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
     const { message } = error;
     return { location, problem: message.includes(`node ${name}`) ? message : `node ${name}: ${message}` };

@@ -17,8 +17,8 @@ export function clientTls(text: string, where: string): TlsSettings {
   if (key && certificate && roots.length > 0) {
     return { key, certificate: [certificate, ...roots].join(""), roots: roots.join("") };
   }
-  const missing = !key ? "private key" : !certificate ? "certificate" : "certificate of the cluster's root";
-  throw new UsageError(`${where}: there is no ${missing} in it: "tsctl cluster client-certificate" makes such a file`);
+  const missing = !key ? "private key" : !certificate ? "certificate" : "root CA certificate";
+  throw new UsageError(`${where}: no ${missing} found: create the file with "tsctl cluster client-certificate"`);
 }
 
 function blocksOf(text: string, where: string): readonly PemBlock[] {

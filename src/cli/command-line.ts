@@ -45,12 +45,12 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   const [, what, word = ""] = /unknown (command|option) '([^']+)'/.exec(error.message) ?? [];
   if (what === "command") {
     const instead = alternativeToCommand(word, args);
-    return instead && `tsctl: there is no command ${word}: ${instead}\n`;
+    return instead && `tsctl: unknown command ${word}: ${instead}\n`;
   }
   if (what !== "option") return undefined;
   const option = word.split("=", 1)[0]!;
   const instead = alternativeToOption(program, args, option);
-  if (instead) return `tsctl: ${option}: ${instead} adds to what the service has\n`;
+  if (instead) return `tsctl: ${option}: use ${instead} to add to an existing service\n`;
   const isOfService = args.includes("service") || args.includes("svc");
   const reason = isOfService ? (await import("./service/refused-flags.js")).whyRefused(option) : undefined;
   return reason && `tsctl: ${option}: ${reason}\n`;

@@ -67,7 +67,7 @@ export function commandMaker(perform: Perform): CommandMaker {
 
 /** Creates tsctl itself, without any commands yet. */
 export function rootCommand(maker: CommandMaker): Command {
-  return maker.group("tsctl", "Controls a tswarm cluster: services, networks, tasks and nodes.").addHelpText(
+  return maker.group("tsctl", "Manage a tswarm cluster: services, networks, tasks and nodes").addHelpText(
     "after",
     `
 Examples:
@@ -75,11 +75,13 @@ Examples:
   tsctl join --token-file token 10.0.0.1:2377
   tsctl node ls
   tsctl network create shop
-  tsctl service create --name web --replicas 3 --network shop --publish 8080:80 -- node server.js
+  tsctl service create --name web --network shop -p 8080:80 --image nginx
   tsctl service ps web
   tsctl net inspect shop
 
-Run "tsctl COMMAND --help" for the flags of a command. Exit status: 0 done, 1 failed, 2 wrong usage (nothing was sent).`,
+Exit status: 0 success, 1 failure, 2 usage error (nothing was changed).
+
+Run "tsctl COMMAND --help" for more information on a command.`,
   );
 }
 
@@ -97,5 +99,5 @@ export function repeated(value: string, earlier: readonly string[] | undefined):
 /** Adds a flag without a value; for update also its opposite, which switches it off again. */
 export function addSwitch(command: Command, of: "create" | "update", name: string, what: string, short = ""): void {
   command.option(`${short}--${name}`, what);
-  if (of === "update") command.option(`--no-${name}`, `take --${name} back`);
+  if (of === "update") command.option(`--no-${name}`, `Turn off --${name}`);
 }

@@ -44,22 +44,22 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     CLUSTER_GROUP,
     {
       usage: "events",
-      summary: "Show what changes in the cluster, from now on",
+      summary: "Stream real-time events from the cluster",
       load: async () => (await import("./events/follow.js")).EVENTS_COMMAND,
     },
   ],
-  "Kernel:": [
+  "Diagnostics:": [
     NET_GROUP,
     {
       usage: "doctor",
-      summary: "Probe what this host can do, whether tswarmd answers, and how safe this node stands",
+      summary: "Check this host and node for problems",
       load: async () => (await import("./doctor/doctor.js")).DOCTOR_COMMAND,
     },
   ],
   "Managers:": [
     {
       usage: "backup <file>",
-      summary: "Write all that the manager of this host has into one sealed file, while it runs",
+      summary: "Back up this manager to an encrypted file",
       load: async () => (await import("./backup/write.js")).BACKUP_COMMAND,
     },
     DEBUG_GROUP,
@@ -68,12 +68,12 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     CONTEXT_GROUP,
     {
       usage: "docker-context [name]",
-      summary: "Have the docker command speak to tswarm on this node",
+      summary: "Point the docker CLI at tswarm on this node",
       load: async () => (await import("./context/docker-context.js")).DOCKER_CONTEXT_COMMAND,
     },
     {
       usage: "version",
-      summary: "Show the versions of tsctl and, when it answers, of tswarmd",
+      summary: "Show the tsctl and tswarmd versions",
       load: async () => (await import("./version.js")).VERSION_COMMAND,
     },
     COMPLETION_GROUP,
@@ -111,7 +111,7 @@ export function buildCommandTree(perform: Perform, loaded: LoadedCommands): Comm
     program.commandsGroup(heading);
     addEntries(program, maker, entries, loaded);
   }
-  program.helpCommand("help [command]", "show help for a command");
+  program.helpCommand("help [command]", "Show help for a command");
   addGlobalFlagsBelow(program);
   return program;
 }

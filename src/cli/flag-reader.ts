@@ -58,6 +58,6 @@ export class FlagReader {
 
 /** Returns the text of a flag unchanged. @throws UsageError when it is empty */
 export function nonEmpty(text: string, flag: string): string {
-  if (text === "") throw new UsageError(`${flag}: the value is empty`);
+  if (text === "") throw new UsageError(`${flag}: the value must not be empty`);
   return text;
 }

@@ -6,8 +6,8 @@ import { infoSocket, nodeSocket, type Settings } from "./settings.js";
 
 /** The advice that is appended to connection errors: which flag, variable or group membership helps. */
 export const HINTS: Hints = {
-  timeout: " (--timeout sets another limit)",
-  address: " (-s PATH or TSWARM_HOST names another socket)",
+  timeout: " (use --timeout to change the limit)",
+  address: " (use -s PATH or TSWARM_HOST for another socket)",
   permission: (path) => `; run tsctl as root${groupHint(path)}`,
 };
 
@@ -19,7 +19,7 @@ function groupHint(path: string): string {
       .split("\n")
       .map((line) => line.split(":"))
       .find(([, , id]) => id === String(gid))?.[0];
-    if (gid !== 0 && group) return `, or become a member of the group ${group}: usermod -aG ${group} "$USER"`;
+    if (gid !== 0 && group) return `, or join the group ${group}: usermod -aG ${group} "$USER"`;
   } catch {
     // Without a readable group file the hint names the socket's owner.
   }

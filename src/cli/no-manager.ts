@@ -22,13 +22,13 @@ export function noManagerError(info: NodeInfoResponse): CommandError {
     case LocalNodeState.NODE_LOCKED:
       return new CommandError(LOCKED);
     case LocalNodeState.NODE_ERROR:
-      return new CommandError(`this node has failed: ${info.error || "its log says more"}`);
+      return new CommandError(`this node has failed: ${info.error || "see its log"}`);
     case LocalNodeState.NODE_PENDING:
-      return new CommandError(`this node is not ready: ${info.error || "it joins, or its manager starts"}; try again`);
+      return new CommandError(`this node is not ready: ${info.error || "it is joining, or its manager is starting"}; try again`);
     default:
       if (info.role === NodeRole.WORKER && !info.controlAvailable) return new CommandError(WORKER);
       return new CommandError(
-        `the manager of this node does not answer: ${info.error || `it listens at ${info.controlSocket}`}`,
+        `no response from this node's manager: ${info.error || `it listens on ${info.controlSocket}`}`,
       );
   }
 }
@@ -66,6 +66,6 @@ export async function whyNoManager(
 export function staleError(staleMs: number, nowMs: number): CommandError {
   const since = utcText(nowMs - staleMs);
   return new CommandError(
-    `the managers have had no leader for ${humanDuration(staleMs)}: this was the state at ${since}, and nothing can be changed until more than half of them are online`,
+    `the managers have had no leader for ${humanDuration(staleMs)}: the output is the state at ${since}, and nothing can be changed until more than half of them are online`,
   );
 }

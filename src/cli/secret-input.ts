@@ -20,7 +20,7 @@ async function readPiped(input: NodeJS.ReadableStream): Promise<string> {
   for await (const chunk of input) {
     text += String(chunk);
     if (text.includes("\n")) break;
-    if (text.length > MAX_BYTES) throw new CommandError(`standard input holds no line of at most ${MAX_BYTES} bytes`);
+    if (text.length > MAX_BYTES) throw new CommandError(`the line on standard input is longer than ${MAX_BYTES} bytes`);
   }
   return text.split(/\r?\n/, 1)[0]!;
 }
@@ -33,7 +33,7 @@ async function readTyped(input: ReadStream, output: NodeJS.WritableStream, promp
   try {
     for await (const chunk of input) {
       for (const key of String(chunk)) {
-        if (key === INTERRUPT) throw new CommandError("broken off", ExitCode.interrupted);
+        if (key === INTERRUPT) throw new CommandError("interrupted", ExitCode.interrupted);
         if (key === "\r" || key === "\n" || key === END) return text;
         if (ERASE.test(key)) text = text.slice(0, -1);
         else if (text.length < MAX_BYTES) text += key;

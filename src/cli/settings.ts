@@ -47,20 +47,20 @@ export function addGlobalFlags(command: Command): Command {
     .optionsGroup("Global options:")
     .option(
       "-s, --socket <address>",
-      `the manager's control socket, or HOST:PORT (TSWARM_HOST; default ${DEFAULT_CONTROL_SOCKET})`,
+      `Manager socket or HOST:PORT to connect to (env: TSWARM_HOST; default: ${DEFAULT_CONTROL_SOCKET})`,
     )
-    .option("--certificate <file>", "with HOST:PORT: a file of tsctl cluster client-certificate (TSWARM_CERTIFICATE)")
-    .option("--context <name>", "the cluster of that name, see tsctl context (TSWARM_CONTEXT)")
-    .option(hasOther ? "--no-resolve" : "-n, --no-resolve", "show ids of other objects instead of their names")
+    .option("--certificate <file>", "Client certificate for HOST:PORT (env: TSWARM_CERTIFICATE)")
+    .option("--context <name>", "Name of the context to use (env: TSWARM_CONTEXT)")
+    .option(hasOther ? "--no-resolve" : "-n, --no-resolve", "Do not map IDs to names")
     .option(
       "--format <format>",
-      "table or json; of lists, inspect and info also a template such as '{{.Name}}' (default table)",
+      "Output format: table, json or, for lists, inspect, info and events, a Go template such as '{{.Name}}' (default: table)",
     )
     .option(
       "--timeout <duration>",
-      `longest wait for one answer (default ${DEFAULT_TIMEOUT}), and for a service to converge`,
+      `Timeout for each request (default: ${DEFAULT_TIMEOUT}) and, if set, for a service to converge`,
     )
-    .helpOption("-h, --help", "show help");
+    .helpOption("-h, --help", "Show help");
 }
 
 /** The flags that every command has. */
@@ -78,12 +78,12 @@ export function readSettings(command: Command, env: Readonly<Record<string, stri
   const template = format.includes("{{") ? format : undefined;
   if (template !== undefined && !(command instanceof LeafCommand && command.takesTemplates)) {
     throw new UsageError(
-      "--format: only lists, inspect, info and events take a template; this command has table and json",
+      "--format: this command supports only table and json; templates work with lists, inspect, info and events",
     );
   }
   const timeoutFlag = given("timeout");
   const timeoutMs = durationMs(parseDuration(timeoutFlag ?? DEFAULT_TIMEOUT, "--timeout"));
-  if (timeoutMs === 0) throw new UsageError("--timeout: 0 leaves no time for an answer: write a duration such as 30s");
+  if (timeoutMs === 0) throw new UsageError("--timeout: must be greater than 0, such as 30s");
   return {
     ...readTarget({ socket: given("socket"), certificate: given("certificate"), context: given("context") }, env),
     resolveNames: given("resolve") !== "false",
@@ -110,7 +110,7 @@ function readTarget(
   env: Readonly<Record<string, string | undefined>>,
 ): Pick<Settings, "socket" | "tls" | "given"> {
   if (context !== undefined && given.socket !== undefined) {
-    throw new UsageError("--context and --socket both say where to go: leave one out");
+    throw new UsageError("--context cannot be combined with --socket");
   }
   const variable = env.TSWARM_HOST ? "TSWARM_HOST" : "SWARM_SOCKET";
   const address = given.socket ?? (context === undefined ? env[variable] || undefined : undefined);
@@ -120,14 +120,14 @@ function readTarget(
     const tls = file === undefined ? undefined : clientTls(readPem(file, "--certificate"), file);
     return { socket, tls, given };
   }
-  if (given.certificate !== undefined) throw new UsageError("--certificate goes with --socket HOST:PORT");
+  if (given.certificate !== undefined) throw new UsageError("--certificate requires --socket HOST:PORT");
   const contexts = readContexts(env);
   const name = context ?? (env.TSWARM_CONTEXT || contexts.current || DEFAULT_CONTEXT);
-  const where = context === undefined ? (env.TSWARM_CONTEXT ? "TSWARM_CONTEXT" : "the context in use") : "--context";
+  const where = context === undefined ? (env.TSWARM_CONTEXT ? "TSWARM_CONTEXT" : "the current context") : "--context";
   const found = contextNamed(contexts, name, where);
   if (!found) return { socket: parseSocketAddress(DEFAULT_CONTROL_SOCKET, "--socket"), tls: undefined, given };
-  const tls = found.certificate === undefined ? undefined : clientTls(found.certificate, `the context ${name}`);
-  return { socket: parseSocketAddress(found.socket, `the context ${name}`), tls, given };
+  const tls = found.certificate === undefined ? undefined : clientTls(found.certificate, `context ${name}`);
+  return { socket: parseSocketAddress(found.socket, `context ${name}`), tls, given };
 }
 
 /** Returns the socket of this node's daemon, which is beside its manager's. @throws UsageError when the manager is not on this host */
@@ -149,6 +149,6 @@ function ownSocket(control: SocketAddress, name: "node" | "info" | "docker") {
   if (control.kind === "unix") return { kind: "unix", path: localSockets(control.path)[name] } as const;
   const text = formatSocketAddress(control);
   throw new UsageError(
-    `this concerns the node that tsctl runs on, and ${text} is no unix socket: leave out --socket, or go by --context default`,
+    `this command only works on the local node, but ${text} is not a unix socket: omit --socket, or use --context default`,
   );
 }

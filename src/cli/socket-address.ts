@@ -10,9 +10,9 @@ const MAX_PATH_BYTES = 107;
 export function parseSocketAddress(text: string, flag: string): SocketAddress {
   const path = text.replace(/^unix:(?:\/\/)?/, "");
   if (text.startsWith("unix:") || path.includes("/") === !text.startsWith("tcp://")) {
-    if (path === "" || path.includes("\0")) throw new UsageError(`${flag}: "${text}" is not the path of a socket`);
+    if (path === "" || path.includes("\0")) throw new UsageError(`${flag}: "${text}" is not a socket path`);
     if (Buffer.byteLength(resolve(path)) > MAX_PATH_BYTES) {
-      throw new UsageError(`${flag}: the path is longer than the ${MAX_PATH_BYTES} bytes that a unix socket may have`);
+      throw new UsageError(`${flag}: the path exceeds the limit of ${MAX_PATH_BYTES} bytes for a unix socket`);
     }
     return { kind: "unix", path };
   }
@@ -21,7 +21,7 @@ export function parseSocketAddress(text: string, flag: string): SocketAddress {
   const host = name.replace(/^\[|\]$/g, "");
   const port = Number(digits);
   if (port < 1 || port > 65_535 || (name.startsWith("[") && !isIPv6(host))) {
-    throw new UsageError(`${flag}: "${text}" is neither the path of a socket (with a slash) nor HOST:PORT`);
+    throw new UsageError(`${flag}: "${text}" is neither a socket path (with a slash) nor HOST:PORT`);
   }
   return { kind: "tcp", host, port };
 }

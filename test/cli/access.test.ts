@@ -41,9 +41,9 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
   }
   t.deepEqual(await json(t, "task", "top", "web.1", "--format", "json"), [{ pid: "7", cmd: "node server.js" }]);
   for (const [argument, reason] of [
-    ["web", "service web has 2 running tasks: name one of web.1, web.2"],
-    ["old", "task web.2 does not run: it is failed"],
-    ["api.2", "task api.2 does not run: it is preparing"],
+    ["web", "service web has 2 running tasks: specify one of web.1, web.2"],
+    ["old", "task web.2 is not running: it is failed"],
+    ["api.2", "task api.2 is not running: it is preparing"],
     ["agent.host3", "no such task: agent.host3"],
     ["nosuch", "no such task: nosuch"],
   ] as const) {
@@ -68,7 +68,7 @@ test("exec allocates a TTY when stdin and stdout are terminals, and decides whet
   t.deepEqual(ends({ interactive: true }, true, false), [false, true]);
   t.deepEqual(ends({ tty: true }, false, false), [true, false]);
   t.throws(() => ends({ interactive: true, tty: true }, false, true), {
-    message: /^-t: standard input is no terminal/,
+    message: /^-t: standard input is not a TTY/,
   });
 });
 
@@ -120,5 +120,5 @@ test("task stats calls each node once, and reports missing samples", async (t) =
     [["web.1", "", 4]],
   );
   peer.tasks = () => [];
-  t.is((await tsctl(peer, "task", "stats")).stderr, "tsctl: no such task runs\n");
+  t.is((await tsctl(peer, "task", "stats")).stderr, "tsctl: no matching task is running\n");
 });

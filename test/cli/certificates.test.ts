@@ -207,12 +207,12 @@ test("Ctrl-C ends the waiting, and the rotation goes on", async (t) => {
   running.signal("SIGINT");
   const { status: code, stderr } = await running.outcome;
   t.is(code, 130);
-  t.true(stderr.endsWith('no longer waiting: the rotation goes on; "tsctl node ls" shows which nodes it waits for\n'));
+  t.true(stderr.endsWith('stopped waiting: the rotation continues in the background; "tsctl node ls" shows the remaining nodes\n'));
 });
 
 const BAD_CA: readonly (readonly [readonly string[], RegExp])[] = [
-  [["--cert-expiry", "2h"], /--cert-expiry: it takes --rotate/],
-  [["--ca-cert", "x"], /--ca-cert: it takes --rotate/],
+  [["--cert-expiry", "2h"], /--cert-expiry: requires --rotate/],
+  [["--ca-cert", "x"], /--ca-cert: requires --rotate/],
   [["--rotate", "--ca-cert", "/nonexistent"], /--ca-cert: cannot read/],
   [["--rotate", "--external-ca", "protocol=cfssl,url=https://ca"], /requires the --ca-cert flag/],
 ];
@@ -231,8 +231,8 @@ test("--ca-cert and --ca-key need each other, and are PEM files; what they hold 
   writeFileSync(certificate, NEW.certificatePem);
   writeFileSync(secret, "hunter2 is no key");
   const run = (...args: string[]) => tsctl(peer, "ca", "--rotate", ...args);
-  t.regex((await run("--ca-cert", certificate)).stderr, /--ca-cert: it needs --ca-key or --external-ca too/);
-  t.regex((await run("--ca-key", certificate)).stderr, /--ca-key: it needs --ca-cert too/);
+  t.regex((await run("--ca-cert", certificate)).stderr, /--ca-cert requires --ca-key or --external-ca/);
+  t.regex((await run("--ca-key", certificate)).stderr, /--ca-key requires --ca-cert/);
   const { stderr } = await run("--ca-cert", certificate, "--ca-key", secret);
   t.is(stderr, `tsctl: --ca-key: ${secret} is not a PEM file\n`);
 });

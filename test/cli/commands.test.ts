@@ -386,11 +386,11 @@ test("service plan asks what the change would do, and changes nothing", async (t
   peer.overrides.set("planUpdate", () => plan);
   const text = await output(t, "service", "plan", "web", "--replicas", "5", "--update-parallelism", "2", "--", "true");
   t.deepEqual(text.split("\n").map(words), [
-    ["web: 0 stay, 3 replaced (2 at once, stop-first, on failure pause, monitor 5s), 0 removed"],
+    ["web: 0 unchanged, 3 replaced (2 at once, stop-first, on failure pause, monitor 5s), 0 removed"],
     ["NODE", "NEW TASKS"],
     ["host1", "3"],
     ["host2", "1"],
-    ["1 without a place: no suitable node"],
+    ["1 cannot be scheduled: no suitable node"],
     [""],
   ]);
   const [{ serviceId, spec }] = peer.requests("planUpdate") as [{ serviceId: string; spec: ServiceSpec }];
@@ -422,7 +422,7 @@ test("service rebalance shows what moves, or why nothing does", async (t) => {
   peer.overrides.set("rebalance", () => ({ moves: [], reason: "an update is in progress" }));
   t.is(await output(t, "service", "rebalance", "web"), "web: nothing to move: an update is in progress\n");
   peer.overrides.set("rebalance", () => ({ moves: [], reason: "" }));
-  t.is(await output(t, "service", "rebalance", "web"), "web: nothing to move: it is spread evenly\n");
+  t.is(await output(t, "service", "rebalance", "web"), "web: nothing to move: the tasks are evenly distributed\n");
 });
 
 test("scale checks every service before it changes the first", async (t) => {

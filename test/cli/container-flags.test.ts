@@ -198,14 +198,14 @@ for (const [flag, shown, like] of MOUNTS) {
 const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ image: "Nginx" }, [], /^--image: "Nginx" has upper-case letters/],
   [{ image: "" }, [], /^--image: "" is empty/],
-  [{ image: undefined, runtime: "container" }, ["a b"], /^the image after the flags: "a b" is no name of an image/],
+  [{ image: undefined, runtime: "container" }, ["a b"], /^the image argument: "a b" is no name of an image/],
   [{ runtime: "process" }, ["x"], /^--image: the service runs a process/],
-  [{ args: "a" }, ["b"], /^--args: the arguments stand at the end/],
+  [{ args: "a" }, ["b"], /^--args: cannot be combined with arguments/],
   [{ entrypoint: "sh -c 'a" }, [], /^--entrypoint: "sh -c 'a" ends within a quotation/],
   [{ entrypoint: "a\\" }, [], /^--entrypoint: .* with a backslash/],
   [{ sysctl: ["=1"] }, [], /^--sysctl: "=1" is not KEY=VALUE/],
-  [{ sysctl: ["kernel.hostname=a"] }, [], /^--sysctl: kernel\.hostname is a setting of the whole host, or none/],
-  [{ oomScoreAdj: "1001" }, [], /^--oom-score-adj: "1001" is not a whole number from -1000/],
+  [{ sysctl: ["kernel.hostname=a"] }, [], /^--sysctl: kernel\.hostname is not a namespaced sysctl/],
+  [{ oomScoreAdj: "1001" }, [], /^--oom-score-adj: "1001" is not an integer between -1000/],
   [{ securityOpt: ["seccomp"] }, [], /^--security-opt: "seccomp" is no such option: write no-new/],
   [{ securityOpt: ["seccomp=/nonexistent"] }, [], /^--security-opt: cannot read the seccomp profile \/nonexistent/],
   [{ securityOpt: ["apparmor=mine"] }, [], /no AppArmor profiles but the engine's own/],
@@ -218,7 +218,7 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ pull: "daily" }, [], /^--pull: "daily" is not one of always, missing, never/],
   [{ platform: ["amd64"] }, [], /^--platform: "amd64" is not a platform/],
   [{ platform: ["linux/amd64/v3"] }, [], /^--platform: "linux\/amd64\/v3" is not a platform/],
-  [{ mount: ["source=/a,target=/b"] }, [], /"\/a" is not a volume's name; for a folder of the host write type=bind/],
+  [{ mount: ["source=/a,target=/b"] }, [], /"\/a" is not a valid volume name; use type=bind for a host directory/],
   [{ mount: ['source=a,"target=/b'] }, [], /quotes must stand around a whole field/],
   [{ mount: ["source=a,target=/b,volume-opt"] }, [], /volume-opt has no value/],
   [{ mount: ["type=image,source=A,target=/b"] }, [], /the source has upper-case letters/],
@@ -265,7 +265,7 @@ test("a misplaced image is rejected with the corrected command line", (t) => {
   const create = ["service", "create"];
   t.throws(refuse([...create, "nginx:1.27"], ["nginx:1.27"]), {
     instanceOf: UsageError,
-    message: "nginx:1.27 reads like an image, not like a program: tsctl service create --name nginx --image nginx:1.27",
+    message: "nginx:1.27 looks like an image, not a program: tsctl service create --name nginx --image nginx:1.27",
   });
   const flags = [...create, "--name", "web", "-e", "A=b c", "--"];
   t.throws(refuse([...flags, "ghcr.io/x/y", "-v"], ["ghcr.io/x/y", "-v"], { name: "web" }), {

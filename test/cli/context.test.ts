@@ -31,20 +31,20 @@ test("contexts are created, listed, used and removed, and an explicit target ove
   t.deepEqual(await tsctl(["node", "ls"]), away(socket));
   t.deepEqual(await tsctl(["node", "ls"], { TSWARM_HOST: "/nowhere/x" }), away("/nowhere/x"));
   t.deepEqual(await tsctl(["node", "ls", "-s", "/nowhere/y"]), away("/nowhere/y"));
-  t.regex((await tsctl(["context", "rm", "there"])).text, /commands go to there at present/);
+  t.regex((await tsctl(["context", "rm", "there"])).text, /context there is in use/);
   t.deepEqual(await tsctl(["context", "rm", "--force", "there"]), { status: 0, text: "there\n" });
   t.deepEqual(await tsctl(["context", "show"]), { status: 0, text: "default\n" });
 });
 
 for (const [title, args, expected] of [
-  ["no address", ["context", "create", "x"], /^tsctl: --socket: where is the manager\?/],
+  ["no address", ["context", "create", "x"], /^tsctl: --socket is required/],
   [
     "no certificate",
     ["context", "create", "x", "-s", "192.0.2.1:2377"],
-    /^tsctl: --certificate: a manager elsewhere wants one/,
+    /^tsctl: --certificate is required for a remote manager/,
   ],
   ["a taken name", ["context", "create", "default", "-s", "/x"], /cannot be the name of a context/],
-  ["one that is not there", ["--context", "nope", "node", "ls"], /^tsctl: --context: there is no context nope/],
+  ["one that is not there", ["--context", "nope", "node", "ls"], /^tsctl: --context: context nope not found/],
   ["two places", ["--context", "nope", "-s", "/x", "node", "ls"], /both say where to go/],
 ] as const) {
   test(`nothing is sent, and the line says what to do: ${title}`, async (t) => {
@@ -65,7 +65,7 @@ test("an invalid contexts file is reported and left unchanged, and an invalid ce
     ]) {
       t.deepEqual(await tsctl(args), {
         status: 2,
-        text: `tsctl: ${file} holds no contexts of tsctl: put it right, or remove it\n`,
+        text: `tsctl: ${file} is not a valid contexts file: fix or remove it\n`,
       });
     }
     t.is(readFileSync(file, "utf8"), text);

@@ -45,7 +45,7 @@ for (const [line, output] of WORKS) {
 }
 
 const ANSWERED: readonly (readonly [string, RegExp])[] = [
-  ["ps", /there is no command ps: type "tsctl task ls"/],
+  ["ps", /unknown command ps: use "tsctl task ls"/],
   ["stack deploy", /^tsctl: --compose-file: name the Compose file: -c compose.yaml$/m],
   ["swarm", /"tsctl init"/],
   ["compose up -d", /"tsctl stack deploy -c compose.yaml NAME"/],
@@ -57,11 +57,11 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ["service scale web 3", /write it as web=3\n$/],
   ["service ls --format {{.Nope}}", /^tsctl: --format: there is no \.Nope: \. has \.ID, .*\.Replicas/],
   ["service ls --format {{.Name", /^tsctl: --format: .*never closed/],
-  ["service rm web --format {{.Name}}", /^tsctl: --format: only lists, inspect, info and events take a template/],
+  ["service rm web --format {{.Name}}", /^tsctl: --format: this command supports only table and json/],
   ["service ls --filter colour=red", /^tsctl: --filter: "colour=red" is not id=, name=, mode=, runtime= or label=/],
   ["node ls --filter role=king", /^tsctl: --filter: role=king is not manager or worker\n$/],
-  ["service logs web --until 1m --follow", /^tsctl: --until: means nothing with --follow\n$/],
-  ["service create sleep 1 --name x", /^tsctl: --name: flags of the service stand before the command\n$/],
+  ["service logs web --until 1m --follow", /^tsctl: --until cannot be combined with --follow\n$/],
+  ["service create sleep 1 --name x", /^tsctl: --name: service flags must come before the command\n$/],
 ];
 
 for (const [line, answer] of ANSWERED) {

@@ -17,7 +17,7 @@ test("docker-context prints a line for the shell, or has docker make a context",
   t.regex((await tsctl("docker-context")).text, /^tsctl: nobody serves .*docker\.sock: .*--no-docker-api$/m);
   writeFileSync(socket, "");
   t.deepEqual(await tsctl("docker-context"), { status: 0, text: `export DOCKER_HOST=unix://${socket}\n` });
-  t.regex((await tsctl("docker-context", "shop")).text, /there is no docker command here/);
+  t.regex((await tsctl("docker-context", "shop")).text, /docker command not found/);
   mkdirSync(join(folder, "bin"));
   const docker = join(folder, "bin", "docker");
   writeFileSync(docker, `#!/bin/sh\necho "$@" >${join(folder, "asked")}\n`);
@@ -27,5 +27,5 @@ test("docker-context prints a line for the shell, or has docker make a context",
     readFileSync(join(folder, "asked"), "utf8"),
     new RegExp(`^context create shop .*--docker host=unix://${socket}\n`),
   );
-  t.regex((await tsctl("docker-context", "--socket", "192.0.2.1:2377")).text, /is no unix socket/);
+  t.regex((await tsctl("docker-context", "--socket", "192.0.2.1:2377")).text, /is not a unix socket/);
 });

@@ -38,10 +38,10 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["node", "ls", "extra"], /too many arguments/],
   [
     ["node", "ls", "-s", "nonsense"],
-    /--socket: "nonsense" is neither the path of a socket \(with a slash\) nor HOST:PORT/,
+    /--socket: "nonsense" is neither a socket path \(with a slash\) nor HOST:PORT/,
   ],
-  [["node", "ls", "--timeout", "0"], /--timeout: 0 leaves no time/],
-  [["node", "ls", "-q", "--format", "json"], /--quiet prints bare ids/],
+  [["node", "ls", "--timeout", "0"], /--timeout: must be greater than 0/],
+  [["node", "ls", "-q", "--format", "json"], /--quiet cannot be combined with --format json/],
   [["node", "inspect"], /missing required argument 'node'/],
   [["service", "create", "--name", "x"], /nothing to run/],
   [
@@ -52,16 +52,16 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["service", "create", "--name", "x", "--verify", "soon", "--", "true"], /--verify: "soon" is not a duration/],
   [["cluster", "update"], /nothing to change/],
   [["cluster", "update", "--autolock=maybe"], /--autolock: "maybe" is not one of true, false/],
-  [["cluster", "update", "--snapshot-interval", "0"], /--snapshot-interval: "0" is not a whole number of at least 1/],
+  [["cluster", "update", "--snapshot-interval", "0"], /--snapshot-interval: "0" is not an integer of at least 1/],
   [["cluster", "unlock", "SWMKEY-1-x"], /too many arguments/],
-  [["cluster", "unlock-key", "-q", "--format", "json"], /--quiet prints the bare key/],
+  [["cluster", "unlock-key", "-q", "--format", "json"], /--quiet cannot be combined with --format json/],
   [["node", "update", "host1"], /nothing to change/],
   [["node", "update", "host1", "--role", "king"], /--role: "king" is not one of manager, worker/],
   [["node", "update", "host1", "--label-rm", "rack"], /--label-rm: the node has no label rack/],
   [["node", "promote"], /missing required argument 'node'/],
   [["service", "scale", "web"], /"web" is not SERVICE=REPLICAS/],
   [["service", "update", "web"], /nothing to change/],
-  [["service", "update", "web", "--rollback", "--force"], /--rollback: .* no other change/],
+  [["service", "update", "web", "--rollback", "--force"], /--rollback cannot be combined with other changes/],
   [["service", "update", "web", "--publish-rm", "443"], /--publish-rm: the service does not publish 443\/tcp/],
   [["service", "ps", "web", "--filter", "state=up"], /--filter: "state=up" is not one of/],
   [["service", "ps", "web", "--filter", "desired-state=up"], /--filter desired-state: "up" is not one of/],
@@ -70,7 +70,7 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
     ["network", "create", "--subnet", "10.0.0.0/8", "--subnet", "10.1.0.0/16", "x"],
     /--subnet: 10\.1\.0\.0\/16 overlaps 10\.0\.0\.0\/8/,
   ],
-  [["network", "create", "--gateway", "10.0.0.1", "x"], /--gateway: there are more of them than of --subnet/],
+  [["network", "create", "--gateway", "10.0.0.1", "x"], /--gateway: specified more often than --subnet/],
   [["network", "create", "--subnet", "10.0.0.0/24", "--gateway", "10.0.1.1", "x"], /--gateway: 10\.0\.1\.1 is outside/],
   [
     ["network", "create", "--subnet", "10.0.0.0/24", "--ip-range", "10.0.1.0/25", "x"],
@@ -163,7 +163,7 @@ test("a daemon that never answers", async (t) => {
     t.is(outcome.status, 1);
     t.is(
       outcome.stderr,
-      `tsctl: tswarmd at ${socket} has not answered within less than a second (--timeout sets another limit)\n`,
+      `tsctl: tswarmd at ${socket} has not answered within less than a second (use --timeout to change the limit)\n`,
     );
   } finally {
     for (const client of clients) client.destroy();
@@ -223,7 +223,7 @@ test("the reason why tasks do not start is shown, and Ctrl-C keeps the service",
   const outcome = await running.outcome;
   t.is(outcome.status, 130);
   t.true(
-    outcome.stderr.endsWith('no longer waiting: service web stays as asked; "tsctl service ps web" shows it\n'),
+    outcome.stderr.endsWith('stopped waiting for service web: the operation continues in the background, see "tsctl service ps web"\n'),
     outcome.stderr,
   );
   t.is(peer.services.length, 1);

@@ -41,7 +41,7 @@ test("an image is pinned by its digest and goes where it can run, at create and 
   t.deepEqual(newest(t).task?.placement?.platforms, [AMD64, ARM64]);
   const refused = await run(t, {}, "update", "-d", "app", "--platform", "linux/s390x");
   t.like(refused, { status: 1, stdout: "" });
-  t.regex(refused.stderr, /does not run on linux\/s390x, only on linux\/amd64, linux\/arm64\n$/);
+  t.regex(refused.stderr, /is not available for linux\/s390x, only for linux\/amd64, linux\/arm64\n$/);
   t.like(await run(t, {}, "update", "-d", "app", "--image", `${image}:1`, "--no-resolve-image"), {
     status: 0,
     stderr: "",
@@ -132,7 +132,7 @@ test("an image given as in docker service create is rejected, with the corrected
   t.is(status, 2);
   t.is(
     stderr,
-    "tsctl: nginx:1.27 reads like an image, not like a program: " +
+    "tsctl: nginx:1.27 looks like an image, not a program: " +
       "tsctl --timeout 5m service create -p 80:80 --name nginx --image nginx:1.27 -- nginx -g 'daemon off;'\n",
   );
   t.deepEqual(t.context.peer.calls, []);

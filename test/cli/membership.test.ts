@@ -126,21 +126,21 @@ test("every flag of init reaches the daemon", async (t) => {
 });
 
 const BAD_INIT: readonly (readonly [readonly string[], RegExp])[] = [
-  [["--cert-expiry", "59m"], /--cert-expiry: "59m" is too short: a certificate is valid for at least 1h/],
+  [["--cert-expiry", "59m"], /--cert-expiry: "59m" is too short: must be at least 1h/],
   [["--default-addr-pool", "10.0.0.1/8"], /--default-addr-pool: .* write 10\.0\.0\.0\/8/],
   [
     ["--default-addr-pool-mask-length", "33"],
-    /--default-addr-pool-mask-length: "33" is not a whole number from 1 to 32/,
+    /--default-addr-pool-mask-length: "33" is not an integer between 1 and 32/,
   ],
   [["--data-path-port", "80"], /--data-path-port: "80" is not a port from 1024 to 49151/],
   [["--availability", "down"], /--availability: "down" is not one of active, pause, drain/],
-  [["--external-ca", "url=https://ca"], /--external-ca: it needs protocol=cfssl/],
-  [["--external-ca", "protocol=acme,url=https://ca"], /"acme" is not a protocol/],
-  [["--external-ca", "protocol=cfssl,url=ca:8888"], /it needs url=https:\/\//],
+  [["--external-ca", "url=https://ca"], /--external-ca: protocol=cfssl is required/],
+  [["--external-ca", "protocol=acme,url=https://ca"], /unsupported protocol "acme"/],
+  [["--external-ca", "protocol=cfssl,url=ca:8888"], /url=https:\/\/\S+ is required/],
   [["--external-ca", "protocol=cfssl,url=https://ca,cacert=/nonexistent"], /cannot read \/nonexistent/],
-  [["--dispatcher-heartbeat", "0"], /leaves no time/],
+  [["--dispatcher-heartbeat", "0"], /must be greater than 0/],
   [["--snapshot-interval", "0"], /whole number of at least 1/],
-  [["-s", "10.0.0.1:2377"], /10\.0\.0\.1:2377 is no unix socket/],
+  [["-s", "10.0.0.1:2377"], /10\.0\.0\.1:2377 is not a unix socket/],
 ];
 
 for (const [flags, message] of BAD_INIT) {
@@ -232,12 +232,12 @@ test("a join that takes too long", async (t) => {
 });
 
 const BAD_JOIN: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ["no token", ["10.0.0.1:2377"], /--token or --token-file is needed/],
+  ["no token", ["10.0.0.1:2377"], /--token or --token-file is required/],
   ["both", ["--token", TOKEN, "--token-file", "x", "a"], /not both/],
   ["a broken token", ["--token", TOKEN.slice(0, -1), "a"], /invalid join token/],
-  ["a token as address", ["--token", TOKEN, TOKEN], /not the HOST:PORT of a manager/],
+  ["a token as address", ["--token", TOKEN, TOKEN], /not a manager's HOST:PORT/],
   ["a token in a flag that is none", ["--tokne", TOKEN, `--tokne=${TOKEN}`, "a"], /unknown option '--tokne'/],
-  ["a bad port", ["--token", TOKEN, "a:70000"], /not the HOST:PORT/],
+  ["a bad port", ["--token", TOKEN, "a:70000"], /not a manager's HOST:PORT/],
 ];
 
 for (const [title, args, message] of BAD_JOIN) {

@@ -29,7 +29,7 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   peer.nodes = saying(problem);
   t.is(
     await create("--encrypted", "pay"),
-    "tsctl: warning: no node encrypts by IPsec: the kernel has no ESP; until one does, its tasks wait\n",
+    "tsctl: warning: no node encrypts by IPsec: the kernel has no ESP; until then, its tasks stay pending\n",
   );
   t.is(await create("--opt", "encryption=wireguard", "back"), "");
   t.is(await create("open"), "");
@@ -40,7 +40,7 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   );
   t.regex(
     await create("--encrypted", "--opt", "encrypted=false", "no"),
-    /^tsctl: --encrypted and --opt encrypted=false/,
+    /^tsctl: --encrypted cannot be combined with --opt encrypted=false/,
   );
 });
 

@@ -181,7 +181,7 @@ test("an unsupported Docker flag is rejected with a reason", async (t) => {
   await refused(
     t,
     2,
-    /^tsctl: --isolation: it is for Windows alone$/m,
+    /^tsctl: --isolation: only supported on Windows$/m,
     "service",
     "create",
     "--isolation",

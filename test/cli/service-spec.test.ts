@@ -126,22 +126,22 @@ test("placement, resources and policies", (t) => {
 });
 
 const refusals: readonly (readonly [string, Record<string, unknown>, readonly string[], RegExp])[] = [
-  ["no command", { name: "web" }, [], /nothing to run: give the command/],
-  ["no image", { name: "web", runtime: "container" }, [], /nothing to run: give the image with --image/],
+  ["no command", { name: "web" }, [], /nothing to run: specify --image, or a command/],
+  ["no image", { name: "web", runtime: "container" }, [], /nothing to run: specify --image$/],
   ["empty command", { name: "web" }, [""], /nothing to run/],
-  ["a name behind the command", {}, ["x", "--name", "web"], /^--name: flags of the service stand before/],
+  ["a name behind the command", {}, ["x", "--name", "web"], /^--name: service flags must come before/],
   ["bad name", { name: "-" }, ["x"], /^--name: "-" is not a name/],
   ["bad runtime", { name: "web", runtime: "vm" }, ["x"], /^--runtime: "vm" is not one of process, container/],
   ["bad mode", { name: "web", mode: "daemon" }, ["x"], /^--mode/],
   ["global with replicas", { name: "web", mode: "global", replicas: "2" }, ["x"], /^--replicas: a global service/],
   ["global job with replicas", { name: "j", mode: "global-job", replicas: "2" }, ["x"], /^--replicas: a global job/],
-  ["concurrency of a service", { name: "w", maxConcurrent: "2" }, ["x"], /^--max-concurrent: only a replicated job/],
+  ["concurrency of a service", { name: "w", maxConcurrent: "2" }, ["x"], /^--max-concurrent: only applies to replicated jobs/],
   ["no concurrency", { name: "j", mode: "replicated-job", maxConcurrent: "0" }, ["x"], /^--max-concurrent: "0"/],
   [
     "updates of a job",
     { name: "j", mode: "global-job", updateDelay: "1s" },
     ["x"],
-    /^--update-delay: a job is not upd/,
+    /^--update-delay: jobs have no rolling updates/,
   ],
   [
     "rollbacks of a job",
@@ -150,8 +150,8 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     /^--rollback-order: a job/,
   ],
   ["bad resource", { name: "web", genericResource: ["gpu"] }, ["x"], /^--generic-resource: "gpu" is not a resource/],
-  ["no resource", { name: "web", genericResource: ["gpu=0"] }, ["x"], /^--generic-resource: "0" is not a whole number/],
-  ["resource twice", { name: "web", genericResource: ["gpu=1", "gpu=2"] }, ["x"], /gpu is asked for twice/],
+  ["no resource", { name: "web", genericResource: ["gpu=0"] }, ["x"], /^--generic-resource: "0" is not an integer/],
+  ["resource twice", { name: "web", genericResource: ["gpu=1", "gpu=2"] }, ["x"], /gpu is specified twice/],
   [
     "bad strategy",
     { name: "web", placementStrategy: "random" },
@@ -165,7 +165,7 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     ["x"],
     /so && would be an argument/,
   ],
-  ["a step as JSON", { name: "web", preStart: ['["a", "b"]'] }, ["x"], /^--pre-start: write a command line, not JSON/],
+  ["a step as JSON", { name: "web", preStart: ['["a", "b"]'] }, ["x"], /^--pre-start: expected a command line, not JSON/],
   ["bad drain timeout", { name: "web", drainTimeout: "2h" }, ["x"], /^--drain-timeout: "2h" is not a duration from 0/],
   ["bad replicas", { name: "web", replicas: "-1" }, ["x"], /^--replicas/],
   ["port twice", { name: "web", publish: ["80:80", "80:81"] }, ["x"], /^--publish: port 80\/tcp is published twice/],
@@ -181,7 +181,7 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
   ["bad env file", { name: "web", envFile: ["/nonexistent"] }, ["x"], /^--env-file: cannot read \/nonexistent/],
   ["rollback of rollback", { name: "web", rollbackFailureAction: "rollback" }, ["x"], /^--rollback-failure-action/],
   ["bad ratio", { name: "web", updateMaxFailureRatio: "2" }, ["x"], /^--update-max-failure-ratio/],
-  ["empty group", { name: "web", group: [""] }, ["x"], /^--group: the value is empty/],
+  ["empty group", { name: "web", group: [""] }, ["x"], /^--group: the value must not be empty/],
 ];
 
 for (const [title, flags, args, message] of refusals) {

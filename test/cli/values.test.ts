@@ -361,15 +361,15 @@ const SAVED: readonly (readonly [string, Buffer])[] = [
 ];
 
 const MISTAKEN: readonly (readonly [string, Buffer, RegExp])[] = [
-  ["a code page of Windows", Buffer.from("A=1\nB=caf\xe9\n", "latin1"), /line 2 is not UTF-8/],
-  ["an East Asian one", Buffer.from([0x41, 0x3d, 0x93, 0xfa, 0x96, 0x7b, 0x0a]), /line 1 is not UTF-8/],
+  ["a code page of Windows", Buffer.from("A=1\nB=caf\xe9\n", "latin1"), /line 2 is not valid UTF-8/],
+  ["an East Asian one", Buffer.from([0x41, 0x3d, 0x93, 0xfa, 0x96, 0x7b, 0x0a]), /line 1 is not valid UTF-8/],
   [
     "a value of several lines",
     Buffer.from('KEY="-----BEGIN-----\nc2VjcmV0\n"\n'),
-    /line 2 has no =.*one line, in quotes too/,
+    /line 2 has no =.*cannot span lines, even in quotes/,
   ],
   ["a blank in a name", Buffer.from("A=1\nsecret word = 2\n"), /line 2 is not NAME=VALUE/],
-  ["no text", Buffer.from("A=se\0cret\n"), /line 1 has a zero byte/],
+  ["no text", Buffer.from("A=se\0cret\n"), /line 1 contains a null byte/],
   ["too long", Buffer.alloc(2 << 20, "a"), /longer than 1048576 bytes/],
 ];
 

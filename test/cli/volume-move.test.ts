@@ -96,7 +96,7 @@ test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
   running.signal("SIGINT");
   const { status, stderr } = await running.outcome;
   t.is(status, 130);
-  t.regex(stderr, /no longer waiting: the move of volume rows goes on; .*"tsctl volume move rows --cancel" ends it\n$/);
+  t.regex(stderr, /stopped waiting: the move of volume rows continues; .*"tsctl volume move rows --cancel"\n$/);
   t.deepEqual(t.context.peer.requests("cancelMove"), []);
 });
 
@@ -113,17 +113,17 @@ test("progress has the bytes and the rate, and a log gets a line only every ten 
 
 test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
   const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
-    ["volume move rows", 2, /--to is missing/],
-    ["volume move rows --to host2 --cancel", 2, /--to: --cancel ends the move/],
+    ["volume move rows", 2, /--to is required/],
+    ["volume move rows --to host2 --cancel", 2, /--to: cannot be combined with --cancel/],
     ["volume move /srv --to host2", 2, /VOLUME: "\/srv" includes invalid characters/],
     ["volume move rows --to host9", 1, /no such node: host9/],
     ["volume pin rows", 2, /--node is missing/],
-    ["node update --availability pause --move-volumes host1", 2, /only with --availability drain/],
+    ["node update --availability pause --move-volumes host1", 2, /requires --availability drain/],
     ["volume move rows --to host2", 1, /moving a volume is not possible .* upgrade all managers/],
     ["volume move rows --cancel", 1, /upgrade all managers/],
     ["volume pin rows --node host2", 1, /upgrade all managers/],
     ["volume release rows", 1, /upgrade all managers/],
-    ["node update --availability drain --move-volumes host1", 1, /upgrade all managers.*node host1 is not drained/],
+    ["node update --availability drain --move-volumes host1", 1, /upgrade all managers.*node host1 was not drained/],
     ["service update -d --at-most-one web", 1, /tswarm.at-most-one=true is not possible .* upgrade all managers/],
   ];
   for (const [line, status, message] of cases) {
@@ -156,7 +156,7 @@ test("a move that fails leaves the node undrained, also one after the drain", as
   const pins = script(t, { phase: Phase.ABANDONED, error: "no space" });
   const early = await drain(t);
   t.is(early.status, 1);
-  t.regex(early.stderr, /failed: no space; volume rows stays on node host1; node host1 is not drained\n$/);
+  t.regex(early.stderr, /failed: no space; volume rows stays on node host1; node host1 was not drained\n$/);
   t.deepEqual(peer.requests("updateNode"), []);
 
   pins.length = 0;

@@ -111,7 +111,7 @@ test("create says when its copy is not the pinned one, or exists with other opti
   t.context.peer.overrides.set("create", () => ({ volume: volumes("rows")[0] }));
   const { status, stderr } = await run(t, "volume create --node host2 -o o=password=x rows");
   t.is(status, 0);
-  t.regex(stderr, /^.*exists on node host2 already, and its options are not changed: o\n.*is pinned to node host1/);
+  t.regex(stderr, /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/);
 });
 
 test("doctor lists the volumes and services that need the operator", async (t) => {
@@ -161,7 +161,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   );
   t.regex(
     await warnings("rm --force host1"),
-    /^volume idle .*\nvolume rows .* stays pinned.*\n.*volume release.*\n.*may still be writing for services db, web: .*\n$/,
+    /^volume idle .*\nvolume rows .* stays pinned.*\n.*volume release.*\n.*may still be writing data for services db, web: .*\n$/,
   );
 });
 

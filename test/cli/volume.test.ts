@@ -74,7 +74,7 @@ test("an unresponsive node is reported, and the volumes of the others are listed
 test("create acts on the node of the manager that answers, and says so", async (t) => {
   const { peer } = t.context;
   const outcome = await tsctl(peer, "volume", "create", "-o", "type=nfs", "-l", "a=b", "new");
-  t.deepEqual(outcome, { status: 0, stdout: "new\n", stderr: "on node host1; --node chooses another one\n" });
+  t.deepEqual(outcome, { status: 0, stdout: "new\n", stderr: "on node host1; use --node to choose another node\n" });
   t.like(peer.requests("create")[0], { nodeId: HOST1.id, name: "new", options: { type: "nfs" }, labels: { a: "b" } });
   t.regex(await output(t, "volume", "create", "--node", "host2"), /^[0-9a-f]{64}\n$/);
   t.is(peer.requests("create")[1]?.nodeId, HOST2.id);
@@ -90,7 +90,7 @@ test("a volume name on several nodes requires --node, and a volume in use is not
   await refused(t, 1, /^tsctl: remove data: volume is in use - \[web\.2\]$/m, "rm", "data");
 
   peer.volumes.set(HOST1.id, [NodeVolume.fromPartial({ name: "data" })]);
-  await refused(t, 1, /volume data is on 2 nodes: say which one by --node: host1, host2/, "rm", "data");
+  await refused(t, 1, /volume data exists on 2 nodes: choose one with --node: host1, host2/, "rm", "data");
   t.is(await output(t, "volume", "rm", "--node", "host1", "data"), "data\n");
   t.deepEqual(peer.volumes.get(HOST1.id), []);
   await refused(t, 1, /no such volume: other/, "rm", "other");

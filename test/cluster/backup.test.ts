@@ -26,7 +26,7 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
     );
     t.false(readFileSync(file).includes("kept"));
     const again = cluster.control(["backup", join(directory, "other")]);
-    t.regex(again, /opens with this key alone.*\n\n {4}SWMKEY-1-\S{43}\n$/s);
+    t.regex(again, /need this key to restore.*\n\n {4}SWMKEY-1-\S{43}\n$/s);
 
     // The cluster's only manager is lost, including its disk.
     const stateDir = cluster.stateDir("host1");

@@ -31,5 +31,5 @@ export async function keyFromFile(path: string): Promise<Buffer> {
   } catch (error) {
     if (!(error instanceof UnlockKeyError)) throw new CommandError(`--key-file: ${(error as Error).message}`);
   }
-  throw new CommandError(`--key-file: ${path} holds no key of a backup`);
+  throw new CommandError(`--key-file: ${path} does not contain a backup key`);
 }

@@ -27,7 +27,7 @@ const writeBackup: Action = async (invocation) => {
   const target = resolve(args[0] ?? "");
   const keyFile = new FlagReader(invocation.flags).value("--key-file", nonEmpty);
   const { stateDir, controlAvailable, hostname } = await invocation.nodeInfo();
-  if (!controlAvailable) throw new CommandError("this node has no manager that runs: a backup is taken on one");
+  if (!controlAvailable) throw new CommandError("no manager is running on this node: run the backup on a manager");
   const key = keyFile === undefined ? makeKek() : await keyFromFile(keyFile);
   const connection = await invocation.connect();
   const scratch = await folderBeside(target);
@@ -38,7 +38,7 @@ const writeBackup: Action = async (invocation) => {
       await connection.call(LocalManagerService.takeSnapshot, {}, settings.longTimeoutMs);
       const problem = await writeOnce(stateDir, archive, key).catch(retryReason);
       if (problem === undefined) break;
-      if (attempt === MAX_ATTEMPTS) throw new CommandError(`the log changed each time while it was copied: ${problem}`);
+      if (attempt === MAX_ATTEMPTS) throw new CommandError(`the Raft log changed during every attempt to copy it: ${problem}`);
     }
     const { size } = await lstat(archive);
     await rename(archive, target);
@@ -46,7 +46,7 @@ const writeBackup: Action = async (invocation) => {
     if (settings.format === "json") printJson(invocation, { file: target, bytes: size, key: text });
     else {
       terminal.write(`Backup of ${hostname} written to ${target}: ${formatSize(size)}.\n`);
-      if (text !== "") terminal.write(`\nIt opens with this key alone, which is kept nowhere else:\n\n    ${text}\n`);
+      if (text !== "") terminal.write(`\nYou need this key to restore the backup. It is not stored anywhere else:\n\n    ${text}\n`);
     }
   } finally {
     await rm(scratch, { recursive: true, force: true });
@@ -60,12 +60,12 @@ export const BACKUP_COMMAND: CommandDefinition = {
     command
       .option(
         "--key-file <path>",
-        "file with the key that seals it, made when there is none (default a key that is shown)",
+        "File with the encryption key, created if missing (default: print a new key)",
       )
       .addHelpText(
         "after",
         `
-"tswarmd restore" brings it back on a host without a node: see "Backup and restore" in docs/raft.md.
+The manager keeps running during the backup. To restore it, run "tswarmd restore" on a host that is not part of a swarm: see "Backup and restore" in docs/raft.md.
 
 Example:
   tsctl backup --key-file /root/backup.key /backup/swarm-$(date +%F)`,
@@ -132,7 +132,7 @@ async function addFile(writer: ArchiveWriter, stateDir: string, path: string): P
 function retryReason(error: NodeJS.ErrnoException): string {
   if (error.code === "ENOENT") return error.message;
   if (error.code === undefined) throw error;
-  throw new CommandError(`the backup cannot be written: ${error.message}`);
+  throw new CommandError(`cannot write the backup: ${error.message}`);
 }
 
 /** Reads the copied log to its end. A log that autolock seals cannot be read, and is not checked. */

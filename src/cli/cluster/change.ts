@@ -23,7 +23,7 @@ export async function changeCluster(
   const cluster = await currentCluster(connection);
   return retryOnConflict("the cluster", cluster, {
     async write(current) {
-      if (current.spec === undefined) throw new CommandError("the cluster has no specification to change");
+      if (current.spec === undefined) throw new CommandError("the cluster has no spec to update");
       const { cluster: after } = await connection.call(ControlService.updateCluster, {
         clusterId: current.id,
         clusterVersion: current.meta?.version,

@@ -26,12 +26,12 @@ const clientCertificate: Action = async (invocation) => {
   const reader = new FlagReader(flags);
   const isRevoked = reader.has("--revoke");
   if (name === undefined) {
-    reader.refuse(["--revoke", "--read-only", "--expiry", "--output"], "they need a NAME");
+    reader.refuse(["--revoke", "--read-only", "--expiry", "--output"], "requires a NAME");
     return list(invocation);
   }
-  if (!isClientName(name)) throw new UsageError(`"${name}" is no name: letters, digits and .-_ are due`);
+  if (!isClientName(name)) throw new UsageError(`invalid name "${name}": only letters, digits and .-_ are allowed`);
   if (isRevoked) {
-    reader.refuse(["--read-only", "--expiry", "--output"], "--revoke takes a certificate back, and makes none");
+    reader.refuse(["--read-only", "--expiry", "--output"], "cannot be combined with --revoke");
     return revoke(invocation, name);
   }
   return issue(invocation, name, reader);
@@ -41,13 +41,15 @@ const clientCertificate: Action = async (invocation) => {
 export const CLUSTER_CLIENT_CERTIFICATE_COMMAND: CommandDefinition = {
   configure(command) {
     addListFlags(command)
-      .option("--read-only", "to look, and change nothing")
-      .option("--expiry <duration>", "how long it is good (default 90d)")
-      .option("-o, --output <file>", "where the key and the certificate go (default NAME.pem)")
-      .option("--revoke", "take it back")
+      .option("--read-only", "Allow read access only")
+      .option("--expiry <duration>", "Validity period of the certificate (default: 90d)")
+      .option("-o, --output <file>", "Write the key and the certificate to this file (default: NAME.pem)")
+      .option("--revoke", "Revoke the certificate")
       .addHelpText(
         "after",
         `
+A client certificate gives access to the cluster from another machine. Without NAME, the certificates are listed.
+
 Examples:
   tsctl cluster client-certificate --read-only --expiry 30d dashboard
   tsctl cluster client-certificate --revoke dashboard`,
@@ -90,7 +92,7 @@ function parseExpiry(text: string, flag: string) {
     return parseDuration(days === undefined ? text : `${Number(days) * 24}h`, flag);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`${flag}: "${text}" is no lifetime: write days or hours, such as 90d or 12h`);
+    throw new UsageError(`${flag}: "${text}" is not a validity period: use days or hours, such as 90d or 12h`);
   }
 }
 
@@ -99,7 +101,7 @@ function open(file: string): number {
     return openSync(file, "wx", 0o600);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    throw new CommandError(code === "EEXIST" ? `${file} is there already: --output names another file` : message);
+    throw new CommandError(code === "EEXIST" ? `${file} already exists: choose another file with --output` : message);
   }
 }
 
@@ -116,13 +118,13 @@ interface Issued {
 }
 
 function advice({ name, file, expiresAt, address }: Issued): string {
-  return `${file} has a key and a certificate for ${name}, good until ${expiresAt}.
-Whoever has the file may use it. On the machine where it is to be used:
+  return `${file} contains a key and a certificate for ${name}, valid until ${expiresAt}.
+Anyone who has this file can access the cluster. On the client machine, run:
 
     tsctl context create swarm -s ${address} --certificate ${basename(file)}
     tsctl context use swarm
 
-"tsctl cluster client-certificate --revoke ${name}" takes it back.
+To revoke it, run "tsctl cluster client-certificate --revoke ${name}".
 `;
 }
 
@@ -153,7 +155,7 @@ async function list(invocation: Invocation) {
     columns: [
       { title: "NAME", value: ({ name }) => name },
       { title: "MAY", value: ({ isReadOnly }) => (isReadOnly ? "read" : "change all") },
-      { title: "EXPIRES", value: (one) => (one.expiresMs <= nowMs ? `${until(one)}, over` : until(one)) },
+      { title: "EXPIRES", value: (one) => (one.expiresMs <= nowMs ? `${until(one)}, expired` : until(one)) },
     ],
     json: (one) => ({ name: one.name, readOnly: one.isReadOnly, expires: until(one) }),
   });

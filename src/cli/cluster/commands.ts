@@ -3,35 +3,35 @@ import type { GroupEntry, LeafEntry } from "../command-maker.js";
 /** The entry of `tsctl update`, which is also available as `tsctl cluster update`. */
 export const UPDATE_ENTRY: LeafEntry = {
   usage: "update",
-  summary: "Change settings of the swarm",
+  summary: "Update the swarm",
   load: async () => (await import("./update.js")).UPDATE_COMMAND,
 };
 
 /** The entry of `tsctl unlock`, which is also available as `tsctl cluster unlock`. */
 export const UNLOCK_ENTRY: LeafEntry = {
   usage: "unlock",
-  summary: "Open the log of a locked manager; the key is asked for, or read from standard input",
+  summary: "Unlock a locked manager",
   load: async () => (await import("./unlock.js")).UNLOCK_COMMAND,
 };
 
 /** The entry of `tsctl unlock-key`, which is also available as `tsctl cluster unlock-key`. */
 export const UNLOCK_KEY_ENTRY: LeafEntry = {
   usage: "unlock-key",
-  summary: "Show the key that opens locked managers",
+  summary: "Show or rotate the unlock key",
   load: async () => (await import("./unlock-key.js")).UNLOCK_KEY_COMMAND,
 };
 
 /** The entry of `tsctl leave`, which is also available as `tsctl cluster leave`. */
 export const LEAVE_ENTRY: LeafEntry = {
   usage: "leave",
-  summary: "End this node's part in the swarm, and its tasks",
+  summary: "Leave the swarm",
   load: async () => (await import("../swarm/leave.js")).LEAVE_COMMAND,
 };
 
 /** The subcommands of `tsctl cluster`. */
 export const CLUSTER_GROUP: GroupEntry = {
   name: "cluster",
-  summary: "Settings of the cluster, and the lock of its managers",
+  summary: "Manage cluster settings, keys and client certificates",
   commands: [
     {
       usage: "ls",
@@ -41,19 +41,19 @@ export const CLUSTER_GROUP: GroupEntry = {
     },
     {
       usage: "inspect [cluster...]",
-      summary: "Show the settings of the cluster",
+      summary: "Display detailed information on the cluster",
       load: async () => (await import("./inspect.js")).CLUSTER_INSPECT_COMMAND,
     },
     UPDATE_ENTRY,
     UNLOCK_ENTRY,
     {
       usage: "client-certificate [name]",
-      summary: "Let somebody steer the cluster from another machine; without a name: who may",
+      summary: "Create, list or revoke client certificates",
       load: async () => (await import("./client-certificates.js")).CLUSTER_CLIENT_CERTIFICATE_COMMAND,
     },
     {
       usage: "rotate-network-keys",
-      summary: "Give the nodes a new key for encrypted networks now, instead of after 12 hours",
+      summary: "Rotate the keys of encrypted networks now",
       load: async () => (await import("./rotate-network-keys.js")).CLUSTER_ROTATE_NETWORK_KEYS_COMMAND,
     },
     UNLOCK_KEY_ENTRY,

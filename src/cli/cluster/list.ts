@@ -41,7 +41,7 @@ export const CLUSTER_LS_COMMAND: CommandDefinition = {
   configure(command) {
     addListFlags(command).option(
       "-f, --filter <key=value>",
-      "only clusters with id= or name= (may be repeated)",
+      "Filter output by id or name (repeatable)",
       repeated,
     );
   },

@@ -10,7 +10,7 @@ const rotateNetworkKeys: Action = async (invocation) => {
   const { rotatedAt } = await connection.call(NetworkKeysService.rotate, {});
   const time = utcText(timestampMs(rotatedAt));
   if (invocation.settings.format === "json") printJson(invocation, { rotatedAt: time });
-  else invocation.terminal.write("Network keys rotated: the nodes take the new one within seconds.\n");
+  else invocation.terminal.write("Network keys rotated. Nodes switch to the new key within seconds.\n");
   return undefined;
 };
 

@@ -20,7 +20,7 @@ export const unlockKey: Action = async (invocation) => {
   const { flags, settings, terminal } = invocation;
   const isQuiet = flags.quiet === true;
   const asJson = settings.format === "json";
-  if (isQuiet && asJson) throw new UsageError("--quiet prints the bare key: leave out --format json");
+  if (isQuiet && asJson) throw new UsageError("--quiet cannot be combined with --format json");
   const connection = await invocation.connect();
   let since: number | undefined;
   if (flags.rotate === true) {
@@ -38,7 +38,7 @@ export const unlockKey: Action = async (invocation) => {
 /** Defines `tsctl unlock-key` and its flags. */
 export const UNLOCK_KEY_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--rotate", "make a new key first").option("-q, --quiet", "print the key alone");
+    command.option("--rotate", "Rotate the unlock key").option("-q, --quiet", "Only display the key");
   },
   run: unlockKey,
 };
@@ -57,14 +57,14 @@ export async function fetchUnlockKey(connection: Connection, since = 0): Promise
     }
     if (tries === MAX_TRIES)
       throw new CommandError(
-        'this manager lags behind the others: "tsctl unlock-key" shows the key once it has caught up',
+        'this manager is behind the leader: run "tsctl unlock-key" once it has caught up',
       );
     await sleep(POLL_INTERVAL_MS);
   }
 }
 
 function noKey(): CommandError {
-  return new CommandError('no unlock key is set: "tsctl update --autolock" makes one');
+  return new CommandError('no unlock key is set: enable autolock with "tsctl update --autolock"');
 }
 
 /** Returns the advice on how to unlock a manager, in Docker's words. */

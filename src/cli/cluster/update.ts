@@ -34,7 +34,7 @@ export const updateCluster: Action = async (invocation) => {
 /** Defines `tsctl update` and its flags. */
 export const UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--autolock [on]", "true or false: managers that restart wait for the unlock key");
+    command.option("--autolock [on]", "Require the unlock key when a manager restarts (true, false)");
     addClusterSettingFlags(command);
   },
   run: updateCluster,
@@ -46,6 +46,6 @@ function readSettings(values: Readonly<Record<string, unknown>>): ClusterSetting
   // The flag without a value means true.
   const autolock = flags.value("--autolock", oneOf("true", "false"));
   const settings = { ...readClusterSettings(flags), ...(autolock ? { autolock: autolock === "true" } : {}) };
-  if (isEmpty(settings)) throw new UsageError("nothing to change: give at least one setting");
+  if (isEmpty(settings)) throw new UsageError("nothing to update: specify at least one flag");
   return settings;
 }

@@ -3,20 +3,22 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl completion`. */
 export const COMPLETION_GROUP: GroupEntry = {
   name: "completion",
-  summary: "Let a shell complete what is typed after tsctl",
+  summary: "Generate shell completion scripts",
   helpText: `
-  source <(tsctl completion bash)                 bash; zsh likewise
-  tsctl completion fish | source                  fish`,
+Examples:
+  source <(tsctl completion bash)
+  source <(tsctl completion zsh)
+  tsctl completion fish | source`,
   commands: [
     ...(["bash", "zsh", "fish"] as const).map((shell) => ({
       usage: shell,
-      summary: `Print the script for ${shell}`,
+      summary: `Generate the completion script for ${shell}`,
       load: async () => ({ run: (await import("./scripts.js")).printCompletion(shell) }),
     })),
     {
       usage: "names <kind>",
       summary:
-        "Print the names of nodes, services, networks, tasks, secrets, configs or stacks, one a line, as these scripts ask for them",
+        "List object names for the completion scripts",
       load: async () => (await import("./names.js")).COMPLETION_NAMES_COMMAND,
     },
   ],

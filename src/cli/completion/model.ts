@@ -50,7 +50,7 @@ function* walk(command: Command, paths: readonly string[]): Generator<Completion
 }
 
 const NOTHING: ValueSource = { kind: "nothing" };
-const HELP: CompletionFlag = { names: ["--help", "-h"], description: "show help" };
+const HELP: CompletionFlag = { names: ["--help", "-h"], description: "Show help" };
 
 function namesOf(command: Command): readonly string[] {
   return [command.name(), ...command.aliases()];

@@ -3,11 +3,11 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl context`. */
 export const CONTEXT_GROUP: GroupEntry = {
   name: "context",
-  summary: "Clusters that tsctl speaks to, by names of yours",
+  summary: "Manage contexts",
   commands: [
     {
       usage: "create <name>",
-      summary: "Give a cluster a name",
+      summary: "Create a context",
       load: async () => (await import("./manage.js")).CONTEXT_CREATE_COMMAND,
     },
     {
@@ -18,17 +18,17 @@ export const CONTEXT_GROUP: GroupEntry = {
     },
     {
       usage: "use <name>",
-      summary: "Have commands go there from now on",
+      summary: "Set the current context",
       load: async () => (await import("./manage.js")).CONTEXT_USE_COMMAND,
     },
     {
       usage: "show",
-      summary: "Print the name of the one in use",
+      summary: "Print the name of the current context",
       load: async () => (await import("./manage.js")).CONTEXT_SHOW_COMMAND,
     },
     {
       usage: "rm <name...>",
-      summary: "Forget contexts",
+      summary: "Remove one or more contexts",
       load: async () => (await import("./manage.js")).CONTEXT_RM_COMMAND,
     },
   ],

@@ -54,12 +54,12 @@ export function readContexts(env: Environment): Contexts {
   } catch {
     // The error is thrown below.
   }
-  throw new UsageError(`${file} holds no contexts of tsctl: put it right, or remove it`);
+  throw new UsageError(`${file} is not a valid contexts file: fix or remove it`);
 }
 
 /** Finds a context. @throws UsageError when there is none with that name */
 export function contextNamed({ contexts }: Contexts, name: string, where: string): Context | undefined {
   if (name === DEFAULT_CONTEXT) return undefined;
   if (Object.hasOwn(contexts, name)) return contexts[name];
-  throw new UsageError(`${where}: there is no context ${name}; "tsctl context ls" shows those that there are`);
+  throw new UsageError(`${where}: context ${name} not found; see "tsctl context ls"`);
 }

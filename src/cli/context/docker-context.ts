@@ -9,7 +9,7 @@ import { dockerSocket } from "../settings.js";
 const dockerContext: Action = async ({ args: [name], settings, terminal }) => {
   const path = dockerSocket(settings.socket);
   if (!existsSync(path)) {
-    throw new CommandError(`nobody serves ${path}: tswarmd does not run, or was started with --no-docker-api`);
+    throw new CommandError(`cannot connect to ${path}: tswarmd is not running, or was started with --no-docker-api`);
   }
   const host = `unix://${path}`;
   if (name === undefined) {
@@ -22,11 +22,11 @@ const dockerContext: Action = async ({ args: [name], settings, terminal }) => {
   } catch (error) {
     const { code, stderr, message } = error as NodeJS.ErrnoException & { readonly stderr?: string };
     if (code === "ENOENT")
-      throw new CommandError("there is no docker command here, which keeps the contexts: install it");
+      throw new CommandError("docker command not found: install the Docker CLI to create a context");
     throw new CommandError((stderr || message).trim());
   }
   terminal.write(`${name}\n`);
-  terminal.writeError(`"docker context use ${name}" makes it the one that docker speaks to\n`);
+  terminal.writeError(`Run "docker context use ${name}" to make it the current context.\n`);
   return undefined;
 };
 
@@ -36,6 +36,8 @@ export const DOCKER_CONTEXT_COMMAND: CommandDefinition = {
     command.addHelpText(
       "after",
       `
+With NAME, it creates a docker context. Without, it prints a shell command that sets DOCKER_HOST.
+
 Examples:
   tsctl docker-context swarm && docker context use swarm
   eval "$(tsctl docker-context)"`,

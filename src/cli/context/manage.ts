@@ -22,24 +22,24 @@ import {
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,62}$/;
 
 const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
-  if (!NAME.test(name) || name === DEFAULT_CONTEXT) throw new UsageError(`"${name}" cannot be the name of a context`);
+  if (!NAME.test(name) || name === DEFAULT_CONTEXT) throw new UsageError(`invalid context name "${name}"`);
   const known = readContexts(terminal.env);
-  if (Object.hasOwn(known.contexts, name)) throw new UsageError(`there is a context ${name}: remove it first`);
+  if (Object.hasOwn(known.contexts, name)) throw new UsageError(`context ${name} already exists: remove it first`);
   if (given.socket === undefined)
-    throw new UsageError("--socket: where is the manager? HOST:PORT, or a socket of this host");
+    throw new UsageError("--socket is required: specify the manager's HOST:PORT or a local socket");
   const address = parseSocketAddress(given.socket, "--socket");
   const certificate =
     given.certificate === undefined ? {} : { certificate: readPem(given.certificate, "--certificate") };
   if (certificate.certificate) clientTls(certificate.certificate, "--certificate");
   if (address.kind === "tcp" && !certificate.certificate) {
     throw new UsageError(
-      '--certificate: a manager elsewhere wants one: "tsctl cluster client-certificate NAME" makes it there',
+      '--certificate is required for a remote manager: run "tsctl cluster client-certificate NAME" there to create one',
     );
   }
   const context = { socket: given.socket, ...certificate };
   writeContexts(terminal.env, { ...known, contexts: { ...known.contexts, [name]: context } });
   terminal.write(`${name}\n`);
-  terminal.writeError(`"tsctl context use ${name}" makes it the one that commands go to\n`);
+  terminal.writeError(`Run "tsctl context use ${name}" to make it the current context.\n`);
   return undefined;
 };
 
@@ -49,7 +49,9 @@ export const CONTEXT_CREATE_COMMAND: CommandDefinition = {
     command.addHelpText(
       "after",
       `
-Example, with a file that "tsctl cluster client-certificate" has made on a manager:
+--socket is the manager's address. For a remote manager, --certificate is a file that "tsctl cluster client-certificate" created there.
+
+Example:
   tsctl context create shop -s 192.0.2.7:2377 --certificate anna.pem`,
     );
   },
@@ -87,7 +89,7 @@ const useContext: Action = async ({ args: [name = ""], terminal }) => {
   writeContexts(terminal.env, { ...known, current: name === DEFAULT_CONTEXT ? "" : name });
   terminal.write(`${name}\n`);
   const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].find((one) => terminal.env[one]);
-  if (overriding) terminal.writeError(`${overriding} is set, and wins over it\n`);
+  if (overriding) terminal.writeError(`${overriding} is set and overrides the current context\n`);
   return undefined;
 };
 
@@ -107,10 +109,10 @@ const removeContexts: Action = async (invocation: Invocation) => {
   const known = readContexts(terminal.env);
   const isForced = new FlagReader(invocation.flags).has("--force");
   for (const name of args) {
-    if (name === DEFAULT_CONTEXT) throw new UsageError("the context default is this host's manager, and stays");
+    if (name === DEFAULT_CONTEXT) throw new UsageError("the default context cannot be removed");
     contextNamed(known, name, "context rm");
     if (name === known.current && !isForced) {
-      throw new UsageError(`commands go to ${name} at present: "tsctl context use default" first, or --force`);
+      throw new UsageError(`context ${name} is in use: run "tsctl context use default" first, or use --force`);
     }
   }
   const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));
@@ -122,7 +124,7 @@ const removeContexts: Action = async (invocation: Invocation) => {
 /** Defines `tsctl context rm` and its flags. */
 export const CONTEXT_RM_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("-f, --force", "also the one in use");
+    command.option("-f, --force", "Force the removal of a context in use");
   },
   run: removeContexts,
 };
@@ -130,11 +132,11 @@ export const CONTEXT_RM_COMMAND: CommandDefinition = {
 /** Replaces the file atomically, so that it is never written only in part. @throws CommandError */
 function writeContexts(env: Environment, contexts: Contexts): void {
   const file = contextsFile(env);
-  if (file === undefined) throw new CommandError("there is no place for contexts: set HOME, or TSWARM_CONFIG");
+  if (file === undefined) throw new CommandError("cannot locate the contexts file: set HOME or TSWARM_CONFIG");
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     replaceFileSync(file, `${JSON.stringify(contexts, null, 2)}\n`, { temporary: `${file}.${process.pid}` });
   } catch (error) {
-    throw new CommandError(`the contexts cannot be written: ${(error as Error).message}`);
+    throw new CommandError(`cannot write the contexts file: ${(error as Error).message}`);
   }
 }

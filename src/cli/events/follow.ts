@@ -41,7 +41,7 @@ export const EVENTS_COMMAND: CommandDefinition = {
   configure(command) {
     withTemplates(command).option(
       "-f, --filter <key=value>",
-      "only events with type=, event=, node=, service=, network=, secret= or config= (may be repeated; values of one key are alternatives)",
+      "Filter events by type, event, node, service, network, secret or config (repeatable)",
       repeated,
     );
   },

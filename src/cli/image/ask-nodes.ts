@@ -54,6 +54,6 @@ async function ask(node: Node, name: string, call: (nodeId: string) => Promise<A
     return await call(node.id);
   } catch (error) {
     if (!(error instanceof RpcError) || error.code !== Status.UNIMPLEMENTED) throw error;
-    throw new ClientError(`node ${name} cannot be asked through a manager with an older tswarm: upgrade the managers`);
+    throw new ClientError(`cannot query node ${name} through a manager with an older tswarm: upgrade the managers`);
   }
 }

@@ -3,17 +3,17 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl image`. */
 export const IMAGE_GROUP: GroupEntry = {
   name: "image",
-  summary: "List the images of nodes, and remove unused ones",
+  summary: "Manage images",
   commands: [
     {
       usage: "ls",
       aliases: ["list"],
-      summary: "List the images of all nodes, and what keeps them",
+      summary: "List the images on all nodes",
       load: async () => (await import("./list.js")).IMAGE_LS_COMMAND,
     },
     {
       usage: "prune",
-      summary: "Remove the unused images that tswarm has pulled",
+      summary: "Remove unused images that tswarm pulled",
       load: async () => (await import("./prune.js")).IMAGE_PRUNE_COMMAND,
     },
   ],

@@ -26,7 +26,7 @@ const listImages: Action = async (invocation) => {
 /** Defines `tsctl image ls` and its flags. */
 export const IMAGE_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    addListFlags(command).option("--node <node>", "only those of this node");
+    addListFlags(command).option("--node <node>", "Only include this node");
   },
   run: listImages,
 };

@@ -34,7 +34,7 @@ const pruneImages: Action = async (invocation) => {
 };
 
 function summary(count: number, isDryRun: boolean): string {
-  if (count === 0) return 'no image is unused: "tsctl image ls" shows what keeps them';
+  if (count === 0) return 'no unused images: "tsctl image ls" shows why each image is kept';
   const images = count === 1 ? "1 image" : `${count} images`;
   return isDryRun ? `${images} would be removed` : `removed ${images}`;
 }
@@ -43,9 +43,9 @@ function summary(count: number, isDryRun: boolean): string {
 export const IMAGE_PRUNE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--dry-run", "list the images without removing them")
-      .option("--node <node>", "only those of this node")
-      .option("--no-trunc", "show digests in full");
+      .option("--dry-run", "List the images without removing them")
+      .option("--node <node>", "Only include this node")
+      .option("--no-trunc", "Do not truncate digests");
   },
   run: pruneImages,
 };

@@ -26,27 +26,27 @@ export interface LogFlags extends LogOptions {
  */
 export function addLogFlags(command: Command): Command {
   return command
-    .option("-f, --follow", "go on as lines are written")
-    .option("-n, --tail <lines>", "only the newest so many lines of each task, or all (default all)")
+    .option("-f, --follow", "Follow log output")
+    .option("-n, --tail <lines>", "Number of lines to show from the end of each task's log (default: all)")
     .option(
       "--since <time>",
-      "only lines since a time: 2026-01-31T12:00:00Z, seconds since 1970, or how long ago (10m)",
+      "Show logs since a timestamp (2026-01-31T12:00:00Z, or Unix time) or a relative time (10m)",
     )
-    .option("--until <time>", "only lines up to a time, written as with --since")
-    .option("-t, --timestamps", "show when each line was written")
-    .option("--details", "show labels of the service, and what the log driver says of a line")
-    .option("--no-task-ids", "leave task ids out")
-    .option("--no-trunc", "show task ids in full")
-    .option("--raw", "show lines alone, without the task that they are of");
+    .option("--until <time>", "Show logs until a timestamp or a relative time")
+    .option("-t, --timestamps", "Show timestamps")
+    .option("--details", "Show service labels and extra details from the log driver")
+    .option("--no-task-ids", "Do not include task IDs in output")
+    .option("--no-trunc", "Do not truncate task IDs")
+    .option("--raw", "Do not prefix lines with their task");
 }
 
 /** Reads the flags. @throws UsageError */
 export function readLogFlags({ flags, settings, terminal }: Invocation): LogFlags {
   const reader = new FlagReader(flags);
   const isRaw = reader.isSet("--raw");
-  if (isRaw && settings.format === "json") throw new UsageError("--raw: means nothing with --format json");
+  if (isRaw && settings.format === "json") throw new UsageError("--raw cannot be combined with --format json");
   const until = reader.value("--until", (text, flag) => parseSince(text, flag, terminal.now()));
-  if (until && reader.isSet("--follow")) throw new UsageError("--until: means nothing with --follow");
+  if (until && reader.isSet("--follow")) throw new UsageError("--until cannot be combined with --follow");
   return {
     until,
     follow: reader.isSet("--follow"),

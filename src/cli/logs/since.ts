@@ -29,7 +29,7 @@ export function parseSince(text: string, flag: string, nowMs: number): Timestamp
     }
   }
   throw new UsageError(
-    `${flag}: "${text}" is no point in time: write 2026-01-31T12:00:00Z, seconds since 1970, or how long ago, such as 10m`,
+    `${flag}: "${text}" is not a valid time: use 2026-01-31T12:00:00Z, Unix time, or a relative time such as 10m`,
   );
 }
 

@@ -3,7 +3,7 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl network`. */
 export const NETWORK_GROUP: GroupEntry = {
   name: "network",
-  summary: "Create, list, inspect and remove networks",
+  summary: "Manage networks",
   commands: [
     {
       usage: "create <name>",
@@ -18,13 +18,13 @@ export const NETWORK_GROUP: GroupEntry = {
     },
     {
       usage: "inspect <network...>",
-      summary: "Show all that the cluster knows of networks",
+      summary: "Display detailed information on one or more networks",
       load: async () => (await import("./inspect.js")).NETWORK_INSPECT_COMMAND,
     },
     {
       usage: "rm <network...>",
       aliases: ["remove"],
-      summary: "Remove networks",
+      summary: "Remove one or more networks",
       load: async () => (await import("./remove.js")).NETWORK_RM_COMMAND,
     },
   ],

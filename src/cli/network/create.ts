@@ -31,29 +31,29 @@ export const createNetwork: Action = async (invocation) => {
 export const NETWORK_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("-d, --driver <driver>", "network driver (default overlay)")
+      .option("-d, --driver <driver>", "Network driver (default: overlay)")
       .option(
         "--subnet <cidr>",
-        "subnet, such as 10.1.0.0/24 or fd00:1::/64; the cluster chooses without (may be repeated)",
+        "Subnet in CIDR format, such as 10.1.0.0/24 or fd00:1::/64 (repeatable; default: automatic)",
         repeated,
       )
       .option(
         "--gateway <address>",
-        "address of the subnet that no task gets, one for each --subnet (may be repeated)",
+        "Gateway address, one per --subnet (repeatable)",
         repeated,
       )
-      .option("--ip-range <cidr>", "part of the subnet to give out, one for each --subnet (may be repeated)", repeated)
-      .option("--ipv6", "addresses of IPv6 too")
-      .option("--internal", "no way out of the network")
-      .option("--attachable", "let containers outside of services join")
-      .option("--ingress", "make it the network of published ports")
-      .option("--encrypted", "encrypt what tasks send each other between nodes, by IPsec")
+      .option("--ip-range <cidr>", "Allocate task addresses from a sub-range, one per --subnet (repeatable)", repeated)
+      .option("--ipv6", "Enable IPv6 in addition to IPv4")
+      .option("--internal", "Restrict external access to the network")
+      .option("--attachable", "Enable manual container attachment")
+      .option("--ingress", "Create the routing-mesh network for published ports")
+      .option("--encrypted", "Encrypt traffic between nodes with IPsec")
       .option(
         "-o, --opt <key=value>",
-        "option for the driver, such as encrypted or encryption=wireguard (may be repeated)",
+        "Set a driver option, such as encrypted or encryption=wireguard (repeatable)",
         repeated,
       )
-      .option("-l, --label <key=value>", "label (may be repeated)", repeated)
+      .option("-l, --label <key=value>", "Set a label (repeatable)", repeated)
       .addHelpText(
         "after",
         "\nExamples:\n  tsctl network create shop\n  tsctl network create --subnet 10.9.0.0/24 --internal back\n  tsctl network create --encrypted payments",
@@ -71,10 +71,10 @@ function encryptionGap(encryption: Encryption, isIngress: boolean, nodes: readon
   const unable = known.filter((node) => !canEncrypt(node, [encryption]));
   if (unable.length === 0) return undefined;
   const advice = encryptionAdvice(encryption, known);
-  if (advice) return `${advice}; until one does, ${isIngress ? "no published port is answered" : "its tasks wait"}`;
+  if (advice) return `${advice}; until then, ${isIngress ? "published ports are unreachable" : "its tasks stay pending"}`;
   const names = unable.slice(0, MAX_NAMED).map(nodeName).join(", ");
   const which = `${unable.length} of ${known.length} nodes (${names}${unable.length > MAX_NAMED ? " …" : ""})`;
-  return `${which} cannot encrypt it: ${isIngress ? "no published port is answered there" : "its tasks run on the others"}`;
+  return `${which} cannot encrypt it: ${isIngress ? "published ports are unreachable there" : "its tasks run on the other nodes"}`;
 }
 
 /** Reads the command line of `network create`. @throws UsageError */
@@ -85,7 +85,7 @@ export function draftNetwork(values: Readonly<Record<string, unknown>>, args: re
   const options = parseLabels(flags.texts("--opt"), "--opt");
   if (flags.isSet("--encrypted")) {
     const { encrypted = "" } = options;
-    if (!encryptionOf({ encrypted })) throw new UsageError(`--encrypted and --opt encrypted=${encrypted}: give one`);
+    if (!encryptionOf({ encrypted })) throw new UsageError(`--encrypted cannot be combined with --opt encrypted=${encrypted}`);
     options.encrypted = encrypted;
   }
   const configs = readAddressing(flags);
@@ -110,7 +110,7 @@ function readAddressing(flags: FlagReader) {
     ["--gateway", gateways],
     ["--ip-range", ranges],
   ] as const) {
-    if (texts.length > subnets.length) throw new UsageError(`${flag}: there are more of them than of --subnet`);
+    if (texts.length > subnets.length) throw new UsageError(`${flag}: specified more often than --subnet`);
   }
   subnets.forEach((subnet, at) => {
     const other = subnets.slice(0, at).find((earlier) => overlap(earlier, subnet));

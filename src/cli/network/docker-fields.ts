@@ -27,7 +27,7 @@ export const NETWORK_FIELDS: Fields<Network> = {
 export function addNetworkFilterFlag(command: Command): Command {
   return command.option(
     "-f, --filter <key=value>",
-    "only networks with id=, name=, driver=, scope= or label= (may be repeated; values of one key but label are alternatives)",
+    "Filter output by id, name, driver, scope or label (repeatable)",
     repeated,
   );
 }

@@ -60,9 +60,9 @@ function describe(network: Network): string {
 function encryptionText(network: Network): string {
   switch (networkEncryption(network)) {
     case "ipsec":
-      return "packets between nodes, by IPsec (ESP with AES-GCM)";
+      return "traffic between nodes, with IPsec (ESP with AES-GCM)";
     case "wireguard":
-      return "packets between nodes, by WireGuard";
+      return "traffic between nodes, with WireGuard";
     case undefined:
       return "";
   }

@@ -19,7 +19,7 @@ export function changeNode(
 ): Promise<boolean> {
   return retryOnConflict(`node ${nodeName(node) || node.id}`, node, {
     async write(current) {
-      if (current.spec === undefined) throw new CommandError(`node ${current.id} has no specification to change`);
+      if (current.spec === undefined) throw new CommandError(`node ${current.id} has no spec to update`);
       const spec = change(current.spec);
       if (!spec) return false;
       const request = { nodeId: current.id, nodeVersion: current.meta?.version, spec };

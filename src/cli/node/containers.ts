@@ -30,5 +30,5 @@ export function containersText({ engine, engineProblem }: NodeEngine): string {
 export function unfitEngine(node: Node): readonly string[] {
   const { engine, engineProblem } = engineOf(node);
   const isUnfit = node.status?.state === NodeState.READY && engine !== "" && engineProblem !== "";
-  return isUnfit ? [`runs no containers: ${engineProblem}`] : [];
+  return isUnfit ? [`cannot run containers: ${engineProblem}`] : [];
 }

@@ -14,7 +14,7 @@ import { engineOf, unfitEngine } from "./containers.js";
 import { diskProblem, networkProblems } from "./problems.js";
 
 const RECOVERING =
-  "the manager's disk has lost entries that it had acknowledged; it does not vote until the leader has given them back";
+  "the manager's disk lost Raft entries that it had acknowledged; it does not vote until the leader has restored them";
 
 /** The states of certificates in docker's words. */
 const TLS_STATUSES: Readonly<Record<CertificateState, string>> = {
@@ -111,7 +111,7 @@ export const NODE_LS_COMMAND: CommandDefinition = {
   configure(command) {
     addListFlags(command).option(
       "-f, --filter <key=value>",
-      "only nodes with id=, name=, role=, membership=, label= (of the engine) or node.label= (may be repeated)",
+      "Filter output by id, name, role, membership, label (engine label) or node.label (repeatable)",
       repeated,
     );
   },

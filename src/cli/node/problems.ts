@@ -28,7 +28,7 @@ export function encryptionText({ description }: Node): string {
   if (!isTswarmAgent(description)) return "";
   const labels = description?.engine?.labels ?? {};
   const kinds = labels[ENCRYPTION_LABEL];
-  if (kinds === undefined) return "none: its tswarm is too old for them";
+  if (kinds === undefined) return "not supported by this node's tswarm version";
   const able = kinds === "none" ? [] : [`by ${kinds.replaceAll(",", " and ")}`];
   const unable = labels[ENCRYPTION_PROBLEM_LABEL]?.split("; ").map((problem) => `not by ${problem}`) ?? [];
   return [...able, ...unable].join("; ");

@@ -20,7 +20,7 @@ export const removeNodes = removeAction(async (connection, argument, flags, term
 /** Defines `tsctl node rm` and its flags. */
 export const NODE_RM_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("-f, --force", "also nodes that are not down, and managers that cannot be demoted any more");
+    command.option("-f, --force", "Force the removal of a node that is not down, or of a manager that cannot be demoted");
   },
   run: removeNodes,
 };

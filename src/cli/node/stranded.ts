@@ -26,7 +26,7 @@ export async function strandedByUpdate(
   if (isNew && after.availability === Availability.DRAIN) {
     return [
       ...volumeLines(held, name, "will stop and wait for the node"),
-      `"tsctl node update --availability drain --move-volumes ${name}" moves the volumes away, and "--availability active" lets the tasks return`,
+      `"tsctl node update --availability drain --move-volumes ${name}" moves the volumes to other nodes, and "--availability active" restarts the tasks here`,
     ];
   }
   const move = (volumes: readonly HeldVolume[]) => `"tsctl volume move ${argumentFor(volumes)} --to NODE"`;
@@ -44,7 +44,7 @@ export async function strandedByUpdate(
   if (!isNew || after.availability !== Availability.PAUSE) return [];
   return [
     ...volumeLines(held, name, "cannot be restarted or updated while the node is paused"),
-    `"--availability active" ends the pause, and ${move(held)} moves a volume away`,
+    `"--availability active" resumes the node, and ${move(held)} moves a volume to another node`,
   ];
 }
 
@@ -62,10 +62,10 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
   }
   const writers = [...new Set([...held.flatMap(({ services }) => services), ...exclusive])];
   if (writers.length > 0) {
-    const why = node.status?.state === NodeState.READY ? "is removed while it runs" : "is unreachable";
-    const replaced = exclusive.length > 0 ? `; tasks of ${servicesText(exclusive)} are replaced at once` : "";
+    const why = node.status?.state === NodeState.READY ? "is still running" : "is unreachable";
+    const replaced = exclusive.length > 0 ? `; tasks of ${servicesText(exclusive)} are replaced immediately` : "";
     lines.push(
-      `node ${name} ${why}, and may still be writing for ${servicesText(writers)}: make sure that it is switched off${replaced}`,
+      `node ${name} ${why}, and may still be writing data for ${servicesText(writers)}: make sure that it is powered off${replaced}`,
     );
   }
   return lines;
@@ -83,11 +83,11 @@ async function atMostOneServices(connection: Connection, node: Node): Promise<re
 
 function volumeLines(volumes: readonly HeldVolume[], node: string, effect: string): string[] {
   const lines = volumes.slice(0, MAX_LINES).map(({ name, services }) => {
-    const users = services.length === 0 ? "no service names it" : `${servicesText(services)} ${effect}`;
+    const users = services.length === 0 ? "no service uses it" : `${servicesText(services)} ${effect}`;
     return `volume ${name} is on node ${node}: ${users}`;
   });
   const more = volumes.length - MAX_LINES;
-  return more > 0 ? [...lines, `and ${more} more: "tsctl volume ls --node ${node}" has them all`] : lines;
+  return more > 0 ? [...lines, `and ${more} more: see "tsctl volume ls --node ${node}"`] : lines;
 }
 
 /** Tells whether a node's labels meet a service's constraints on them, by the scheduler's rule: values are compared in any case. */

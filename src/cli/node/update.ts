@@ -39,11 +39,11 @@ export const updateNodeCommand: Action = async (invocation) => {
 export const NODE_UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--availability <availability>", "active, pause (no new tasks) or drain (no tasks)")
-      .option("--move-volumes", "with drain: first move the volumes that are pinned to the node to other nodes")
-      .option("--role <role>", "manager or worker")
-      .option("--label-add <key=value>", "add or change a label (may be repeated)", repeated)
-      .option("--label-rm <key>", "remove a label (may be repeated)", repeated)
+      .option("--availability <availability>", "Availability of the node: active, pause (no new tasks) or drain (no tasks)")
+      .option("--move-volumes", "With drain, first move the node's pinned volumes to other nodes")
+      .option("--role <role>", "Role of the node (worker, manager)")
+      .option("--label-add <key=value>", "Add or update a node label (repeatable)", repeated)
+      .option("--label-rm <key>", "Remove a node label (repeatable)", repeated)
       .addHelpText(
         "after",
         `
@@ -62,9 +62,9 @@ function readChange(values: Readonly<Record<string, unknown>>): (spec: NodeSpec)
   const role = flags.value("--role", oneOf("manager", "worker"));
   const added = parseLabels(flags.texts("--label-add"), "--label-add");
   const removed = flags.values("--label-rm", nonEmpty);
-  if (availability !== Availability.DRAIN) flags.refuse(["--move-volumes"], "it goes only with --availability drain");
+  if (availability !== Availability.DRAIN) flags.refuse(["--move-volumes"], "requires --availability drain");
   if (availability === undefined && !role && Object.keys(added).length === 0 && removed.length === 0)
-    throw new UsageError("nothing to change: give --availability, --role, --label-add or --label-rm");
+    throw new UsageError("nothing to update: specify --availability, --role, --label-add or --label-rm");
   return (spec) => {
     const { name = "", indices = [], labels = {} } = spec.annotations ?? {};
     const kept = Object.entries(labels).filter(([key]) => !removed.includes(key));

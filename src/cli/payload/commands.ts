@@ -4,7 +4,7 @@ import type { GroupEntry } from "../command-maker.js";
 export const SECRET_GROUP = payloadGroup(
   "secret",
   `
-Tasks find a secret at /run/secrets/NAME. Its data is never shown again.
+Secrets are mounted at /run/secrets/NAME. Their data cannot be displayed.
 
 Example:
   tsctl secret create db-password - <password.txt
@@ -15,7 +15,7 @@ Example:
 export const CONFIG_GROUP = payloadGroup(
   "config",
   `
-Tasks of processes find a config at /run/configs/NAME, those of containers at /NAME.
+Configs are mounted at /NAME in containers, and at /run/configs/NAME for processes.
 
 Example:
   tsctl config create site site.conf
@@ -25,12 +25,12 @@ Example:
 function payloadGroup(name: "secret" | "config", helpText: string): GroupEntry {
   return {
     name,
-    summary: `Create, list, inspect and remove ${name}s`,
+    summary: `Manage swarm ${name}s`,
     helpText,
     commands: [
       {
         usage: "create <name> <file>",
-        summary: `Create a ${name} from a file, - for standard input`,
+        summary: `Create a ${name} from a file, or - for standard input`,
         load: async () => (await import("./create.js")).payloadCreateCommand(name),
       },
       {
@@ -42,13 +42,13 @@ function payloadGroup(name: "secret" | "config", helpText: string): GroupEntry {
       {
         usage: `inspect <${name}...>`,
         summary:
-          name === "secret" ? "Show what is known of secrets, other than their data" : "Show configs and their data",
+          name === "secret" ? "Display detailed information on one or more secrets" : "Display detailed information on one or more configs",
         load: async () => (await import("./inspect.js")).payloadInspectCommand(name),
       },
       {
         usage: `rm <${name}...>`,
         aliases: ["remove"],
-        summary: `Remove ${name}s that no service uses`,
+        summary: `Remove one or more ${name}s`,
         load: async () => (await import("./remove.js")).payloadRmCommand(name),
       },
     ],

@@ -21,8 +21,8 @@ export function payloadCreateCommand(name: PayloadKind["name"]): CommandDefiniti
   return {
     configure(command) {
       command
-        .option("-l, --label <key=value>", "label (may be repeated)", repeated)
-        .option("--template-driver <driver>", "golang: each task gets it with what stands between {{ and }} filled in");
+        .option("-l, --label <key=value>", "Set a label (repeatable)", repeated)
+        .option("--template-driver <driver>", "Template driver that expands {{ }} placeholders for each task (golang)");
     },
     run: createPayload(payloadKind(name)),
   };
@@ -32,7 +32,7 @@ export function payloadCreateCommand(name: PayloadKind["name"]): CommandDefiniti
 export function createPayload(kind: PayloadKind): Action {
   return async (invocation) => {
     const [name = "", path = "", ...rest] = invocation.args;
-    if (rest.length > 0) throw new UsageError(`${kind.name} create takes a name and a file, not ${rest.length} more`);
+    if (rest.length > 0) throw new UsageError(`${kind.name} create takes a name and a file, but got ${rest.length} more`);
     checkName(name);
     const flags = new FlagReader(invocation.flags);
     const labels = parseLabels(flags.texts("--label"), "--label");
@@ -41,14 +41,14 @@ export function createPayload(kind: PayloadKind): Action {
     const warning = encodingWarning(data);
     if (warning) {
       const file = path === "-" ? "standard input" : path;
-      invocation.terminal.writeError(`tsctl: warning: ${visible(file)} ${warning}; tasks get it as it is\n`);
+      invocation.terminal.writeError(`tsctl: warning: ${visible(file)} ${warning}; it is stored unchanged\n`);
     }
     const driver = flags.value("--template-driver", oneOf("golang"));
     const templating = driver === undefined ? undefined : { name: driver };
     const spec = ConfigSpec.fromPartial({ annotations: { name, labels }, data, templating });
     const connection = await invocation.connect();
     const made = await kind.create(connection, spec);
-    if (!made) throw new CommandError(`the manager accepted the ${kind.name} and did not say its id`);
+    if (!made) throw new CommandError(`the manager created the ${kind.name} but returned no ID`);
     printChanged(invocation, [{ id: made.id, name }], "id");
     return undefined;
   };
@@ -56,16 +56,16 @@ export function createPayload(kind: PayloadKind): Action {
 
 /** Describes what programs on Windows put into a file and the programs of tasks hardly expect, although it may be intended. */
 function encodingWarning(data: Buffer): string | undefined {
-  if (utf16Order(data)) return "is text in UTF-16, not in UTF-8";
+  if (utf16Order(data)) return "is encoded as UTF-16, not UTF-8";
   if (data.subarray(0, 3).equals(UTF8_BOM)) return "begins with a byte order mark";
-  return data.subarray(-2).equals(CRLF) ? "ends its lines with a carriage return as well" : undefined;
+  return data.subarray(-2).equals(CRLF) ? "has Windows (CRLF) line endings" : undefined;
 }
 
 /** Checks a name by the cluster's rule. @throws UsageError */
 function checkName(name: string): void {
   if (name.length > MAX_NAME_LENGTH || !/^[a-zA-Z0-9]+(?:[a-zA-Z0-9\-_.]*[a-zA-Z0-9])?$/.test(name)) {
     throw new UsageError(
-      `NAME: "${name}" is not a name: use up to ${MAX_NAME_LENGTH} letters, digits, -, _ and dots, with a letter or digit at both ends`,
+      `NAME: "${name}" is not a valid name: use up to ${MAX_NAME_LENGTH} letters, digits, -, _ and dots, with a letter or digit at both ends`,
     );
   }
 }

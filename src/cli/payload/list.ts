@@ -14,7 +14,7 @@ export function payloadLsCommand(name: PayloadKind["name"]): CommandDefinition {
     configure(command) {
       addListFlags(command).option(
         "-f, --filter <key=value>",
-        `only ${name}s with id=, name= or label= (may be repeated; values of id and name are alternatives)`,
+        "Filter output by id, name or label (repeatable)",
         repeated,
       );
     },

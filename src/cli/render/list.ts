@@ -20,8 +20,8 @@ export interface List<Row> {
 /** Adds the flags of every list command. */
 export function addListFlags(command: Command): Command {
   return withTemplates(command)
-    .option("-q, --quiet", "print full ids only")
-    .option("--no-trunc", "show ids and long texts in full");
+    .option("-q, --quiet", "Only display full IDs")
+    .option("--no-trunc", "Do not truncate output");
 }
 
 /** Prints a list: ids with --quiet, a JSON array, or a table. */
@@ -33,7 +33,7 @@ export async function printList<Row>(invocation: Invocation, list: List<Row>): P
     return;
   }
   if (flags.quiet === true) {
-    if (settings.format === "json") throw new UsageError("--quiet prints bare ids: leave out --format json");
+    if (settings.format === "json") throw new UsageError("--quiet cannot be combined with --format json");
     terminal.write(list.rows.map((row) => `${list.id(row)}\n`).join(""));
   } else if (settings.format === "json") {
     printJson(invocation, list.rows.map(list.json));
@@ -88,7 +88,7 @@ export function printRemarks(
   if (flags.quiet === true || settings.format === "json") return;
   for (const line of lines.slice(0, MAX_LINES)) terminal.writeError(`${visible(line)}\n`);
   const left = lines.length - MAX_LINES;
-  if (left > 0) terminal.writeError(`and ${left} more: "${command} --format json" has them all\n`);
+  if (left > 0) terminal.writeError(`and ${left} more: see "${command} --format json"\n`);
 }
 
 /** The length of a truncated id, the same as in Docker's lists. */

@@ -22,7 +22,7 @@ export const createService: Action = async (invocation) => {
   await warnOfVolumes(invocation, connection, { current: undefined, spec });
   const { service, report } = await writeNewService(connection, spec, { resolve: resolveFor(draft.image) });
   warnOfImages(invocation, report, found.image);
-  if (service === undefined) throw new CommandError("tswarmd accepted the service and did not say its id");
+  if (service === undefined) throw new CommandError("the manager created the service but returned no ID");
   const name = spec.annotations?.name ?? "";
   printChanged(invocation, [{ id: service.id, name }], "id");
   await warnOfPorts(invocation, connection, spec);
@@ -37,6 +37,8 @@ export const SERVICE_CREATE_COMMAND: CommandDefinition = {
     addWaitFlags(command).addHelpText(
       "after",
       `
+With --image, the tasks are containers and COMMAND is passed to the image. Without it, they are processes that run COMMAND on the host's filesystem. Flags must come before COMMAND.
+
 Examples:
   tsctl service create --name web --replicas 3 --network shop -p 8080:80 --image nginx:1.27
   tsctl service create --name cache --network shop,alias=store --image redis:7 -- --save ""

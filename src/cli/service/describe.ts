@@ -92,7 +92,7 @@ export function taskSpecSections(task: TaskSpec | undefined, networkOf: NameOf):
         ...(placement?.constraints ?? []),
         ...(placement?.preferences ?? []).map(({ Preference }) => `spread=${Preference?.value.spreadDescriptor}`),
         ...(placement?.platforms.length ? [placement.platforms.map(platformText).join(" or ")] : []),
-        ...(placement && placement.maxReplicas > 0 ? [`at most ${placement.maxReplicas} on a node`] : []),
+        ...(placement && placement.maxReplicas > 0 ? [`at most ${placement.maxReplicas} per node`] : []),
       ],
     ],
     ["Log driver", logDriverText(task?.logDriver)],

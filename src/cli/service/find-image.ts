@@ -45,7 +45,7 @@ async function findCredentials(
     const credentials = await credentialsFor(domain, terminal.env);
     if (!credentials && isNeeded) {
       terminal.writeError(
-        `tsctl: warning: no credentials for ${domain} to pass on: log in with docker login ${domain}\n`,
+        `tsctl: warning: no credentials found for ${domain}: run "docker login ${domain}"\n`,
       );
     }
     return credentials;
@@ -85,5 +85,5 @@ function refuseOtherPlatforms(image: string, facts: ImageFacts | undefined, want
   const missing = wanted.find((platform) => !runsOn(facts.platforms, platform));
   if (!missing) return;
   const has = facts.platforms.map(platformText).join(", ");
-  throw new CommandError(`--platform: ${image} does not run on ${platformText(missing)}, only on ${has}`);
+  throw new CommandError(`--platform: ${image} is not available for ${platformText(missing)}, only for ${has}`);
 }

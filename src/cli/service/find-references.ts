@@ -103,7 +103,7 @@ export async function attachmentsOf(
   const found = await Promise.all(networks.map(({ network }) => findNetwork(connection, network)));
   const seen = new Set<string>();
   return found.map((network, at) => {
-    if (seen.has(network.id)) throw new UsageError(`${flag}: network ${networkName(network)} is named twice`);
+    if (seen.has(network.id)) throw new UsageError(`${flag}: network ${networkName(network)} is specified twice`);
     seen.add(network.id);
     return { target: network.id, aliases: networks[at]!.aliases, addresses: [], driverAttachmentOpts: {} };
   });

@@ -53,7 +53,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Update state", updateState(service)],
     ["Update started", timestampText(service.updateStatus?.startedAt)],
     ["Update ended", timestampText(service.updateStatus?.completedAt)],
-    ["Run of the job", jobRunText(service)],
+    ["Job run", jobRunText(service)],
     ["Labels", labelLines(spec?.annotations?.labels)],
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
@@ -88,5 +88,5 @@ function counted(count: number, what: string): string {
 /** Describes the run of a job. Runs are counted from 0, as in the tasks. */
 function jobRunText({ jobStatus }: Service): string {
   if (!jobStatus) return "";
-  return `${jobStatus.jobIteration?.index ?? 0}, begun ${timestampText(jobStatus.lastExecution)}`;
+  return `${jobStatus.jobIteration?.index ?? 0}, started ${timestampText(jobStatus.lastExecution)}`;
 }

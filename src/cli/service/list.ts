@@ -52,7 +52,7 @@ export const SERVICE_LS_COMMAND: CommandDefinition = {
 export function addServiceFilterFlag(command: Command): Command {
   return command.option(
     "-f, --filter <key=value>",
-    "only services with id=, name=, mode=, runtime= or label= (may be repeated; values of one key but label are alternatives)",
+    "Filter output by id, name, mode, runtime or label (repeatable)",
     repeated,
   );
 }

@@ -15,7 +15,7 @@ export function refuseImageAsProgram({ args, flags, typed }: Pick<Invocation, "a
   if (flagsTyped.at(-1) === "--") flagsTyped.pop();
   const name = flags.name === undefined ? ["--name", nameFor(first)] : [];
   const line = ["tsctl", ...flagsTyped, ...name, "--image", first, ...(rest.length > 0 ? ["--", ...rest] : [])];
-  throw new UsageError(`${first} reads like an image, not like a program: ${line.map(quote).join(" ")}`);
+  throw new UsageError(`${first} looks like an image, not a program: ${line.map(quote).join(" ")}`);
 }
 
 /** Rejects an image in the place of an argument. @throws UsageError for `service update web nginx:1.28`, unless the word may be an argument */
@@ -26,11 +26,11 @@ export function refuseImageAsArgument(service: Service, [first = ""]: readonly s
   const own = workload.kind === "container" ? parseImage(workload.spec.image) : undefined;
   if (workload.kind === "process") {
     throw new UsageError(
-      `${first} reads like an image, and ${serviceName(service)} runs a process: create another service`,
+      `${first} looks like an image, but ${serviceName(service)} runs a process: create a new service`,
     );
   }
   if (own && normalizedName(own) === normalizedName(image)) {
-    throw new UsageError(`${first} reads like an image, not like an argument: write --image ${first}`);
+    throw new UsageError(`${first} looks like an image, not an argument: use --image ${first}`);
   }
 }
 

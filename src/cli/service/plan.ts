@@ -21,7 +21,7 @@ export const planService: Action = async (invocation) => {
   const connection = await invocation.connect();
   const service = await findService(connection, name);
   refuseImageAsArgument(service, command);
-  if (service.spec === undefined) throw new CommandError(`service ${service.id} has no specification to change`);
+  if (service.spec === undefined) throw new CommandError(`service ${service.id} has no spec to update`);
   const found = await findForUpdate(invocation, connection, service, update);
   const asked = update.apply(service.spec, found);
   const write = { serviceId: service.id, serviceVersion: undefined, spec: asked, resolve: resolveFor(update.image) };
@@ -48,11 +48,11 @@ export const planService: Action = async (invocation) => {
 /** Defines `tsctl service plan` and its flags. */
 export const SERVICE_PLAN_COMMAND: CommandDefinition = {
   configure(command) {
-    addForceFlag(command, "as if all tasks were to be replaced");
+    addForceFlag(command, "Preview a forced update, which replaces all tasks");
     addChangeFlags(command);
     command.addHelpText(
       "after",
-      "\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
+      "\nIt shows how many tasks the update would replace, and on which nodes the new tasks would run.\n\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
     );
   },
   run: planService,
@@ -67,7 +67,7 @@ function planJson({ replaced, kept, removed, nodes, unplaced, reason }: PlanUpda
 function planText(name: string, plan: PlanUpdateResponse, policy: string, nodeOf: NameOf): string {
   const { replaced, kept, removed, nodes, unplaced, reason } = plan;
   const how = replaced > 0 && policy !== "" ? ` (${policy})` : "";
-  let text = `${name}: ${kept} stay, ${replaced} replaced${how}, ${removed} removed\n`;
+  let text = `${name}: ${kept} unchanged, ${replaced} replaced${how}, ${removed} removed\n`;
   if (nodes.length > 0) {
     const columns = [
       { title: "NODE", value: ({ nodeId }: { nodeId: string }) => nodeOf(nodeId) },
@@ -75,5 +75,5 @@ function planText(name: string, plan: PlanUpdateResponse, policy: string, nodeOf
     ];
     text += renderTable(columns, nodes);
   }
-  return unplaced > 0 ? `${text}${unplaced} without a place: ${reason}\n` : text;
+  return unplaced > 0 ? `${text}${unplaced} cannot be scheduled: ${reason}\n` : text;
 }

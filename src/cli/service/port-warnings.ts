@@ -39,7 +39,7 @@ async function closedPorts(
   if (closed.length === 0 || !isInternalOnly(spec, await listNetworks(connection))) return [];
   return closed.map(
     ({ protocol, publishedPort }) =>
-      `port ${publishedPort}/${protocolName(protocol)} leads to no task: the service is on internal networks alone`,
+      `port ${publishedPort}/${protocolName(protocol)} is unreachable: the service is only attached to internal networks`,
   );
 }
 

@@ -27,13 +27,13 @@ export const rebalanceService: Action = async (invocation) => {
 /** Defines `tsctl service rebalance` and its flags. */
 export const SERVICE_REBALANCE_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--dry-run", "only show what would move");
+    command.option("--dry-run", "Show the moves without making them");
   },
   run: rebalanceService,
 };
 
 function movesText(name: string, { moves, reason }: RebalanceResponse, nodeOf: NameOf): string {
-  if (moves.length === 0) return `${name}: nothing to move${reason === "" ? ": it is spread evenly" : `: ${reason}`}\n`;
+  if (moves.length === 0) return `${name}: nothing to move${reason === "" ? ": the tasks are evenly distributed" : `: ${reason}`}\n`;
   type Move = (typeof moves)[number];
   return renderTable<Move>(
     [

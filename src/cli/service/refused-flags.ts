@@ -1,42 +1,42 @@
 /** Lists the flags of `docker service create` and `update` that have no meaning here, or none for processes, with what to do instead. */
 
-const OUTPUT = "a node keeps the newest output of each process itself; only containers have log drivers";
-const SYSCTL = "kernel settings of processes cannot be chosen, only those of containers";
-const LABEL = "only containers have labels of their own: use --label, which is the service's";
+const OUTPUT = "only containers have log drivers; nodes store the recent output of processes themselves";
+const SYSCTL = "kernel parameters can only be set for containers";
+const LABEL = "only containers have their own labels: use --label for service labels";
 const NO_IMAGE = "a process has no image";
-const DEVICES = "a process sees the host's devices: let it be a --user who may open them";
+const DEVICES = "a process sees the host's devices: choose a --user that has permission to open them";
 
 const REASONS: Readonly<Record<string, string>> = {
-  "--credential-spec": "it is for Windows alone",
-  "--isolation": "it is for Windows alone",
+  "--credential-spec": "only supported on Windows",
+  "--isolation": "only supported on Windows",
 };
 
 /** The flags that tsctl has only for containers, each with the reason why a process does not need it. */
 export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
-  "--args": "give the command of a process after the flags, such as -- node server.js",
+  "--args": "specify a process's command after the flags, such as -- node server.js",
   "--container-label": LABEL,
   "--container-label-add": LABEL,
   "--container-label-rm": LABEL,
   "--device": DEVICES,
   "--device-add": DEVICES,
   "--device-rm": DEVICES,
-  "--entrypoint": "give the command of a process after the flags, such as -- node server.js",
+  "--entrypoint": "specify a process's command after the flags, such as -- node server.js",
   "--gpus": DEVICES,
-  "--image": "the service runs a process, it has no image",
-  "--init": "a process always has one of ours above it that collects orphans",
+  "--image": "the service runs a process and has no image",
+  "--init": "a process always runs under an init that reaps orphaned processes",
   "--log-driver": OUTPUT,
   "--log-opt": OUTPUT,
   "--no-resolve-image": NO_IMAGE,
-  "--oom-score-adj": "all processes count alike when memory runs out: use --limit-memory and --reserve-memory",
-  "--privileged": "choose what root may do with --cap-add",
+  "--oom-score-adj": "the OOM score of a process cannot be set: use --limit-memory and --reserve-memory",
+  "--privileged": "use --cap-add to add capabilities to a process",
   "--pull": NO_IMAGE,
   "--read-only":
-    "a process runs on the host's files: let it be a --user who may not write, or mount parts of them readonly",
-  "--security-opt": "a process has the host's own rules: choose what root may do with --cap-add and --cap-drop",
+    "a process uses the host's filesystem: choose a --user without write permission, or use readonly mounts",
+  "--security-opt": "a process uses the host's security policy: use --cap-add and --cap-drop to change its capabilities",
   "--sysctl": SYSCTL,
   "--sysctl-add": SYSCTL,
   "--sysctl-rm": SYSCTL,
-  "--tty": "processes have no terminal",
+  "--tty": "a process cannot have a TTY",
   "--with-registry-auth": NO_IMAGE,
 };
 

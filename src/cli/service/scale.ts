@@ -17,7 +17,7 @@ export const scaleServices: Action = async (invocation) => {
   // All services are found and checked before the first one is changed.
   const found = await Promise.all(wanted.map(({ service }) => findService(connection, service)));
   for (const [at, service] of found.entries()) {
-    if (service.spec === undefined) throw new CommandError(`service ${service.id} has no specification to change`);
+    if (service.spec === undefined) throw new CommandError(`service ${service.id} has no spec to update`);
     const mode = withReplicas(service.spec, wanted[at]!.replicas, wanted[at]!.argument);
     await warnOfVolumes(invocation, connection, { current: service, spec: { ...service.spec, mode } });
   }
@@ -57,11 +57,11 @@ export function readScales(args: readonly string[]): Scale[] {
     const next = args[position + 1] ?? "";
     if (at < 1) {
       const instead = `${argument || "web"}=${/^\d+$/.test(next) ? next : 5}`;
-      throw new UsageError(`"${argument}" is not SERVICE=REPLICAS: write it as ${instead}`);
+      throw new UsageError(`"${argument}" is not SERVICE=REPLICAS: use ${instead}`);
     }
     return { argument, service: argument.slice(0, at), replicas: parseWhole(argument.slice(at + 1), argument) };
   });
   const twice = scales.find(({ service }, at) => scales.findIndex((other) => other.service === service) < at);
-  if (twice) throw new UsageError(`service ${twice.service} is named twice`);
+  if (twice) throw new UsageError(`service ${twice.service} is specified twice`);
   return scales;
 }

@@ -23,8 +23,8 @@ export const updateService: Action = async (invocation) => {
   const rollback = new FlagReader(invocation.flags).isSet("--rollback");
   const isChange = asksForChange(invocation.flags, command);
   if (rollback && isChange)
-    throw new UsageError("--rollback: it takes the specification of before, no other change goes with it");
-  if (!rollback && !isChange) throw new UsageError("nothing to change: give at least one flag or a command after --");
+    throw new UsageError("--rollback cannot be combined with other changes");
+  if (!rollback && !isChange) throw new UsageError("nothing to update: specify at least one flag, or a command after --");
   const update = readServiceUpdate(invocation.flags, command, invocation.terminal.env);
   const connection = await invocation.connect();
   const service = await findService(connection, name);
@@ -53,12 +53,14 @@ export const updateService: Action = async (invocation) => {
 /** Defines `tsctl service update` and its flags. */
 export const SERVICE_UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
-    addForceFlag(command, "replace all tasks even when nothing changed");
-    command.option("--rollback", "go back to the specification before the last update");
+    addForceFlag(command, "Force an update even if no changes require it");
+    command.option("--rollback", "Roll back to the previous specification");
     addChangeFlags(command);
     addWaitFlags(command).addHelpText(
       "after",
       `
+A COMMAND after -- replaces the command of a process, or the arguments of a container's image.
+
 Examples:
   tsctl service update web --image nginx:1.28
   tsctl service update web --replicas 5

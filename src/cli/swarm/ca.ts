@@ -22,7 +22,7 @@ export const ca: Action = async (invocation) => {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const rotate = flags.isSet("--rotate");
-  if (!rotate) flags.refuse(ROTATING_FLAGS, "it takes --rotate to change the CA");
+  if (!rotate) flags.refuse(ROTATING_FLAGS, "requires --rotate");
   const change = rotate ? readChange(flags) : undefined;
   const connection = await invocation.connect();
   let cluster: Cluster;
@@ -53,17 +53,17 @@ export const ca: Action = async (invocation) => {
 export const CA_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--rotate", "give the swarm another root; the cluster makes one unless --ca-cert is given")
-      .option("--ca-cert <path>", "PEM file with the certificate of the new root")
-      .option("--ca-key <path>", "PEM file with its key")
-      .option("--cert-expiry <duration>", "how long certificates of nodes are valid")
+      .option("--rotate", "Rotate the root CA; a new one is generated unless --ca-cert is given")
+      .option("--ca-cert <path>", "Path to the PEM-formatted certificate of the new root CA")
+      .option("--ca-key <path>", "Path to the PEM-formatted key of the new root CA")
+      .option("--cert-expiry <duration>", "Validity period for node certificates")
       .option(
         "--external-ca <ca>",
-        "protocol=cfssl,url=URL,cacert=FILE: who signs for the new root (may be repeated)",
+        "Signing endpoint for the new root CA: protocol=cfssl,url=URL,cacert=FILE (repeatable)",
         repeated,
       )
-      .option("-d, --detach", "do not wait until all nodes have certificates of the new root")
-      .option("-q, --quiet", "wait without showing progress");
+      .option("-d, --detach", "Exit immediately instead of waiting for the rotation to finish")
+      .option("-q, --quiet", "Suppress progress output");
   },
   run: ca,
 };
@@ -83,9 +83,9 @@ function readChange(flags: FlagReader): NewRoot {
   const externalCas = flags.valuesIfGiven("--external-ca", parseExternalCa);
   if (externalCas && certificate === "")
     throw new UsageError(
-      'rotating to an external CA requires the --ca-cert flag to specify its certificate; to add one with the present root, use "tsctl update"',
+      'rotating to an external CA requires the --ca-cert flag to specify its certificate; to add one for the current root, use "tsctl update"',
     );
-  if (key !== "" && certificate === "") throw new UsageError("--ca-key: it needs --ca-cert too");
+  if (key !== "" && certificate === "") throw new UsageError("--ca-key requires --ca-cert");
   return { certificate, key, certExpiry: flags.value("--cert-expiry", parseCertExpiry), externalCas };
 }
 
@@ -100,7 +100,7 @@ function lacksSigner({ certificate, key, externalCas }: NewRoot): boolean {
  */
 function checkIsCurrentRoot({ rootCa }: Cluster, certificate: string): void {
   if (rootCa?.caCert.toString().trim() === certificate.trim()) return;
-  throw new UsageError("--ca-cert: it needs --ca-key or --external-ca too, unless it is the root that the swarm has");
+  throw new UsageError("--ca-cert requires --ca-key or --external-ca, unless it is the current root CA");
 }
 
 /** Adds the new root to the specification. A root from the user is stored in it; to have the cluster make one, a counter is increased. */

@@ -35,11 +35,11 @@ const RAFT_DEFAULTS: Partial<RaftConfig> = {
 /** Adds to `init` the settings for the certificates and heartbeats of nodes, with their defaults. */
 export function addInitNodeSettingFlags(command: Command): void {
   command
-    .option("--cert-expiry <duration>", "how long certificates of nodes are valid (default 2160h)")
-    .option("--dispatcher-heartbeat <duration>", "how often nodes tell a manager that they live (default 5s)")
+    .option("--cert-expiry <duration>", "Validity period for node certificates (default: 2160h)")
+    .option("--dispatcher-heartbeat <duration>", "Dispatcher heartbeat period (default: 5s)")
     .option(
       "--external-ca <ca>",
-      "protocol=cfssl,url=URL,cacert=FILE: who signs certificates of nodes (may be repeated)",
+      "External certificate signing endpoint: protocol=cfssl,url=URL,cacert=FILE (repeatable)",
       repeated,
     );
 }
@@ -47,25 +47,25 @@ export function addInitNodeSettingFlags(command: Command): void {
 /** Adds to `init` the settings for how much history the managers keep, with their defaults. */
 export function addInitRetentionFlags(command: Command): void {
   command
-    .option("--max-snapshots <number>", "old snapshots of the managers' log that are kept (default 0)")
-    .option("--snapshot-interval <entries>", "entries of the managers' log between two snapshots (default 10000)")
-    .option("--task-history-limit <number>", "ended tasks that are kept for each slot of a service (default 5)");
+    .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain (default: 0)")
+    .option("--snapshot-interval <entries>", "Number of log entries between Raft snapshots (default: 10000)")
+    .option("--task-history-limit <number>", "Task history retention limit per slot (default: 5)");
 }
 
 /** Adds the settings to `update`, where one that is not given keeps its value. */
 export function addClusterSettingFlags(command: Command): void {
   command
-    .option("--cert-expiry <duration>", "how long certificates of nodes are valid, from the next one on")
+    .option("--cert-expiry <duration>", "Validity period for newly issued node certificates")
     .option(
       "--external-ca <ca>",
-      "protocol=cfssl,url=URL,cacert=FILE: who signs certificates of nodes (may be repeated)",
+      "External certificate signing endpoint: protocol=cfssl,url=URL,cacert=FILE (repeatable)",
       repeated,
     )
-    .option("--dispatcher-heartbeat <duration>", "how often nodes tell a manager that they live")
-    .option("--max-snapshots <number>", "old snapshots of the managers' log that are kept")
-    .option("--snapshot-interval <entries>", "entries of the managers' log between two snapshots")
-    .option("--log-entries-for-slow-followers <entries>", "entries kept after a snapshot, for managers that lag")
-    .option("--task-history-limit <number>", "ended tasks that are kept for each slot of a service");
+    .option("--dispatcher-heartbeat <duration>", "Dispatcher heartbeat period")
+    .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain")
+    .option("--snapshot-interval <entries>", "Number of log entries between Raft snapshots")
+    .option("--log-entries-for-slow-followers <entries>", "Number of log entries to retain after a snapshot, for slow followers")
+    .option("--task-history-limit <number>", "Task history retention limit per slot");
 }
 
 /** Reads all cluster settings except --autolock, which has another form in init than in update. @throws UsageError */
@@ -117,13 +117,13 @@ export function fieldsOf(settings: ClusterSettings): readonly string[] {
 export function parseCertExpiry(text: string, flag: string): Duration {
   const expiry = parseDuration(text, flag);
   if (durationMs(expiry) < MIN_CERT_EXPIRY_MS)
-    throw new UsageError(`${flag}: "${text}" is too short: a certificate is valid for at least 1h`);
+    throw new UsageError(`${flag}: "${text}" is too short: must be at least 1h`);
   return expiry;
 }
 
 function parseHeartbeat(text: string, flag: string): Duration {
   const period = parseDuration(text, flag);
-  if (durationMs(period) === 0) throw new UsageError(`${flag}: "${text}" leaves no time between heartbeats`);
+  if (durationMs(period) === 0) throw new UsageError(`${flag}: "${text}" is too short: must be greater than 0`);
   return period;
 }
 

@@ -5,23 +5,23 @@ import type { LeafEntry } from "../command-maker.js";
 export const SWARM_ENTRIES: readonly LeafEntry[] = [
   {
     usage: "init",
-    summary: "Begin a swarm, with this node as its first manager",
+    summary: "Initialize a swarm",
     load: async () => (await import("./init.js")).INIT_COMMAND,
   },
   {
     usage: "join <host:port...>",
-    summary: "Make this node a member of a swarm, by one of its managers or several",
+    summary: "Join a swarm as a worker or manager",
     load: async () => (await import("./join.js")).JOIN_COMMAND,
   },
   LEAVE_ENTRY,
   {
     usage: "join-token <role>",
-    summary: "Show what a worker or a manager joins by",
+    summary: "Show or rotate the join token",
     load: async () => (await import("./join-token.js")).JOIN_TOKEN_COMMAND,
   },
   {
     usage: "ca",
-    summary: "Show the root certificate of the swarm, or change it",
+    summary: "Display or rotate the root CA",
     load: async () => (await import("./ca.js")).CA_COMMAND,
   },
   UPDATE_ENTRY,
@@ -29,7 +29,7 @@ export const SWARM_ENTRIES: readonly LeafEntry[] = [
   UNLOCK_KEY_ENTRY,
   {
     usage: "info",
-    summary: "Show this node's part in the swarm and, on a manager, the swarm's settings",
+    summary: "Display information on this node and the swarm",
     load: async () => (await import("./info.js")).INFO_COMMAND,
   },
 ];

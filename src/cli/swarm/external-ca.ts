@@ -21,8 +21,8 @@ export function parseExternalCa(text: string, flag: string): ExternalCA {
     else if (name === "cacert") caCert = Buffer.from(readPem(value, flag));
     else options[key] = value;
   }
-  if (protocol === "") throw new UsageError(`${flag}: it needs protocol=cfssl`);
-  if (protocol !== "cfssl") throw new UsageError(`${flag}: "${protocol}" is not a protocol: there is cfssl`);
-  if (!/^https?:\/\/[^/]+/.test(url)) throw new UsageError(`${flag}: it needs url=https://HOST:PORT/api/v1/cfssl/sign`);
+  if (protocol === "") throw new UsageError(`${flag}: protocol=cfssl is required`);
+  if (protocol !== "cfssl") throw new UsageError(`${flag}: unsupported protocol "${protocol}": only cfssl is supported`);
+  if (!/^https?:\/\/[^/]+/.test(url)) throw new UsageError(`${flag}: url=https://HOST:PORT/api/v1/cfssl/sign is required`);
   return ExternalCA.fromPartial({ protocol: Protocol.CFSSL, url, options, caCert });
 }

@@ -45,17 +45,17 @@ export const init: Action = async (invocation) => {
 export const INIT_COMMAND: CommandDefinition = {
   configure(command) {
     addAddressFlags(command)
-      .option("--data-path-port <port>", "UDP port of the overlays, 1024 to 49151 (default 4789)")
+      .option("--data-path-port <port>", "UDP port for data path traffic (1024 to 49151; default: 4789)")
       .option(
         "--default-addr-pool <cidr>",
-        "where subnets of networks are cut from (default 10.0.0.0/8; may be repeated)",
+        "Address pool for network subnets, in CIDR format (repeatable; default: 10.0.0.0/8)",
         repeated,
       )
-      .option("--default-addr-pool-mask-length <bits>", "size of such a subnet (default 24)")
-      .option("--autolock", "managers that restart wait for the unlock key")
-      .option("--availability <availability>", "of this node: active, pause or drain (default active)");
+      .option("--default-addr-pool-mask-length <bits>", "Subnet mask length for the address pool (default: 24)")
+      .option("--autolock", "Require the unlock key when a manager restarts")
+      .option("--availability <availability>", "Availability of the node (active, pause, drain; default: active)");
     addInitNodeSettingFlags(command);
-    command.option("--force-new-cluster", "begin anew from what this manager's log holds, with it as the only manager");
+    command.option("--force-new-cluster", "Force create a new cluster from the current state, with this node as its only manager");
     addInitRetentionFlags(command);
   },
   run: init,
@@ -89,6 +89,6 @@ function parsePool(text: string): string {
 function parseDataPathPort(text: string, flag: string): number {
   const port = parseWhole(text, flag);
   if (port !== 0 && (port < 1024 || port > 49_151))
-    throw new UsageError(`${flag}: "${text}" is not a port from 1024 to 49151, or 0 for 4789`);
+    throw new UsageError(`${flag}: "${text}" is not a port between 1024 and 49151, or 0 for 4789`);
   return port;
 }

@@ -11,18 +11,18 @@ const MAX_FILE_BYTES = 4096;
 /** Adds the two flags that give a join token. */
 export function addJoinTokenFlags(command: Command): void {
   command
-    .option("--token <token>", "join token; others on this host can see it while tsctl runs")
-    .option("--token-file <path>", "file with the join token, - for standard input");
+    .option("--token <token>", "Join token; visible to other users of this host, so prefer --token-file")
+    .option("--token-file <path>", "Read the join token from a file, or - for standard input");
 }
 
 /** Reads and checks the token of --token or --token-file. @throws UsageError, CommandError; neither repeats the token */
 export async function readJoinToken(flags: FlagReader, terminal: Terminal): Promise<string> {
   const text = flags.value("--token", nonEmpty);
   const path = flags.value("--token-file", nonEmpty);
-  if (text !== undefined && path !== undefined) throw new UsageError("give --token or --token-file, not both");
+  if (text !== undefined && path !== undefined) throw new UsageError("--token cannot be combined with --token-file");
   if (text !== undefined) return checked(text);
   if (path === undefined)
-    throw new UsageError('--token or --token-file is needed: "tsctl join-token worker" on a manager shows one');
+    throw new UsageError('--token or --token-file is required: run "tsctl join-token worker" on a manager to get a token');
   return checked(path === "-" ? await terminal.readSecret("Enter join token: ") : readTokenFile(path));
 }
 

@@ -14,12 +14,12 @@ export const joinToken: Action = async (invocation) => {
   const role = oneOf("worker", "manager")(args[0]!, "ROLE");
   const isQuiet = flags.quiet === true;
   const asJson = settings.format === "json";
-  if (isQuiet && asJson) throw new UsageError("--quiet prints the bare token: leave out --format json");
+  if (isQuiet && asJson) throw new UsageError("--quiet cannot be combined with --format json");
   const connection = await invocation.connect();
   const cluster = flags.rotate === true ? await rotate(connection, role) : await currentCluster(connection);
   if (flags.rotate === true && !isQuiet && !asJson) terminal.write(`Successfully rotated ${role} join token.\n\n`);
   const token = cluster.rootCa?.joinTokens?.[role];
-  if (!token) throw new CommandError("the manager tells no join tokens: a certificate that may only look gets none");
+  if (!token) throw new CommandError("permission denied: a read-only certificate cannot read join tokens");
   if (isQuiet) {
     terminal.write(`${token}\n`);
     return undefined;
@@ -34,8 +34,8 @@ export const joinToken: Action = async (invocation) => {
 export const JOIN_TOKEN_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--rotate", "make a new token first: the old one lets nobody in any more")
-      .option("-q, --quiet", "print the token alone");
+      .option("--rotate", "Rotate the join token, which invalidates the old one")
+      .option("-q, --quiet", "Only display the token");
   },
   run: joinToken,
 };
@@ -50,7 +50,7 @@ async function managerAddress(connection: Connection): Promise<string> {
   const [nodes, local] = await Promise.all([listNodes(connection), readManagerStatus(connection)]);
   const managers = nodes.filter(({ managerStatus }) => managerStatus?.addr);
   const chosen = managers.find(({ id }) => id === local?.nodeId) ?? managers.find((node) => node.managerStatus?.leader);
-  if (!chosen) throw new CommandError("no manager of the cluster says where it can be reached");
+  if (!chosen) throw new CommandError("no manager in the cluster has an advertised address");
   return chosen.managerStatus!.addr;
 }
 

@@ -43,7 +43,7 @@ export const join: Action = async (invocation) => {
     reportProgress(terminal, node, ended.signal).catch(() => undefined);
     const joined = await Promise.race([joining, interrupted]);
     if (joined === "interrupted") {
-      terminal.writeError(`no longer waiting: ${STILL_JOINING_HINT}\n`);
+      terminal.writeError(`stopped waiting: ${STILL_JOINING_HINT}\n`);
       return ExitCode.interrupted;
     }
     const role = joined.role === NodeRole.MANAGER ? "manager" : "worker";
@@ -65,7 +65,7 @@ export const JOIN_COMMAND: CommandDefinition = {
   configure(command) {
     addAddressFlags(command);
     addJoinTokenFlags(command);
-    command.option("--availability <availability>", "of this node: active, pause or drain (default active)");
+    command.option("--availability <availability>", "Availability of the node (active, pause, drain; default: active)");
   },
   run: join,
 };

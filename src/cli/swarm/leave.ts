@@ -17,7 +17,7 @@ export const leave: Action = async (invocation) => {
 /** Defines `tsctl leave` and its flags. */
 export const LEAVE_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("-f, --force", "also a manager that the swarm still counts on");
+    command.option("-f, --force", "Force a manager to leave, even if the swarm depends on it");
   },
   run: leave,
 };

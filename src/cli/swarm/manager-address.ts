@@ -29,5 +29,5 @@ function parseManager(text: string): string {
     if (!(error instanceof UsageError)) throw error;
   }
   // The text may be a token in the wrong place, so it is not repeated.
-  throw new UsageError("what stands after the flags is not the HOST:PORT of a manager");
+  throw new UsageError("the argument is not a manager's HOST:PORT");
 }

@@ -16,11 +16,11 @@ const MEMBERS: readonly LocalNodeState[] = [
 /** Adds the flags for this node's own addresses. */
 export function addAddressFlags(command: Command): Command {
   return command
-    .option("--advertise-addr <address>", "ADDRESS[:PORT] or INTERFACE[:PORT] at which others reach this node")
-    .option("--listen-addr <address>", "where a manager listens for others (default 0.0.0.0:2377)")
+    .option("--advertise-addr <address>", "Advertised address (format: ADDRESS[:PORT] or INTERFACE[:PORT])")
+    .option("--listen-addr <address>", "Listen address of a manager (default: 0.0.0.0:2377)")
     .option(
       "--data-path-addr <address>",
-      "ADDRESS or INTERFACE that carries the overlays (default as --advertise-addr)",
+      "Address or interface for data path traffic (default: same as --advertise-addr)",
     );
 }
 

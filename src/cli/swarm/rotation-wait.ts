@@ -45,7 +45,7 @@ export async function waitForRotation(
     }
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    terminal.writeError('no longer waiting: the rotation goes on; "tsctl node ls" shows which nodes it waits for\n');
+    terminal.writeError('stopped waiting: the rotation continues in the background; "tsctl node ls" shows the remaining nodes\n');
     return undefined;
   } finally {
     restore();

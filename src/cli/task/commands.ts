@@ -3,14 +3,14 @@ import type { GroupEntry, LeafEntry } from "../command-maker.js";
 /** The entry of `tsctl exec`, which is also available as `tsctl task exec`. */
 export const EXEC_ENTRY: LeafEntry = {
   usage: "exec <task> <command...>",
-  summary: "Run a command in a running task, at a terminal where there is one",
+  summary: "Execute a command in a running task",
   load: async () => (await import("./exec.js")).EXEC_COMMAND,
 };
 
 /** The subcommands of `tsctl task`. */
 export const TASK_GROUP: GroupEntry = {
   name: "task",
-  summary: "List and inspect tasks, show their logs, run commands in them",
+  summary: "Manage tasks",
   commands: [
     {
       usage: "ls",
@@ -20,23 +20,23 @@ export const TASK_GROUP: GroupEntry = {
     },
     {
       usage: "inspect <task...>",
-      summary: "Show all that is known of tasks, named by id or as SERVICE.SLOT",
+      summary: "Display detailed information on one or more tasks",
       load: async () => (await import("./inspect.js")).TASK_INSPECT_COMMAND,
     },
     {
       usage: "logs <task...>",
-      summary: "Show what tasks have written, named by id or as SERVICE.SLOT; with --follow until they end",
+      summary: "Fetch the logs of one or more tasks",
       load: async () => (await import("../logs/logs.js")).TASK_LOGS_COMMAND,
     },
     EXEC_ENTRY,
     {
       usage: "stats [task...]",
-      summary: "Show what running tasks use, again each second",
+      summary: "Display a live stream of task resource usage",
       load: async () => (await import("./usage.js")).TASK_STATS_COMMAND,
     },
     {
       usage: "top <task>",
-      summary: "Show the processes of a running task",
+      summary: "Display the running processes of a task",
       load: async () => (await import("./top.js")).TASK_TOP_COMMAND,
     },
   ],

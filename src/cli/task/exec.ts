@@ -25,7 +25,7 @@ const execInTask: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const [argument = "", ...rest] = args;
   const command = rest[0] === "--" ? rest.slice(1) : rest;
-  if (command.length === 0) throw new UsageError("there is no command to run: tsctl exec TASK COMMAND [ARG…]");
+  if (command.length === 0) throw new UsageError("no command specified: use tsctl exec TASK COMMAND [ARG…]");
   const stdio = readStdioMode(flags, terminal);
   const env = parseEnv(flags.texts("--env"), "--env", terminal.env);
   const dir = flags.value("--workdir", parseDirectory) ?? "";
@@ -51,21 +51,22 @@ export const EXEC_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .passThroughOptions()
-      .option("-i, --interactive", "pass on what is typed also where the command has no terminal")
-      .option("-t, --tty", "give the command a terminal (default where tsctl has one at both ends)")
-      .option("-T, --no-tty", "give it none")
+      .option("-i, --interactive", "Forward terminal input even without a TTY")
+      .option("-t, --tty", "Allocate a pseudo-TTY (default when input and output are terminals)")
+      .option("-T, --no-tty", "Do not allocate a pseudo-TTY")
       .option(
         "-e, --env <name=value>",
-        "environment variable; NAME alone takes tsctl's own (may be repeated)",
+        "Set an environment variable; NAME alone copies it from tsctl's environment (repeatable)",
         repeated,
       )
-      .option("-u, --user <user>", "USER or USER:GROUP instead of the task's")
-      .option("-w, --workdir <dir>", "working directory instead of the task's")
+      .option("-u, --user <user>", "Username or UID (format: USER[:GROUP]; default: the task's)")
+      .option("-w, --workdir <dir>", "Working directory (default: the task's)")
       .addHelpText(
         "after",
         `
-TASK is an id or the beginning of one, SERVICE.SLOT, or a SERVICE with one running task. What is piped in goes to the command; </dev/null
-keeps it. The exit status is the command's: 127 when there is no such command, 126 when it cannot be run, 128 and more for a signal.
+TASK is an ID, an ID prefix, SERVICE.SLOT, or a SERVICE with one running task. Flags must come before TASK. Piped input is forwarded to the command; use </dev/null to prevent that.
+
+The exit status is that of the command: 126 if it cannot be executed, 127 if it is not found, 128+N if signal N killed it.
 
 Examples:
   tsctl exec web.1 bash
@@ -85,7 +86,7 @@ export function readStdioMode(
   const isTerminal = flags.isSet("--tty") || (isBoth && !flags.isFalse("--tty"));
   const isInteractive = flags.isSet("--interactive");
   if (flags.isSet("--tty") && isInteractive && !input.isTerminal)
-    throw new UsageError("-t: standard input is no terminal: leave -t out, and what comes is passed on as it is");
+    throw new UsageError("-t: standard input is not a TTY: omit -t to forward piped input");
   // Keys may be meant for another program, as in `tsctl exec web.1 cat log | less`; input from a pipe is meant for this one.
   return { isTerminal, hasInput: isInteractive || isBoth || !(input.isTerminal || isTerminal) };
 }
@@ -99,11 +100,11 @@ async function follow(call: Call, { terminal }: Invocation, stdio: StdioMode): P
       else if (part?.$case === "stderr") await terminal.pass(part.value, "error");
       else if (part?.$case === "exitStatus") return part.value;
     }
-    throw new CommandError("the call ended before the command did");
+    throw new CommandError("the connection closed before the command exited");
   } catch (error) {
     if (attachment.isAborted) return ExitCode.interrupted;
     if (!attachment.isStarted || !(error instanceof RpcError)) throw error;
-    throw new CommandError(`the command was broken off: ${error.message}`);
+    throw new CommandError(`the command was aborted: ${error.message}`);
   } finally {
     attachment.end();
     call.close();

@@ -33,10 +33,10 @@ export const listTasksCommand: Action = async (invocation) => {
 /** Defines `tsctl task ls` and its flags. */
 export const TASK_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    addListFlags(command).option("-a, --all", "also tasks that have ended or are to end");
+    addListFlags(command).option("-a, --all", "Show all tasks, including those that are stopped or stopping");
     addTaskFilterFlag(command)
-      .option("--service <service>", "only tasks of a service (may be repeated)", repeated)
-      .option("--node <node>", "only tasks on a node (may be repeated)", repeated);
+      .option("--service <service>", "Only show tasks of this service (repeatable)", repeated)
+      .option("--node <node>", "Only show tasks on this node (repeatable)", repeated);
   },
   run: listTasksCommand,
 };

@@ -31,7 +31,7 @@ export async function findRunningTask(connection: Connection, argument: string):
     (await onNode(connection, argument)) ??
     (await findTask(connection, argument));
   if (isRunning(task)) return task;
-  throw new CommandError(`task ${taskName(task)} does not run: it is ${taskState(task.status?.state ?? 0)}`);
+  throw new CommandError(`task ${taskName(task)} is not running: it is ${taskState(task.status?.state ?? 0)}`);
 }
 
 /** Tells whether a task runs; one that is not healthy yet counts as running. */
@@ -54,7 +54,7 @@ async function onlyTaskOf(connection: Connection, name: string): Promise<Task | 
   const names = running.map(taskName).sort(byName);
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   throw new CommandError(
-    `service ${name} has ${names.length} running tasks: name one of ${names.slice(0, MAX_NAMED).join(", ")}${more}`,
+    `service ${name} has ${names.length} running tasks: specify one of ${names.slice(0, MAX_NAMED).join(", ")}${more}`,
   );
 }
 

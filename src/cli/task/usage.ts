@@ -32,7 +32,7 @@ const showUsage: Action = async (invocation) => {
   const connection = await invocation.connect();
   const find = () => tasksToShow(connection, invocation.args, services);
   let tasks = await find();
-  if (tasks.length === 0) throw new CommandError("no such task runs");
+  if (tasks.length === 0) throw new CommandError("no matching task is running");
   const show = display(invocation, isOnce);
   let before = await takeSample(connection, tasks);
   for (let round = 1; ; round++) {
@@ -51,8 +51,8 @@ const showUsage: Action = async (invocation) => {
 export const TASK_STATS_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--service <service>", "the tasks of a service (may be repeated)", repeated)
-      .option("--no-stream", "show it once");
+      .option("--service <service>", "Only show tasks of this service (repeatable)", repeated)
+      .option("--no-stream", "Print the first result only");
   },
   run: showUsage,
 };

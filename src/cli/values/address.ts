@@ -19,14 +19,14 @@ export interface Cidr extends IpRange {
 /** Reads an IPv4 prefix, `10.1.0.0/24`. @throws UsageError, also when host bits are set, and then names the prefix that was meant */
 export function parseCidr(text: string, flag: string): Cidr {
   const cidr = readCidr(text, flag);
-  if (cidr?.family !== 4) throw new UsageError(`${flag}: "${text}" is not an IPv4 subnet: write it as 10.1.0.0/24`);
+  if (cidr?.family !== 4) throw new UsageError(`${flag}: "${text}" is not an IPv4 subnet, such as 10.1.0.0/24`);
   return cidr;
 }
 
 /** Reads a prefix of either family, `10.1.0.0/24` or `fd00:1::/64`. @throws UsageError as {@link parseCidr} */
 export function parseSubnet(text: string, flag: string): Cidr {
   const cidr = readCidr(text, flag);
-  if (!cidr) throw new UsageError(`${flag}: "${text}" is not a subnet: write it as 10.1.0.0/24 or fd00:1::/64`);
+  if (!cidr) throw new UsageError(`${flag}: "${text}" is not a subnet, such as 10.1.0.0/24 or fd00:1::/64`);
   return cidr;
 }
 
@@ -61,6 +61,6 @@ function readCidr(text: string, flag: string): Cidr | undefined {
   const range = rangeAround(text);
   if (!range) return undefined;
   const canonical = formatRange(range);
-  if (!parseRange(text)) throw new UsageError(`${flag}: "${text}" is an address inside a subnet: write ${canonical}`);
+  if (!parseRange(text)) throw new UsageError(`${flag}: "${text}" has host bits set: use ${canonical}`);
   return { ...range, text: canonical };
 }

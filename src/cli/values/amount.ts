@@ -9,8 +9,8 @@ const MIN_MEMORY_BYTES = 4 * 1024 * 1024;
 export function parseWhole(text: string, flag: string, min = 0, max = Number.MAX_SAFE_INTEGER): number {
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (!(value >= min && value <= max)) {
-    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-    throw new UsageError(`${flag}: "${text}" is not a whole number ${range}`);
+    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `between ${min} and ${max}`;
+    throw new UsageError(`${flag}: "${text}" is not an integer ${range}`);
   }
   return value;
 }
@@ -19,7 +19,7 @@ export function parseWhole(text: string, flag: string, min = 0, max = Number.MAX
 export function parseSize(text: string, flag: string): number {
   const bytes = readSize(text);
   if (bytes === undefined) {
-    throw new UsageError(`${flag}: "${text}" is not a size: write a number with a unit b, k, m, g or t, such as 64M`);
+    throw new UsageError(`${flag}: "${text}" is not a size: use a number with a unit b, k, m, g or t, such as 64M`);
   }
   return bytes;
 }
@@ -27,7 +27,7 @@ export function parseSize(text: string, flag: string): number {
 /** Reads a memory size of at least 4 MiB, the least that the cluster accepts. @throws UsageError */
 export function parseMemory(text: string, flag: string): number {
   const bytes = parseSize(text, flag);
-  if (bytes < MIN_MEMORY_BYTES) throw new UsageError(`${flag}: "${text}" is too little memory: it takes at least 4M`);
+  if (bytes < MIN_MEMORY_BYTES) throw new UsageError(`${flag}: "${text}" is too little memory: must be at least 4M`);
   return bytes;
 }
 
@@ -35,16 +35,16 @@ export function parseMemory(text: string, flag: string): number {
 export function parseCpus(text: string, flag: string): number {
   const nano = readCpus(text);
   if (nano === undefined) {
-    throw new UsageError(`${flag}: "${text}" is not a number of CPUs: write one such as 0.5 or 2`);
+    throw new UsageError(`${flag}: "${text}" is not a number of CPUs, such as 0.5 or 2`);
   }
-  if (nano < MIN_NANO_CPUS) throw new UsageError(`${flag}: "${text}" is too little CPU: it takes at least 0.001`);
+  if (nano < MIN_NANO_CPUS) throw new UsageError(`${flag}: "${text}" is too little CPU: must be at least 0.001`);
   return nano;
 }
 
 /** Reads a share between 0 and 1. @throws UsageError */
 export function parseRatio(text: string, flag: string): number {
   const value = /^(?:\d+(?:\.\d+)?|\.\d+)$/.test(text) ? Number(text) : Number.NaN;
-  if (!(value >= 0 && value <= 1)) throw new UsageError(`${flag}: "${text}" is not a number from 0 to 1`);
+  if (!(value >= 0 && value <= 1)) throw new UsageError(`${flag}: "${text}" is not a number between 0 and 1`);
   return value;
 }
 

@@ -9,7 +9,7 @@ import { UsageError } from "../failure.js";
 export function parseDuration(text: string, flag: string): Duration {
   const duration = readDuration(text);
   if (!duration) {
-    throw new UsageError(`${flag}: "${text}" is not a duration: write numbers with units, such as 500ms, 10s or 1m30s`);
+    throw new UsageError(`${flag}: "${text}" is not a duration: use numbers with units, such as 500ms, 10s or 1m30s`);
   }
   return duration;
 }

@@ -39,12 +39,12 @@ export function readEnvFile(
     const fail = (reason: string): never => {
       throw new UsageError(`${where}: line ${at + 1} ${reason}`);
     };
-    if (text.includes("\0")) fail("has a zero byte: the file is no text");
+    if (text.includes("\0")) fail("contains a null byte: this is not a text file");
     if (name === "" || (given !== undefined && /\s/.test(name)))
-      fail("is not NAME=VALUE: no blank stands before the =");
+      fail("is not NAME=VALUE: the name is empty or contains whitespace");
     const value = given ?? ownEnv[name];
     if (value === undefined) {
-      fail("has no =, nor has tsctl's environment such a variable; a value takes one line, in quotes too");
+      fail("has no = and is not a variable in tsctl's environment; values cannot span lines, even in quotes");
     } else env.set(name, value);
   }
   return [...env].map(([name, value]) => `${name}=${value}`);
@@ -55,6 +55,6 @@ export function textLines(bytes: Uint8Array, where: string): readonly string[] {
   const decoded = decodeText(bytes);
   if ("text" in decoded) return decoded.text.split(/\r\n|\n|\r/);
   throw new UsageError(
-    `${where}: line ${decoded.badLine} is not UTF-8 but in a code page of its own: save the file as UTF-8`,
+    `${where}: line ${decoded.badLine} is not valid UTF-8: save the file as UTF-8`,
   );
 }

@@ -6,7 +6,7 @@ export function parseLabels(texts: readonly string[], flag: string): Record<stri
   for (const text of texts) {
     const [key, value] = splitPair(text);
     if (key === "" || /\s/.test(key)) throw new UsageError(`${flag}: "${text}" is not KEY=VALUE`);
-    if (Object.hasOwn(labels, key)) throw new UsageError(`${flag}: label ${key} is given twice`);
+    if (Object.hasOwn(labels, key)) throw new UsageError(`${flag}: label ${key} is specified twice`);
     labels[key] = value ?? "";
   }
   return labels;
@@ -30,7 +30,7 @@ export function parseEnv(
     }
     const value = given ?? ownEnv[name];
     if (value === undefined) {
-      throw new UsageError(`${flag}: ${name} has no value, here or in the environment: write ${name}=VALUE`);
+      throw new UsageError(`${flag}: ${name} has no value and is not set in the environment: use ${name}=VALUE`);
     }
     env.set(name, value);
   }

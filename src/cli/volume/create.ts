@@ -40,7 +40,7 @@ const createVolume: Action = async (invocation) => {
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);
   else {
     terminal.write(`${made}\n`);
-    if (wanted === undefined) terminal.writeError(`on node ${visible(nodeName(node))}; --node chooses another one\n`);
+    if (wanted === undefined) terminal.writeError(`on node ${visible(nodeName(node))}; use --node to choose another node\n`);
   }
   return undefined;
 };
@@ -58,7 +58,7 @@ function unmetWishes(
     const keys = unmet.map((line) => line.split("=", 1)[0]).join(", ");
     return unmet.length === 0
       ? []
-      : `volume ${volume.name} exists on node ${node} already, and its ${kind} are not changed: ${keys}`;
+      : `volume ${volume.name} already exists on node ${node}; its ${kind} were not changed: ${keys}`;
   });
 }
 
@@ -66,15 +66,14 @@ function unmetWishes(
 export const VOLUME_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--node <node>", "the node that is to have it (default: that of the manager which answers)")
-      .option("-d, --driver <driver>", "volume driver (default local)")
-      .option("-o, --opt <key=value>", "option for the driver (may be repeated)", repeated)
-      .option("-l, --label <key=value>", "label (may be repeated)", repeated)
+      .option("--node <node>", "Node to create the volume on (default: the manager's node)")
+      .option("-d, --driver <driver>", "Volume driver (default: local)")
+      .option("-o, --opt <key=value>", "Set a driver option (repeatable)", repeated)
+      .option("-l, --label <key=value>", "Set a label (repeatable)", repeated)
       .addHelpText(
         "after",
         `
-A service makes the volumes that it mounts by itself. A service with one replica
-then stays on that node, or goes to the node that has the volume already.
+Services create the volumes that they mount automatically. A service with one replica then stays on that node, or is scheduled to the node that already has the volume.
 
 Examples:
   tsctl volume create --node host2 data

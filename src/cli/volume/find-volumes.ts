@@ -118,7 +118,7 @@ export function onlyVolume<Volume extends LocatedVolume>(
     const names = volumes.slice(0, MAX_NAMED).map(({ node }) => node);
     const more = volumes.length > MAX_NAMED ? ` and ${volumes.length - MAX_NAMED} more` : "";
     throw new CommandError(
-      `volume ${name} is on ${volumes.length} nodes: say which one by --node: ${names.join(", ")}${more}`,
+      `volume ${name} exists on ${volumes.length} nodes: choose one with --node: ${names.join(", ")}${more}`,
     );
   }
   if (purpose === "remove" && unknown !== "") {

@@ -48,7 +48,7 @@ export const VOLUME_INSPECT_COMMAND: CommandDefinition = {
   configure(command) {
     withTemplates(command).option(
       "--node <node>",
-      "the node whose copy to show (default: the one that the volume is pinned to)",
+      "Node whose copy to show (default: the node that the volume is pinned to)",
     );
   },
   run: inspectVolumes,

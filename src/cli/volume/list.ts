@@ -77,10 +77,10 @@ function shortStateText(volume: KnownVolume, nowMs: number, cells: number): stri
 export const VOLUME_LS_COMMAND: CommandDefinition = {
   configure(command) {
     addListFlags(command)
-      .option("--node <node>", "only those of this node")
+      .option("--node <node>", "Only include this node")
       .option(
         "-f, --filter <key=value>",
-        "only volumes with name=, driver=, label= or dangling=true, which nobody uses or names (may be repeated; values of name and driver are alternatives)",
+        "Filter output by name, driver, label or dangling=true (repeatable)",
         repeated,
       );
   },

@@ -50,11 +50,11 @@ export class MoveDisplay {
 }
 
 function stepText({ phase, pass, volumes }: VolumeMove, sentBytes: number, bytesPerSecond: number): string {
-  if (phase === Phase.CHECKING) return "checking the space and the images";
+  if (phase === Phase.CHECKING) return "checking disk space and images";
   if (phase === Phase.STOPPING) return "stopping the tasks";
   const rate = bytesPerSecond > 0 ? `, ${formatRoughSize(bytesPerSecond)}/s` : "";
   const sent = sentBytes > 0 ? `: ${formatRoughSize(sentBytes)} sent${rate}` : "";
-  if (phase === Phase.FINISHING) return `copying the rest, and writing it to the disk${sent}`;
-  if (pass > 1) return `copying what has changed meanwhile (pass ${pass})${sent}`;
+  if (phase === Phase.FINISHING) return `copying the remaining changes and syncing to disk${sent}`;
+  if (pass > 1) return `copying changes (pass ${pass})${sent}`;
   return `copying ${formatRoughSize(volumes.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))}${sent}`;
 }

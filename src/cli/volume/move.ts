@@ -17,10 +17,10 @@ const moveVolume: Action = async (invocation) => {
   const name = volumeArgument(invocation);
   const target = flags.value("--to", nonEmpty);
   if (flags.isSet("--cancel")) {
-    flags.refuse(["--to"], "--cancel ends the move that is under way, wherever it leads");
+    flags.refuse(["--to"], "cannot be combined with --cancel");
     return cancelMove(invocation, name);
   }
-  if (target === undefined) throw new UsageError(`--to is missing: write tsctl volume move ${name} --to NODE`);
+  if (target === undefined) throw new UsageError(`--to is required: use tsctl volume move ${name} --to NODE`);
   const connection = await invocation.connect();
   const node = await findNode(connection, target);
   const request = { name, toNodeId: node.id };
@@ -29,7 +29,7 @@ const moveVolume: Action = async (invocation) => {
     connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs),
   );
   if (!move) {
-    tell(invocation, `volume ${name} is on node ${nodeName(node)} already`);
+    tell(invocation, `volume ${name} is already on node ${nodeName(node)}`);
     printVolumes(invocation, [{ name, oldCopyName: "" }], nodeName(node));
   } else if (flags.isSet("--detach")) {
     tell(invocation, `${moveText(move)}; ${moveCommands(move)}`);
@@ -49,7 +49,7 @@ async function cancelMove(invocation: Invocation, name: string): Promise<undefin
     const signal = new AbortController().signal;
     await untilCleanedUp(connection, move, { now: terminal.now, signal, waitTimeoutMs: settings.waitTimeoutMs });
   }
-  tell(invocation, `the move of ${movedText(move)} is cancelled; the data stays on node ${move.fromNodeName}`);
+  tell(invocation, `the move of ${movedText(move)} was cancelled; the data stays on node ${move.fromNodeName}`);
   printVolumes(
     invocation,
     move.volumes.map((volume) => ({ ...volume, oldCopyName: "" })),
@@ -79,16 +79,14 @@ function printVolumes(
 export const VOLUME_MOVE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--to <node>", "the node that is to hold the volume")
-      .option("--cancel", "end the move that is under way; the volume stays where it was")
-      .option("-d, --detach", "do not wait until the move has ended")
-      .option("-q, --quiet", "wait without showing progress")
+      .option("--to <node>", "Destination node")
+      .option("--cancel", "Cancel the move in progress and keep the volume on its current node")
+      .option("-d, --detach", "Exit immediately instead of waiting for the move to finish")
+      .option("-q, --quiet", "Suppress progress output")
       .addHelpText(
         "after",
         `
-The volume is copied while its services run. Then they stop, the rest is copied,
-and they start on the new node. Volumes that share a task move together. The old
-node keeps its copy for a day, under another name.
+The volume is copied while its services run. Then they stop, the remaining changes are copied, and they start on the new node. Volumes that share a task move together. The old node keeps its copy for a day, under another name.
 
 Examples:
   tsctl volume move shop_data --to host2

@@ -16,7 +16,7 @@ const pinVolume: Action = async (invocation) => {
   const wanted = new FlagReader(invocation.flags).value("--node", nonEmpty);
   if (wanted === undefined) {
     throw new UsageError(
-      `--node is missing: write tsctl volume pin ${name} --node NODE; "tsctl volume ls" has the copies`,
+      `--node is required: use tsctl volume pin ${name} --node NODE; "tsctl volume ls" lists the copies`,
     );
   }
   const connection = await invocation.connect();
@@ -30,11 +30,10 @@ const pinVolume: Action = async (invocation) => {
 /** Defines `tsctl volume pin` and its flags. */
 export const VOLUME_PIN_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--node <node>", "the node whose copy counts from now on").addHelpText(
+    command.option("--node <node>", "Node whose copy to use").addHelpText(
       "after",
       `
-Volumes are pinned by themselves. This command chooses among several copies of
-one name. It copies no data, and deletes none.
+Volumes are pinned automatically. Use this command to choose among several copies with the same name. No data is copied or deleted.
 
 Example:
   tsctl volume ls --filter name=shop_data
@@ -60,8 +59,7 @@ export const VOLUME_RELEASE_COMMAND: CommandDefinition = {
     command.addHelpText(
       "after",
       `
-This is for a volume whose node is lost. No copy is deleted: when the node comes
-back, "tsctl volume pin" returns to its data.
+Use this command when a volume's node is lost. No copy is deleted: if the node comes back, "tsctl volume pin" switches back to its data.
 
 Example:
   tsctl volume release shop_data`,

@@ -43,7 +43,7 @@ const removeVolumes: Action = async (invocation) => {
 /** A volume that is mounted is refused in the node's words, because --force does not help there. */
 function refusal({ name, node, users }: LocatedVolume, reason: string): CommandError {
   if (users.length > 0) return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
-  return new CommandError(`volume ${name} stays on node ${node}: ${reason}; --force removes it with its data`);
+  return new CommandError(`volume ${name} was not removed from node ${node}: ${reason}; use --force to remove it with its data`);
 }
 
 async function forgetCopy({ terminal }: Invocation, connection: Connection, volume: LocatedVolume): Promise<void> {
@@ -53,7 +53,7 @@ async function forgetCopy({ terminal }: Invocation, connection: Connection, volu
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     printWarnings(terminal, [
-      `volume ${name} is removed, but may still be pinned (${error.message}): "tsctl volume release ${name}" lets tasks start without it`,
+      `volume ${name} was removed, but may still be pinned (${error.message}): run "tsctl volume release ${name}" to let tasks start without it`,
     ]);
   }
 }
@@ -62,10 +62,10 @@ async function forgetCopy({ terminal }: Invocation, connection: Connection, volu
 export const VOLUME_RM_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--node <node>", "the node that has them, where several have volumes of these names")
+      .option("--node <node>", "Node to remove the volumes from, if several nodes have them")
       .option(
         "-f, --force",
-        "also those that a service names or a move needs; do not fail for those that are not there",
+        "Also remove volumes that a service or a move needs, and ignore missing ones",
       );
   },
   run: removeVolumes,

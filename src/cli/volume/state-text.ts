@@ -57,7 +57,7 @@ export function problemLines(volumes: readonly KnownVolume[], nowMs: number): re
 
 function copyText(copy: KnownVolume, nowMs: number): string {
   const changed = copy.usage?.changedAt && `changed ${timeAgo(copy.usage.changedAt, nowMs)}`;
-  const facts = [sizeText(copy), changed, !copy.isListed && "no answer"].filter(Boolean);
+  const facts = [sizeText(copy), changed, !copy.isListed && "no response"].filter(Boolean);
   return facts.length === 0 ? copy.node : `${copy.node} (${facts.join(", ")})`;
 }
 
@@ -68,7 +68,7 @@ function absenceText({ state, name, node }: KnownVolume): string | undefined {
     case "missing":
       return `volume ${name} is missing on node ${node}: restore it there, ${choose}, or ${release}`;
     case "unreachable":
-      return `volume ${name} is on node ${node}, which does not answer: bring the node back, or ${release}`;
+      return `volume ${name} is on node ${node}, which is unreachable: bring the node back, or ${release}`;
     case "node-removed":
       return `volume ${name} is on node ${node}, which was removed: ${choose}, or ${release}`;
     default:

@@ -21,7 +21,7 @@ export function moveText(move: VolumeMove): string {
 
 /** Says how a move that goes on is watched and ended. */
 export function moveCommands({ volumes }: VolumeMove): string {
-  return `"tsctl volume ls" shows it, and "tsctl volume move ${volumes[0]?.name} --cancel" ends it`;
+  return `see "tsctl volume ls", or cancel it with "tsctl volume move ${volumes[0]?.name} --cancel"`;
 }
 
 /**
@@ -42,7 +42,7 @@ export async function waitForMove(
   const options: PollOptions = { now: terminal.now, signal: interrupt.signal, waitTimeoutMs: settings.waitTimeoutMs };
   const connection = patientConnection(manager, options);
   const display = isQuiet ? undefined : new MoveDisplay(terminal);
-  let outcome = `the move of ${movedText(started)} goes on; ${moveCommands(started)}`;
+  let outcome = `the move of ${movedText(started)} continues; ${moveCommands(started)}`;
   try {
     tell(moveText(started));
     const move = await untilDecided(connection, started.id, options, (now, sent) => display?.show(now, sent));
@@ -53,14 +53,14 @@ export async function waitForMove(
       await untilCleanedUp(connection, move, options);
       throw new ClientError(`the move to node ${move.toNodeName} failed: ${move.error}`);
     }
-    outcome = `${movedText(move)} ${is} on node ${move.toNodeName} now`;
+    outcome = `${movedText(move)} ${is} now on node ${move.toNodeName}`;
     await waitForServices(invocation, connection, move);
     interrupt.signal.throwIfAborted();
     const ended = await untilCleanedUp(connection, move, options);
     for (const line of [outcome, ...oldCopyLines(ended)]) tell(line);
     return ended;
   } catch (error) {
-    if (interrupt.signal.aborted) throw new CommandError(`no longer waiting: ${outcome}`, ExitCode.interrupted);
+    if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome}`, ExitCode.interrupted);
     throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome}`) : error;
   } finally {
     restore();
@@ -83,6 +83,6 @@ function oldCopyLines({ phase, volumes, fromNodeName }: VolumeMove): readonly st
   return volumes.map(({ oldCopyName }) =>
     phase === Phase.DONE
       ? `${fromNodeName} keeps the old copy for a day, as ${oldCopyName}`
-      : `${fromNodeName} has yet to rename the old copy to ${oldCopyName}, and then keeps it for a day`,
+      : `${fromNodeName} will rename the old copy to ${oldCopyName} and keep it for a day`,
   );
 }

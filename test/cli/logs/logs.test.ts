@@ -91,9 +91,9 @@ test("the flags are Docker's", async (t) => {
   await shown("--tail", "all");
   t.like(manager.subscribed[count + 1], { options: { tail: 0 } });
   for (const [flags, words] of [
-    [["--tail", "-1"], /--tail: "-1" is not a whole number/],
-    [["--since", "yesterday"], /--since: "yesterday" is no point in time/],
-    [["--raw", "--format", "json"], /--raw: means nothing with --format json/],
+    [["--tail", "-1"], /--tail: "-1" is not an integer/],
+    [["--since", "yesterday"], /--since: "yesterday" is not a valid time/],
+    [["--raw", "--format", "json"], /--raw cannot be combined with --format json/],
   ] as const) {
     const { status: code, stderr } = await tsctl(manager, "service", "logs", ...flags, "web");
     t.is(code, 2);

@@ -46,7 +46,7 @@ export function progressLines(
 /** Says in a few words how far a service is. */
 export function progressText({ running, serving, completed, wanted, stopping, step }: Progress): string {
   if (step !== undefined) return visible(step);
-  const total = wanted === undefined ? "no node takes a task so far" : totalText(running, serving, completed, wanted);
+  const total = wanted === undefined ? "no eligible node yet" : totalText(running, serving, completed, wanted);
   return stopping > 0 ? `${total}, ${stopping} stopping` : total;
 }
 
@@ -58,7 +58,7 @@ function totalText(running: number, serving: number, completed: number | undefin
 
 function slotLine(slot: SlotProgress, serviceName: string, nodeOf: NameOf): string {
   const where = slot.slot > 0 && slot.nodeId !== "" ? ` on ${nodeOf(slot.nodeId)}` : "";
-  const state = slot.state === undefined ? "waits for its turn" : taskState(slot.state) + where;
+  const state = slot.state === undefined ? "waiting for its turn" : taskState(slot.state) + where;
   return visible(`${slotName(slot, serviceName, nodeOf)}: ${state}${slot.reason === "" ? "" : ` (${slot.reason})`}`);
 }
 

@@ -21,9 +21,9 @@ export interface WaitFlags {
 export function addWaitFlags(command: Command): Command {
   return command
     .optionsGroup("Waiting:")
-    .option("-d, --detach", "do not wait until the service has converged")
-    .option("-q, --quiet", "wait without showing progress")
-    .option("--verify <duration>", "how long all tasks must run before the service counts as converged (default 1s)");
+    .option("-d, --detach", "Exit immediately instead of waiting for the service to converge")
+    .option("-q, --quiet", "Suppress progress output")
+    .option("--verify <duration>", "Time that all tasks must keep running for the service to count as converged (default: 1s)");
 }
 
 /** Reads --detach, --quiet and --verify. @throws UsageError */
@@ -66,7 +66,7 @@ export async function waitForService(
     });
     if (!progress) {
       throw new CommandError(
-        `service ${awaited.name} has not converged within ${waitTimeoutMs! / 1000} s (--timeout); it stays as asked, and "tsctl service ps ${awaited.name}" shows it${heldBack ? `: ${heldBack}` : ""}`,
+        `service ${awaited.name} did not converge within ${waitTimeoutMs! / 1000} s (--timeout); the operation continues in the background, see "tsctl service ps ${awaited.name}"${heldBack ? `: ${heldBack}` : ""}`,
       );
     }
     display.end(progress.completed === undefined ? "verify: service converged" : "job complete");
@@ -74,7 +74,7 @@ export async function waitForService(
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
     terminal.writeError(
-      `no longer waiting: service ${awaited.name} stays as asked; "tsctl service ps ${awaited.name}" shows it\n`,
+      `stopped waiting for service ${awaited.name}: the operation continues in the background, see "tsctl service ps ${awaited.name}"\n`,
     );
     return ExitCode.interrupted;
   } finally {

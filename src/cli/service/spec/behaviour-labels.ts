@@ -27,7 +27,7 @@ export const STRATEGY_LABEL = "tswarm.placement.strategy";
 export function addPlacementStrategyFlag(command: Command): void {
   command.option(
     "--placement-strategy <strategy>",
-    "spread over nodes, or binpack: fill one after the other (default the cluster's)",
+    "Spread tasks across nodes, or fill one node after another (spread, binpack; default: the cluster's)",
   );
 }
 
@@ -35,7 +35,7 @@ export function addPlacementStrategyFlag(command: Command): void {
 export function addProgressDeadlineFlag(command: Command): void {
   command.option(
     "--update-progress-deadline <duration>",
-    "an update that makes no progress for so long has failed (default 10m, 0 never)",
+    "Fail an update that makes no progress for this long (default: 10m; 0 to disable)",
   );
 }
 
@@ -44,20 +44,20 @@ export function addVolumeFlags(command: Command): void {
   command
     .option(
       "--volume-scope <scope>",
-      "pinned: tasks stay with their volumes, or per-node: each node has its own, as for caches (default pinned)",
+      "Volume scope: pinned (tasks stay with their volumes) or per-node (each node has its own, as for caches) (default: pinned)",
     )
     .option(
       "--at-most-one",
-      "start a task only when the one before it is known to have ended (default with a pinned volume)",
+      "Start a task only after its predecessor is known to have stopped (default with a pinned volume)",
     )
-    .option("--no-at-most-one", "let an old and a new task overlap, even on a pinned volume");
+    .option("--no-at-most-one", "Allow an old and a new task to overlap, even on a pinned volume");
 }
 
 /** Adds the flag for commands that must succeed before a version's tasks start. */
 export function addPreStartFlag(command: Command): void {
   command.option(
     "--pre-start <command>",
-    'run this once before the tasks of each new version, such as a migration (may be repeated; "" for none)',
+    'Command to run once before the tasks of each new version, such as a migration (repeatable; "" for none)',
     repeated,
   );
 }
@@ -67,10 +67,10 @@ export function addTrafficFlags(command: Command): void {
   command
     .option(
       "--drain-timeout <duration>",
-      "time for a stopping task's connections to finish while another task serves (default 15s)",
+      "Time for a stopping task's connections to finish while another task serves (default: 15s)",
     )
-    .option("--dns-starting-tasks", "list tasks in DNS before they are healthy, so that replicas find each other")
-    .option("--no-dns-starting-tasks", "list only running tasks in DNS (the default)");
+    .option("--dns-starting-tasks", "List tasks in DNS before they are healthy, for peer discovery")
+    .option("--no-dns-starting-tasks", "List only running tasks in DNS (the default)");
 }
 
 /** Reads the flags of this module, and --platform. @throws UsageError */
@@ -105,12 +105,12 @@ function readSteps(flags: FlagReader): string | undefined {
 function parseStep(text: string, flag: string): readonly string[] {
   const words = parseWords(text, flag);
   if (/^\s*\[\s*["{]/.test(text)) {
-    throw new UsageError(`${flag}: write a command line, not JSON; the label ${PRE_START_LABEL} takes a list of steps`);
+    throw new UsageError(`${flag}: expected a command line, not JSON; use the label ${PRE_START_LABEL} for a list of steps`);
   }
   const operator = shellOperator(text);
   if (operator === undefined) return words;
   throw new UsageError(
-    `${flag}: no shell runs the command, so ${operator} would be an argument: write "sh -c '…'", or repeat the flag for each command`,
+    `${flag}: the command does not run in a shell, so ${operator} would be an argument: use "sh -c '…'", or repeat the flag for each command`,
   );
 }
 

@@ -24,17 +24,17 @@ export function addContainerFlags(command: Command, of: "create" | "update"): vo
   command.optionsGroup("Containers:");
   addImageFlag(command, of);
   command
-    .option("--entrypoint <command>", "instead of the image's own, split into words as a shell does")
-    .option("--args <command>", "the arguments, as one text that is split so");
+    .option("--entrypoint <command>", "Overwrite the image's ENTRYPOINT, split into words as in a shell")
+    .option("--args <command>", "Command arguments as one string, split into words as in a shell");
   addPullFlag(command);
   addRegistryFlags(command);
-  addNamedValueFlags(command, of, "container-label", "key=value", "label of the containers");
-  addSwitch(command, of, "init", "run an init in each container that forwards signals and collects orphans");
-  if (of === "create") command.option("--no-init", "none, also where the engine's configuration wants it");
-  addSwitch(command, of, "tty", "give the containers a terminal", "-t, ");
-  addSwitch(command, of, "read-only", "let the containers write to mounts alone");
-  addNamedValueFlags(command, of, "sysctl", "name=value", "kernel setting of the containers");
-  command.option("--oom-score-adj <number>", "sooner killed when memory runs out, or later: -1000 to 1000");
+  addNamedValueFlags(command, of, "container-label", "key=value", "container label");
+  addSwitch(command, of, "init", "Use an init inside each container to forward signals and reap processes");
+  if (of === "create") command.option("--no-init", "Do not use an init, even if the engine does by default");
+  addSwitch(command, of, "tty", "Allocate a pseudo-TTY", "-t, ");
+  addSwitch(command, of, "read-only", "Mount the container's root filesystem as read-only");
+  addNamedValueFlags(command, of, "sysctl", "name=value", "sysctl");
+  command.option("--oom-score-adj <number>", "Tune the host's OOM preferences (-1000 to 1000)");
   addSecurityOptionFlag(command);
   addLogDriverFlags(command);
   addExtraRightsFlags(command, of);
@@ -56,8 +56,8 @@ export function readContainerEdit(flags: FlagReader): ContainerEdit {
     ...container,
     command: command ?? container.command,
     args: args ?? container.args,
-    labels: extraRights(labels(container.labels, "label of its containers")),
-    sysctls: sysctls(container.sysctls, "kernel setting"),
+    labels: extraRights(labels(container.labels, "container label")),
+    sysctls: sysctls(container.sysctls, "sysctl"),
     privileges: privileges(container.privileges),
     oomScoreAdj: oomScoreAdj ?? container.oomScoreAdj,
     readOnly: readOnly ?? container.readOnly,
@@ -69,14 +69,14 @@ export function readContainerEdit(flags: FlagReader): ContainerEdit {
 function checkSysctl(name: string, flag: string): void {
   if (NAMESPACED_SYSCTLS.test(name)) return;
   throw new UsageError(
-    `${flag}: ${name} is a setting of the whole host, or none: containers have net.*, fs.mqueue.* and those of IPC`,
+    `${flag}: ${name} is not a namespaced sysctl: containers support net.*, fs.mqueue.* and the IPC parameters`,
   );
 }
 
 function parseOomScore(text: string, flag: string): number {
   const score = /^-?\d{1,4}$/.test(text) ? Number(text) : Number.NaN;
   if (!(Math.abs(score) <= MAX_OOM_SCORE)) {
-    throw new UsageError(`${flag}: "${text}" is not a whole number from -${MAX_OOM_SCORE} to ${MAX_OOM_SCORE}`);
+    throw new UsageError(`${flag}: "${text}" is not an integer between -${MAX_OOM_SCORE} and ${MAX_OOM_SCORE}`);
   }
   return score;
 }

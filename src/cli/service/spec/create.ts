@@ -46,31 +46,31 @@ export interface ServiceDraft {
 /** Chooses a random name for a service without one. @throws UsageError when --name seems to be in the wrong place */
 function nameFor(args: readonly string[]): string {
   if (args.some((arg) => /^--name(?:=|$)/.test(arg)))
-    throw new UsageError("--name: flags of the service stand before the command");
+    throw new UsageError("--name: service flags must come before the command");
   return randomName();
 }
 
 /** Adds the flags that describe a new service, in the order of the help. */
 export function addCreateFlags(command: Command): void {
   command
-    .option("--name <name>", "name of the service (two words without it)")
-    .option("--runtime <runtime>", "process or container (default container with --image, else process)");
+    .option("--name <name>", "Service name (default: random)")
+    .option("--runtime <runtime>", "Task runtime (process, container; default: container with --image, otherwise process)");
   addModeFlags(command, "create");
   command
-    .option("-l, --label <key=value>", "label of the service (may be repeated)", repeated)
+    .option("-l, --label <key=value>", "Set a service label (repeatable)", repeated)
     .optionsGroup("Networks:")
-    .option("--network <network>", "NETWORK or NETWORK,alias=NAME (may be repeated)", repeated)
+    .option("--network <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
     .option(
       "-p, --publish <port>",
-      "8080:80, 8080:80/udp, or published=8080,target=80,protocol=tcp,mode=ingress|host (may be repeated)",
+      "Publish a port: 8080:80, 8080:80/udp, or published=8080,target=80,protocol=tcp,mode=ingress|host (repeatable)",
       repeated,
     )
-    .option("--endpoint-mode <mode>", "vip or dnsrr (default vip)");
+    .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr; default: vip)");
   addTrafficFlags(command);
   command
     .optionsGroup("Command:")
-    .option("-e, --env <name=value>", "environment variable; NAME alone takes tsctl's own (may be repeated)", repeated)
-    .option("--env-file <path>", "file with environment variables, one a line (may be repeated)", repeated);
+    .option("-e, --env <name=value>", "Set an environment variable; NAME alone copies it from tsctl's environment (repeatable)", repeated)
+    .option("--env-file <path>", "Read environment variables from a file (repeatable)", repeated);
   addCommandFlags(command);
   addPreStartFlag(command);
   addContainerFlags(command, "create");
@@ -145,13 +145,13 @@ function readRuntime(
   if (first === undefined) {
     throw new UsageError(
       runtime === "process"
-        ? "nothing to run: give the command after the flags, such as -- node server.js, or an image with --image"
-        : "nothing to run: give the image with --image",
+        ? "nothing to run: specify --image, or a command after the flags, such as -- node server.js"
+        : "nothing to run: specify --image",
     );
   }
   if (first === "") throw new UsageError("nothing to run: the first argument is empty");
   if (runtime === "process") return { image: undefined, command: args };
-  const image = parseImageFlag(first, "the image after the flags");
+  const image = parseImageFlag(first, "the image argument");
   return { image: { ...readImageEdit(flags), image }, command: readArguments(flags, rest) };
 }
 

@@ -31,7 +31,7 @@ export function editEndpoint(
   for (const selector of edit.unpublish) {
     const kept = ports.filter((port) => !selectsPort(selector, port));
     if (kept.length === ports.length) {
-      const has = ports.length === 0 ? "it publishes none" : `it publishes ${ports.map(formatPort).join(", ")}`;
+      const has = ports.length === 0 ? "it publishes no ports" : `it publishes ${ports.map(formatPort).join(", ")}`;
       throw new UsageError(
         `--publish-rm: the service does not publish ${selector.publishedPort ? `${selector.publishedPort}:` : ""}${selector.targetPort}/${protocolName(selector.protocol)}: ${has}`,
       );
@@ -46,7 +46,7 @@ export function editEndpoint(
   const ingress = ports.find((port) => port.publishMode === PublishMode.INGRESS);
   if (mode === Mode.DNSRR && ingress !== undefined) {
     throw new UsageError(
-      `${flag}: ${formatPort(ingress)} needs a virtual IP, which --endpoint-mode dnsrr has not: publish it with mode=host`,
+      `${flag}: ${formatPort(ingress)} needs a virtual IP, which --endpoint-mode dnsrr does not provide: publish it with mode=host`,
     );
   }
   return { mode, ports };

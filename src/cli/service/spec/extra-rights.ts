@@ -18,22 +18,22 @@ export type ExtraRightsEdit = (labels: NamedValues) => NamedValues;
 export function addPullFlag(command: Command): void {
   command.option(
     "--pull <when>",
-    "when nodes pull the image: always, missing or never (default: all run the digest that the tag has now)",
+    "Image pull policy (always, missing, never; default: pin the tag's current digest on all nodes)",
   );
 }
 
 /** Adds the flags for devices, GPUs and privileged containers to `create` or `update`. */
 export function addExtraRightsFlags(command: Command, of: "create" | "update"): void {
-  command.optionsGroup("Where nodes allow it:");
+  command.optionsGroup("Privileges (on nodes that allow them):");
   const device = "<path[:path][:rwm]>";
-  if (of === "create") command.option(`--device ${device}`, "device of the host (may be repeated)", repeated);
+  if (of === "create") command.option(`--device ${device}`, "Add a host device to the container (repeatable)", repeated);
   else {
     command
-      .option(`--device-add ${device}`, "add or change a device of the host (may be repeated)", repeated)
-      .option("--device-rm <path>", "remove a device of the host (may be repeated)", repeated);
+      .option(`--device-add ${device}`, "Add or update a host device (repeatable)", repeated)
+      .option("--device-rm <path>", "Remove a host device (repeatable)", repeated);
   }
-  command.option("--gpus <gpus>", "all, a number, device=ID,ID or none");
-  addSwitch(command, of, "privileged", "all rights and devices of the host");
+  command.option("--gpus <gpus>", "GPUs to add to the container: all, a number, device=ID,ID or none");
+  addSwitch(command, of, "privileged", "Give the container all capabilities and host devices");
 }
 
 /** Reads --privileged, --device, --gpus and --pull. @throws UsageError */
@@ -67,7 +67,7 @@ function editDevices(current: readonly string[], add: readonly string[], remove:
 function parseDevice(text: string, flag: string): string {
   if (text === "" || text.includes(",") || isBad(DEVICES_LABEL, text)) {
     throw new UsageError(
-      `${flag}: "${text}" is not a device: write /dev/fuse, or /dev/sda:/dev/xvda:r with r, w and m, or a CDI name such as nvidia.com/gpu=all`,
+      `${flag}: "${text}" is not a device: use /dev/fuse, /dev/sda:/dev/xvda:r (permissions r, w, m), or a CDI name such as nvidia.com/gpu=all`,
     );
   }
   return text;

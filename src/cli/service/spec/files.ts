@@ -44,18 +44,18 @@ const KEYS: Readonly<Record<string, string>> = {
 
 /** Adds the flags for secrets, configs and mounts to `create` or `update`. */
 export function addFileFlags(command: Command, of: "create" | "update"): void {
-  command.optionsGroup("Files:");
+  command.optionsGroup("Secrets, configs and mounts:");
   for (const [name, what] of [
-    ["secret", "a secret below /run/secrets"],
-    ["config", "a config in / of a container, or below /run/configs of a process"],
+    ["secret", "a secret in /run/secrets"],
+    ["config", "a config in / (containers) or /run/configs (processes)"],
   ] as const) {
-    const how = `NAME, or source=NAME,target=FILE with uid=0, gid=0 and mode=0444`;
+    const how = "NAME or source=NAME,target=FILE,uid=0,gid=0,mode=0444";
     if (of === "create") {
-      command.option(`--${name} <${name}>`, `give tasks ${what}: ${how} (may be repeated)`, repeated);
+      command.option(`--${name} <${name}>`, `Mount ${what}: ${how} (repeatable)`, repeated);
     } else {
       command
-        .option(`--${name}-add <${name}>`, `give tasks ${what}, as --${name} of create (may be repeated)`, repeated)
-        .option(`--${name}-rm <${name}>`, `give tasks the ${name} no more (may be repeated)`, repeated);
+        .option(`--${name}-add <${name}>`, `Mount ${what}, in the format of create's --${name} (repeatable)`, repeated)
+        .option(`--${name}-rm <${name}>`, `Remove a ${name} (repeatable)`, repeated);
     }
   }
   addMountFlags(command, of);
@@ -80,12 +80,12 @@ export function parseFileFlag(text: string, flag: string): FileFlag {
     if (key === undefined || value === undefined || value === "") {
       throw new UsageError(`${flag}: "${text}": "${field}" is not source=, target=, uid=, gid= or mode= with a value`);
     }
-    if (values.has(key)) throw new UsageError(`${flag}: "${text}": ${key} is given twice`);
+    if (values.has(key)) throw new UsageError(`${flag}: "${text}": ${key} is specified twice`);
     values.set(key, value);
   }
   const source = values.get("source");
   if (source === undefined || /[\s,]/.test(source))
-    throw new UsageError(`${flag}: "${text}" names nothing: write source=NAME`);
+    throw new UsageError(`${flag}: "${text}" has no source: add source=NAME`);
   return {
     source,
     target: values.get("target"),
@@ -141,6 +141,6 @@ function idOf(text: string | undefined, what: string): string {
 function modeOf(text: string | undefined, flag: string): number {
   if (text === undefined) return READ_BY_ALL;
   if (!/^0?[0-7]{3}$/.test(text))
-    throw new UsageError(`${flag} mode: "${text}" is not a mode: write three octal digits, 0400`);
+    throw new UsageError(`${flag} mode: "${text}" is not a file mode: use three octal digits, such as 0400`);
   return Number.parseInt(text, 8);
 }

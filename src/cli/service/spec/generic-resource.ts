@@ -12,17 +12,17 @@ export function addGenericResourceFlags(command: Command, of: "create" | "update
   if (of === "create") {
     command.option(
       "--generic-resource <kind=number>",
-      "resources of its own kind that a node must have left, gpu=2 (may be repeated)",
+      "Reserve a user-defined resource, such as gpu=2 (repeatable)",
       repeated,
     );
   } else {
     command
       .option(
         "--generic-resource-add <kind=number>",
-        "reserve such resources, or another number (may be repeated)",
+        "Add or update a generic resource reservation (repeatable)",
         repeated,
       )
-      .option("--generic-resource-rm <kind>", "reserve none of the kind any more (may be repeated)", repeated);
+      .option("--generic-resource-rm <kind>", "Remove a generic resource reservation (repeatable)", repeated);
   }
 }
 
@@ -37,7 +37,7 @@ export function readGenericEdit(
   const remove = flags.values("--generic-resource-rm", parseKind);
   const kinds = new Set<string>();
   for (const kind of add.map(kindOf)) {
-    if (kinds.has(kind)) throw new UsageError(`--generic-resource: ${kind} is asked for twice`);
+    if (kinds.has(kind)) throw new UsageError(`--generic-resource: ${kind} is specified twice`);
     kinds.add(kind);
   }
   return (current) => {
@@ -62,7 +62,7 @@ export function genericText({ resource }: GenericResource): string {
 function parseGeneric(text: string, flag: string): GenericResource {
   const [kind, count] = splitPair(text);
   if (!isKind(kind) || count === undefined) {
-    throw new UsageError(`${flag}: "${text}" is not a resource: write KIND=NUMBER, such as gpu=2`);
+    throw new UsageError(`${flag}: "${text}" is not a resource: use KIND=NUMBER, such as gpu=2`);
   }
   return { resource: { $case: "discreteResourceSpec", value: { kind, value: parseWhole(count, flag, 1) } } };
 }
@@ -70,7 +70,7 @@ function parseGeneric(text: string, flag: string): GenericResource {
 /** Reads the kind of a resource: `gpu`, or `gpu=2` as it was added. */
 function parseKind(text: string, flag: string): string {
   const [kind] = splitPair(text);
-  if (!isKind(kind)) throw new UsageError(`${flag}: "${text}" is not a resource: write its kind, such as gpu`);
+  if (!isKind(kind)) throw new UsageError(`${flag}: "${text}" is not a resource kind, such as gpu`);
   return kind;
 }
 

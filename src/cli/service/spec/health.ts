@@ -27,21 +27,21 @@ export type HealthEdit = (current: HealthConfig | undefined, hasImage: boolean) 
 /** Adds the flags for health checks to `create` or `update`. */
 export function addHealthFlags(command: Command): void {
   command
-    .optionsGroup("Health:")
-    .option("--health-cmd <command>", "shell command that says by status 0 that a task is healthy")
-    .option("--health-interval <duration>", "pause between checks (default 30s)")
-    .option("--health-timeout <duration>", "a check that takes longer has failed (default 30s)")
-    .option("--health-retries <number>", "failures in a row that make a task unhealthy (default 3)")
-    .option("--health-start-period <duration>", "time to come up, in which failures do not count (default 0s)")
-    .option("--health-start-interval <duration>", "pause between checks within the start period (default 5s)")
-    .option("--no-healthcheck", "no health check, not even the image's");
+    .optionsGroup("Health check:")
+    .option("--health-cmd <command>", "Shell command to run to check health")
+    .option("--health-interval <duration>", "Time between health checks (default: 30s)")
+    .option("--health-timeout <duration>", "Maximum time to allow one check to run (default: 30s)")
+    .option("--health-retries <number>", "Consecutive failures needed to report unhealthy (default: 3)")
+    .option("--health-start-period <duration>", "Time for a task to initialize before failures count (default: 0s)")
+    .option("--health-start-interval <duration>", "Time between checks during the start period (default: 5s)")
+    .option("--no-healthcheck", "Disable any health check, including the image's");
 }
 
 /** Reads --health-* and --no-healthcheck. @returns undefined when none was given @throws UsageError */
 export function readHealthEdit(flags: FlagReader): HealthEdit | undefined {
   const given = FLAGS.find((flag) => flags.has(flag));
   if (flags.isFalse("--healthcheck")) {
-    if (given) throw new UsageError(`--no-healthcheck: ${given} asks for a health check: leave one of them out`);
+    if (given) throw new UsageError(`--no-healthcheck cannot be combined with ${given}`);
     return (_, hasImage) => (hasImage ? NONE : undefined);
   }
   if (given === undefined) return undefined;
@@ -58,7 +58,7 @@ export function readHealthEdit(flags: FlagReader): HealthEdit | undefined {
     const before = current?.test[0] === "NONE" ? { ...current, test: [] } : current;
     const health = { ...NONE, test: [], ...before, ...asked };
     if (health.test.length === 0 && !hasImage) {
-      throw new UsageError(`${given}: the service has no health check: give --health-cmd too`);
+      throw new UsageError(`${given}: the service has no health check: add --health-cmd`);
     }
     return health;
   };
@@ -89,7 +89,7 @@ function part<K extends string, V>(name: K, value: V | undefined): { [key in K]?
 function parseTime(text: string, flag: string): Duration {
   const duration = parseDuration(text, flag);
   if (duration.seconds === 0 && duration.nanos > 0 && duration.nanos < 1_000_000) {
-    throw new UsageError(`${flag}: "${text}" is too short: it takes at least 1ms, or 0 for the default`);
+    throw new UsageError(`${flag}: "${text}" is too short: must be at least 1ms, or 0 for the default`);
   }
   return duration;
 }

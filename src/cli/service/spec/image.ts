@@ -34,16 +34,16 @@ export function addImageFlag(command: Command, of: "create" | "update"): void {
   command.option(
     "--image <image>",
     of === "create"
-      ? "run this image; what follows the flags are its arguments"
-      : "another image, or another tag of it",
+      ? "Container image; arguments after the flags are passed to it"
+      : "Service image",
   );
 }
 
 /** Adds the flags for how the image's registry is used. */
 export function addRegistryFlags(command: Command): void {
   command
-    .option("--with-registry-auth", "give the nodes what docker login has left here for the image's registry")
-    .option("--no-resolve-image", "do not ask the registry for the image's digest and platforms");
+    .option("--with-registry-auth", "Send the registry credentials from docker login to the nodes")
+    .option("--no-resolve-image", "Do not query the registry to resolve the image's digest and platforms");
 }
 
 /** Reads the flags for the image. @throws UsageError */

@@ -27,15 +27,15 @@ const DNS_LISTS = ["dnsNameservers", "dnsSearch", "dnsOptions"] as const;
 /** Adds --group-add, --group-rm and the same pair for each other list to `update`. */
 export function addListEditFlags(command: Command): void {
   for (const [flag, value, what] of [
-    ["group", "group", "a further group"],
-    ["host", "name:address", "a line of /etc/hosts"],
-    ["dns", "address", "a name server"],
-    ["dns-search", "domain", "a search domain"],
-    ["dns-option", "option", "an option of the resolver"],
+    ["group", "group", "a supplementary user group"],
+    ["host", "name:address", "a custom host-to-IP mapping"],
+    ["dns", "address", "a custom DNS server"],
+    ["dns-search", "domain", "a custom DNS search domain"],
+    ["dns-option", "option", "a DNS option"],
   ] as const) {
     command
-      .option(`--${flag}-add <${value}>`, `add ${what} (may be repeated)`, repeated)
-      .option(`--${flag}-rm <${value}>`, `remove ${what} (may be repeated)`, repeated);
+      .option(`--${flag}-add <${value}>`, `Add ${what} (repeatable)`, repeated)
+      .option(`--${flag}-rm <${value}>`, `Remove ${what} (repeatable)`, repeated);
   }
 }
 

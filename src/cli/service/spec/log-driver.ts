@@ -10,8 +10,8 @@ export type LogDriverEdit = (current: TaskSpec["logDriver"]) => TaskSpec["logDri
 /** Adds the flags for the log driver to `create` or `update`. */
 export function addLogDriverFlags(command: Command): void {
   command
-    .option("--log-driver <driver>", "log driver of the nodes' engines")
-    .option("--log-opt <name=value>", "option of the log driver (may be repeated)", repeated);
+    .option("--log-driver <driver>", "Logging driver for the service")
+    .option("--log-opt <name=value>", "Set a logging driver option (repeatable)", repeated);
 }
 
 /** Reads the change. A new driver starts without options; options without a driver change those of the service's own or the default driver. @throws UsageError */

@@ -14,19 +14,19 @@ const CHANGE_FLAGS = (["update", "rollback"] as const).flatMap((prefix) =>
     (name) => `--${prefix}-${name}`,
   ),
 );
-const JOB_IS_NOT_UPDATED = "a job is not updated task by task: each change runs it anew";
+const JOB_IS_NOT_UPDATED = "jobs have no rolling updates: every change runs the job again";
 
 /** Adds the flags for the number of tasks. Only `create` has --mode, since the mode of a service cannot change. */
 export function addModeFlags(command: Command, of: "create" | "update"): void {
   if (of === "create") {
     command
-      .option("--mode <mode>", "replicated, global, replicated-job or global-job (default replicated)")
-      .option("--replicas <number>", "how many tasks; of a replicated job, how many completions (default 1)")
-      .option("--max-concurrent <number>", "tasks of a replicated job that run at once (default as --replicas)");
+      .option("--mode <mode>", "Service mode (replicated, global, replicated-job, global-job; default: replicated)")
+      .option("--replicas <number>", "Number of tasks, or of completions for a replicated job (default: 1)")
+      .option("--max-concurrent <number>", "Number of job tasks to run concurrently (default: same as --replicas)");
   } else {
     command
-      .option("--replicas <number>", "how many tasks; of a replicated job, how many completions")
-      .option("--max-concurrent <number>", "tasks of a replicated job that run at once");
+      .option("--replicas <number>", "Number of tasks, or of completions for a replicated job")
+      .option("--max-concurrent <number>", "Number of job tasks to run concurrently");
   }
 }
 
@@ -37,11 +37,11 @@ export function readMode(flags: FlagReader): Mode {
   if (isGlobal) {
     flags.refuse(
       ["--replicas", "--replicas-max-per-node"],
-      `a ${mode === "global" ? "global service" : "global job"} runs one task on each node: leave it out, or use --mode ${mode === "global" ? "replicated" : "replicated-job"}`,
+      `a ${mode === "global" ? "global service" : "global job"} runs one task on each node: remove the flag, or use --mode ${mode === "global" ? "replicated" : "replicated-job"}`,
     );
   }
   if (mode !== "replicated-job") {
-    flags.refuse(["--max-concurrent"], "only a replicated job has it: leave it out, or use --mode replicated-job");
+    flags.refuse(["--max-concurrent"], "only applies to replicated jobs: remove the flag, or use --mode replicated-job");
   }
   if (mode.endsWith("-job")) {
     flags.refuse([...CHANGE_FLAGS, "--update-progress-deadline"], JOB_IS_NOT_UPDATED);
@@ -84,7 +84,7 @@ export function withReplicas(spec: ServiceSpec, replicas: number, flag: string):
   }
   if (mode !== undefined && mode.$case !== "replicated") {
     throw new UsageError(
-      `${flag}: service ${spec.annotations?.name} is not replicated: the number of its tasks follows from its mode`,
+      `${flag}: service ${spec.annotations?.name} is not replicated: its mode determines the number of tasks`,
     );
   }
   return { $case: "replicated", value: { replicas } };

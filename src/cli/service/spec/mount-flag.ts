@@ -36,7 +36,7 @@ const PROPAGATIONS = ["rprivate", "private", "rshared", "shared", "rslave", "sla
 function splitFields(text: string, flag: string): string[] {
   const fields = [...`${text},`.matchAll(/(?:"((?:[^"]|"")*)"|([^",]*)),/gy)];
   if (fields.reduce((length, [all]) => length + all.length, 0) !== text.length + 1) {
-    throw new UsageError(`${flag}: "${text}": quotes must stand around a whole field: "name=value,value"`);
+    throw new UsageError(`${flag}: "${text}": quotes must enclose a whole field: "name=value,value"`);
   }
   return fields.map(([, quoted, plain]) => quoted?.replaceAll('""', '"') ?? plain ?? "");
 }
@@ -56,7 +56,7 @@ class Fields {
       if (!KEYS.includes(key)) throw this.error(`${name} is not one of ${KEYS.join(", ")}`);
       if (value === undefined && !SWITCHES.includes(key)) throw this.error(`${key} has no value`);
       const values = this.#values.get(key) ?? [];
-      if (values.length > 0 && !REPEATED.includes(key)) throw this.error(`${key} is given twice`);
+      if (values.length > 0 && !REPEATED.includes(key)) throw this.error(`${key} is specified twice`);
       this.#values.set(key, [...values, value ?? "true"]);
     }
   }
@@ -112,7 +112,7 @@ function readSource(type: string, fields: Fields): string {
   const why = type === "image" ? imageProblem(source) : undefined;
   if (why !== undefined) throw fields.error(`the source ${why}`);
   if (type === "volume" && source !== "" && !source.includes("{{") && !/^[a-zA-Z0-9][\w.-]*$/.test(source)) {
-    throw fields.error(`"${source}" is not a volume's name; for a folder of the host write type=bind`);
+    throw fields.error(`"${source}" is not a valid volume name; use type=bind for a host directory`);
   }
   return source;
 }
@@ -121,10 +121,10 @@ function bindOptions(fields: Fields): object {
   const recursive = fields.value("bind-recursive", oneOf("enabled", "disabled", "writable", "readonly"));
   const propagation = fields.value("bind-propagation", oneOf(...PROPAGATIONS));
   if ((recursive === "writable" || recursive === "readonly") && !fields.isOn("readonly")) {
-    throw fields.error(`bind-recursive=${recursive} says how a mount is read-only: add readonly`);
+    throw fields.error(`bind-recursive=${recursive} requires readonly`);
   }
   if (recursive === "readonly" && propagation !== "rprivate") {
-    throw fields.error("bind-recursive=readonly takes bind-propagation=rprivate beside it");
+    throw fields.error("bind-recursive=readonly requires bind-propagation=rprivate");
   }
   return {
     propagation: propagation && Propagation[propagation.toUpperCase() as keyof typeof Propagation],
@@ -156,13 +156,13 @@ function absolute(path: string, what: string): string {
   const parts = path.slice(1).split("/");
   const isPlain = path.startsWith("/") && !parts.some((part) => part === "" || part === "." || part === "..");
   if (!isPlain || /[\0\n]/.test(path)) {
-    throw new UsageError(`${what}: "${path}" is not a plain absolute path, without empty parts, . and ..`);
+    throw new UsageError(`${what}: "${path}" must be an absolute path without empty, . or .. components`);
   }
   return path;
 }
 
 function missing(what: string, text: string): never {
-  throw new UsageError(`${what}: "${text}" has none`);
+  throw new UsageError(`${what}: missing in "${text}"`);
 }
 
 function yesOrNo(text: string, what: string): boolean {
@@ -172,6 +172,6 @@ function yesOrNo(text: string, what: string): boolean {
 }
 
 function parseMode(text: string, what: string): number {
-  if (!/^[01]?[0-7]{3}$/.test(text)) throw new UsageError(`${what}: "${text}" is not a mode: write octal digits, 1777`);
+  if (!/^[01]?[0-7]{3}$/.test(text)) throw new UsageError(`${what}: "${text}" is not a file mode: use octal digits, such as 1777`);
   return Number.parseInt(text, 8);
 }

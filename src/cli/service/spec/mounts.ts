@@ -22,13 +22,13 @@ export function addMountFlags(command: Command, of: "create" | "update"): void {
   if (of === "create") {
     command.option(
       "--mount <mount>",
-      "type=bind|volume|tmpfs|image,source=…,target=PATH with readonly and more, as docker's (may be repeated)",
+      "Attach a filesystem mount, as in docker: type=bind|volume|tmpfs|image,source=…,target=PATH[,readonly] (repeatable)",
       repeated,
     );
   } else {
     command
-      .option("--mount-add <mount>", "mount something, as --mount of create (may be repeated)", repeated)
-      .option("--mount-rm <target>", "mount nothing at this path any more (may be repeated)", repeated);
+      .option("--mount-add <mount>", "Add or update a mount, in the format of create's --mount (repeatable)", repeated)
+      .option("--mount-rm <target>", "Remove a mount by its target path (repeatable)", repeated);
   }
 }
 
@@ -38,7 +38,7 @@ export function readMountEdit(flags: FlagReader): MountEdit {
   const flag = flags.has("--mount") ? "--mount" : "--mount-add";
   add.forEach(({ target }, at) => {
     if (add.findIndex((other) => other.target === target) < at) {
-      throw new UsageError(`${flag}: something is mounted at ${target} twice`);
+      throw new UsageError(`${flag}: duplicate mount point ${target}`);
     }
   });
   return { add, remove: flags.values("--mount-rm", nonEmpty) };
@@ -52,7 +52,7 @@ export function editMounts(
 ): readonly Mount[] {
   for (const path of remove) {
     if (!current.some(({ target }) => target === path)) {
-      throw new UsageError(`--mount-rm: the service mounts nothing at ${path}`);
+      throw new UsageError(`--mount-rm: the service has no mount at ${path}`);
     }
   }
   if (isProcess) add.forEach(refuseForProcess);
@@ -60,7 +60,7 @@ export function editMounts(
   const mounts = [...current.filter((mount) => !isGone(mount)), ...add];
   const images = mounts.filter(isImage).map(({ source }) => source);
   const twice = images.find((source, at) => images.indexOf(source) < at);
-  if (twice !== undefined) throw new UsageError(`--mount: ${twice} is mounted twice, and engines mount an image once`);
+  if (twice !== undefined) throw new UsageError(`--mount: ${twice} is mounted twice, but an image can only be mounted once`);
   return mounts;
 }
 
@@ -71,12 +71,12 @@ function isImage({ volumeOptions }: Mount): boolean {
 function refuseForProcess(mount: Mount): void {
   const { target, bindOptions } = mount;
   if (isImage(mount)) {
-    throw new UsageError(`--mount: ${target}: a process runs on the host's files: it cannot mount an image`);
+    throw new UsageError(`--mount: ${target}: a process cannot mount an image`);
   }
   const { nonrecursive: _, ...others } = bindOptions ?? {};
   if (Object.values(others).some(Boolean)) {
     throw new UsageError(
-      `--mount: ${target}: of a process's mounts nothing more than bind-recursive=disabled can be chosen`,
+      `--mount: ${target}: the only bind option that a process supports is bind-recursive=disabled`,
     );
   }
 }

@@ -18,11 +18,11 @@ export function addNamedValueFlags(
   value: string,
   what: string,
 ): void {
-  if (of === "create") command.option(`--${flag} <${value}>`, `${what} (may be repeated)`, repeated);
+  if (of === "create") command.option(`--${flag} <${value}>`, `Set a ${what} (repeatable)`, repeated);
   else {
     command
-      .option(`--${flag}-add <${value}>`, `add or change a ${what} (may be repeated)`, repeated)
-      .option(`--${flag}-rm <${value.split("=", 1)[0]}>`, `remove a ${what} (may be repeated)`, repeated);
+      .option(`--${flag}-add <${value}>`, `Add or update a ${what} (repeatable)`, repeated)
+      .option(`--${flag}-rm <${value.split("=", 1)[0]}>`, `Remove a ${what} (repeatable)`, repeated);
   }
 }
 

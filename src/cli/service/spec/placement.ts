@@ -19,24 +19,24 @@ export function addPlacementFlags(command: Command, of: "create" | "update"): vo
     command
       .option(
         "--constraint <constraint>",
-        "KEY==VALUE or KEY!=VALUE, such as node.hostname==host1 (may be repeated)",
+        "Placement constraint: KEY==VALUE or KEY!=VALUE, such as node.hostname==host1 (repeatable)",
         repeated,
       )
-      .option("--placement-pref <preference>", "spread=node.labels.NAME (may be repeated)", repeated);
+      .option("--placement-pref <preference>", "Placement preference: spread=node.labels.NAME (repeatable)", repeated);
   } else {
     command
-      .option("--constraint-add <constraint>", "add a constraint (may be repeated)", repeated)
-      .option("--constraint-rm <constraint>", "remove a constraint (may be repeated)", repeated)
-      .option("--placement-pref-add <preference>", "add a preference, the finest (may be repeated)", repeated)
-      .option("--placement-pref-rm <preference>", "remove a preference (may be repeated)", repeated);
+      .option("--constraint-add <constraint>", "Add a placement constraint (repeatable)", repeated)
+      .option("--constraint-rm <constraint>", "Remove a placement constraint (repeatable)", repeated)
+      .option("--placement-pref-add <preference>", "Add a placement preference after the existing ones (repeatable)", repeated)
+      .option("--placement-pref-rm <preference>", "Remove a placement preference (repeatable)", repeated);
   }
   command
     .option(
       "--platform <os/architecture>",
-      "linux/arm64, or any (may be repeated; default those of the image)",
+      "Platform to run on, such as linux/arm64, or any (repeatable; default: the image's platforms)",
       repeated,
     )
-    .option("--replicas-max-per-node <number>", "at most so many tasks on a node (0 no limit)");
+    .option("--replicas-max-per-node <number>", "Maximum number of tasks per node (0 for unlimited)");
   addPlacementStrategyFlag(command);
   addVolumeFlags(command);
 }

@@ -41,24 +41,24 @@ export type Edit<T> = (current: T | undefined) => T | undefined;
 /** Adds to `create` or `update` the flags for what happens when tasks end, and when the service changes. */
 export function addPolicyFlags(command: Command): void {
   command
-    .optionsGroup("Restart:")
-    .option("--restart-condition <condition>", "none, on-failure or any (default any)")
-    .option("--restart-delay <duration>", "pause before a restart (default 5s)")
-    .option("--restart-max-attempts <number>", "restarts before it gives up (0 no limit)")
-    .option("--restart-window <duration>", "time over which attempts are counted");
+    .optionsGroup("Restart policy:")
+    .option("--restart-condition <condition>", "Restart when this condition is met (none, on-failure, any; default: any)")
+    .option("--restart-delay <duration>", "Delay between restart attempts (default: 5s)")
+    .option("--restart-max-attempts <number>", "Maximum number of restarts before giving up (0 for unlimited)")
+    .option("--restart-window <duration>", "Window used to count restart attempts");
   for (const [prefix, title, what] of [
     ["update", "Update:", "an update"],
     ["rollback", "Rollback:", "a rollback"],
   ] as const) {
-    const actions = prefix === "update" ? "pause, continue or rollback" : "pause or continue";
+    const actions = prefix === "update" ? "pause, continue, rollback" : "pause, continue";
     command
       .optionsGroup(title)
-      .option(`--${prefix}-parallelism <number>`, `tasks that ${what} replaces at once (0 all)`)
-      .option(`--${prefix}-delay <duration>`, `pause of ${what} between tasks`)
-      .option(`--${prefix}-order <order>`, "start-first or stop-first")
-      .option(`--${prefix}-failure-action <action>`, `when ${what} fails: ${actions}`)
-      .option(`--${prefix}-monitor <duration>`, "how long a new task must run to count as good")
-      .option(`--${prefix}-max-failure-ratio <ratio>`, `share of tasks that may fail, 0 to 1`);
+      .option(`--${prefix}-parallelism <number>`, `Maximum number of tasks that ${what} replaces simultaneously (0 for all at once)`)
+      .option(`--${prefix}-delay <duration>`, `Delay between tasks during ${what}`)
+      .option(`--${prefix}-order <order>`, `Order of operations during ${what} (start-first, stop-first)`)
+      .option(`--${prefix}-failure-action <action>`, `Action when ${what} fails (${actions})`)
+      .option(`--${prefix}-monitor <duration>`, "Time to monitor each new task for failure")
+      .option(`--${prefix}-max-failure-ratio <ratio>`, "Failure rate to tolerate (0 to 1)");
     if (prefix === "update") addProgressDeadlineFlag(command);
   }
 }
@@ -94,14 +94,14 @@ export function readUpdateEdit(flags: FlagReader, prefix: "update" | "rollback")
 export function addResourceFlags(command: Command, of: "create" | "update"): void {
   command
     .optionsGroup("Resources:")
-    .option("--limit-cpu <cpus>", "at most so many CPUs, 0.5 for a half")
-    .option("--limit-memory <size>", "at most so much memory, 64M or 1g");
+    .option("--limit-cpu <cpus>", "Limit CPUs, such as 0.5")
+    .option("--limit-memory <size>", "Limit memory, such as 64M or 1g");
   addPidsLimitFlag(command);
   command
-    .option("--memory-swap <size>", "swap beside the memory limit (default as much as that; -1 no limit)")
-    .option("--memory-swappiness <percent>", "how readily memory is swapped out, 0 to 100 (-1 the node's)")
-    .option("--reserve-cpu <cpus>", "CPUs that a node must have left")
-    .option("--reserve-memory <size>", "memory that a node must have left");
+    .option("--memory-swap <size>", "Swap in addition to the memory limit (default: same as the limit; -1 for unlimited)")
+    .option("--memory-swappiness <percent>", "Tune memory swappiness (0 to 100; -1 for the node's setting)")
+    .option("--reserve-cpu <cpus>", "Reserve CPUs")
+    .option("--reserve-memory <size>", "Reserve memory");
   addGenericResourceFlags(command, of);
 }
 
@@ -133,7 +133,7 @@ export function readResourceEdit(flags: FlagReader): Edit<ResourceRequirements> 
     };
     refuseMoreReservedThanAllowed(result.limits!, result.reservations!);
     if (swap.swapBytes !== undefined && result.limits!.memoryBytes === 0) {
-      throw new UsageError("--memory-swap: it comes on top of a memory limit: give --limit-memory too");
+      throw new UsageError("--memory-swap requires --limit-memory");
     }
     return result;
   };

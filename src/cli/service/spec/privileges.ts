@@ -13,7 +13,7 @@ export type PrivilegesEdit = (current: Privileges | undefined) => Privileges | u
 export function addSecurityOptionFlag(command: Command): void {
   command.option(
     "--security-opt <option>",
-    "no-new-privileges, seccomp=unconfined|FILE, apparmor=unconfined or label=… (may be repeated)",
+    "Set a security option: no-new-privileges, seccomp=unconfined|FILE, apparmor=unconfined or label=… (repeatable)",
     repeated,
   );
 }

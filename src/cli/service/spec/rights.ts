@@ -23,15 +23,15 @@ export interface RightsEdit {
 /** Adds the flags for the rights of processes to `create` or `update`. */
 export function addRightsFlags(command: Command, of: "create" | "update"): void {
   command
-    .optionsGroup("Rights:")
-    .option("--cap-add <capability>", "let root in a task do this too, NET_ADMIN, or ALL (may be repeated)", repeated)
-    .option("--cap-drop <capability>", "let root in a task do this no more (may be repeated)", repeated);
+    .optionsGroup("Capabilities and ulimits:")
+    .option("--cap-add <capability>", "Add a Linux capability, such as NET_ADMIN, or ALL (repeatable)", repeated)
+    .option("--cap-drop <capability>", "Drop a Linux capability (repeatable)", repeated);
   if (of === "create") {
-    command.option("--ulimit <name=soft:hard>", "limit of each process, nofile=1024:2048 (may be repeated)", repeated);
+    command.option("--ulimit <name=soft:hard>", "Set a ulimit, such as nofile=1024:2048 (repeatable)", repeated);
   } else {
     command
-      .option("--ulimit-add <name=soft:hard>", "add or change a limit of each process (may be repeated)", repeated)
-      .option("--ulimit-rm <name>", "remove a limit of each process (may be repeated)", repeated);
+      .option("--ulimit-add <name=soft:hard>", "Add or update a ulimit (repeatable)", repeated)
+      .option("--ulimit-rm <name>", "Remove a ulimit (repeatable)", repeated);
   }
 }
 
@@ -40,10 +40,10 @@ export function readRightsEdit(flags: FlagReader): RightsEdit {
   const capabilityAdd = flags.values("--cap-add", parseCapability);
   const capabilityDrop = flags.values("--cap-drop", parseCapability);
   const both = capabilityAdd.find((name) => capabilityDrop.includes(name));
-  if (both !== undefined) throw new UsageError(`--cap-add: ${both} is to be dropped too: leave one of them out`);
+  if (both !== undefined) throw new UsageError(`--cap-add: ${both} is also in --cap-drop: remove one of them`);
   const add = [...flags.values("--ulimit", parseUlimit), ...flags.values("--ulimit-add", parseUlimit)];
   const twice = add.find(({ name }, at) => add.findIndex((other) => other.name === name) < at);
-  if (twice) throw new UsageError(`--ulimit: ${twice.name} is given twice`);
+  if (twice) throw new UsageError(`--ulimit: ${twice.name} is specified twice`);
   return { capabilityAdd, capabilityDrop, ulimits: { add, remove: flags.values("--ulimit-rm", oneOf(...ULIMITS)) } };
 }
 
@@ -55,7 +55,7 @@ export function editRights(current: Rights, { capabilityAdd, capabilityDrop, uli
   ];
   for (const name of ulimits.remove) {
     if (!current.ulimits.some((one) => one.name === name)) {
-      throw new UsageError(`--ulimit-rm: the service has no limit ${name}`);
+      throw new UsageError(`--ulimit-rm: the service has no ulimit ${name}`);
     }
   }
   const isGone = ({ name }: Ulimit) => ulimits.remove.includes(name) || ulimits.add.some((one) => one.name === name);
@@ -72,7 +72,7 @@ export function ulimitText({ name, soft, hard }: Ulimit): string {
 
 function parseCapability(text: string, flag: string): string {
   const name = capabilityName(text);
-  if (!name) throw new UsageError(`${flag}: "${text}" is not a capability: write one such as NET_ADMIN, or ALL`);
+  if (!name) throw new UsageError(`${flag}: "${text}" is not a capability: use a name such as NET_ADMIN, or ALL`);
   return name;
 }
 
@@ -83,9 +83,9 @@ function parseUlimit(text: string, flag: string): Ulimit {
   if (!ULIMITS.includes(name)) throw new UsageError(`${flag}: "${name}" is not one of ${ULIMITS.join(", ")}`);
   const isNumber = (part: string) => /^(?:-1|\d{1,15})$/.test(part);
   if (rest.length > 0 || !isNumber(soft) || !isNumber(hard)) {
-    throw new UsageError(`${flag}: "${text}" is not a limit: write NAME=SOFT or NAME=SOFT:HARD, -1 for no limit`);
+    throw new UsageError(`${flag}: "${text}" is not a ulimit: use NAME=SOFT or NAME=SOFT:HARD, -1 for unlimited`);
   }
   const rank = (part: string) => (part === "-1" ? Number.POSITIVE_INFINITY : Number(part));
-  if (rank(soft) > rank(hard)) throw new UsageError(`${flag}: "${text}": the soft limit is above the hard one`);
+  if (rank(soft) > rank(hard)) throw new UsageError(`${flag}: "${text}": the soft limit exceeds the hard limit`);
   return { name, soft: Number(soft), hard: Number(hard) };
 }

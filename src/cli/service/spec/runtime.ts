@@ -55,27 +55,27 @@ export interface RuntimeEdit {
 /** Adds the flags for the user, directory, name resolution and stopping of a task's command. */
 export function addCommandFlags(command: Command): void {
   command
-    .option("-u, --user <user>", "USER or USER:GROUP, names or numbers")
-    .option("--group <group>", "further group (may be repeated)", repeated)
-    .option("-w, --dir <path>", "working directory (default /, or the image's)")
-    .option("--workdir <path>", "the same as --dir")
-    .option("--hostname <name>", "host name that the tasks see")
-    .option("--host <name:address>", "further line of /etc/hosts (may be repeated)", repeated)
-    .option("--dns <address>", "name server of its own (may be repeated)", repeated)
-    .option("--dns-search <domain>", "search domain (may be repeated)", repeated)
-    .option("--dns-option <option>", "option of the resolver (may be repeated)", repeated)
-    .option("--stop-signal <signal>", "signal that stops a task (default SIGTERM, or the image's)")
-    .option("--stop-grace-period <duration>", "time to stop before it is killed (default 10s)");
+    .option("-u, --user <user>", "Username or UID (format: USER[:GROUP])")
+    .option("--group <group>", "Set a supplementary user group (repeatable)", repeated)
+    .option("-w, --dir <path>", "Working directory (default: the image's, or /)")
+    .option("--workdir <path>", "Alias for --dir")
+    .option("--hostname <name>", "Hostname of the tasks")
+    .option("--host <name:address>", "Set a custom host-to-IP mapping in /etc/hosts (repeatable)", repeated)
+    .option("--dns <address>", "Set a custom DNS server (repeatable)", repeated)
+    .option("--dns-search <domain>", "Set a custom DNS search domain (repeatable)", repeated)
+    .option("--dns-option <option>", "Set a DNS option (repeatable)", repeated)
+    .option("--stop-signal <signal>", "Signal to stop a task (default: the image's, or SIGTERM)")
+    .option("--stop-grace-period <duration>", "Time to wait before force killing a task (default: 10s)");
 }
 
 /** Adds --limit-pids, which the help lists under resources although the runtime specification stores it. */
 export function addPidsLimitFlag(command: Command): void {
-  command.option("--limit-pids <number>", "at most so many processes and threads (0 no limit)");
+  command.option("--limit-pids <number>", "Limit the number of processes and threads (0 for unlimited)");
 }
 
 /** Reads the flags that create and update share. @throws UsageError */
 export function readRuntimeFlags(flags: FlagReader): Omit<RuntimeEdit, "envAdd" | "envRemove"> {
-  if (flags.has("--dir")) flags.refuse(["--workdir"], "it is another name of --dir: leave one of them out");
+  if (flags.has("--dir")) flags.refuse(["--workdir"], "cannot be combined with its alias --dir");
   const containerFlag = Object.keys(CONTAINERS_ONLY).find((flag) => flags.has(flag));
   return withoutUndefined({
     containerFlag,
@@ -99,7 +99,7 @@ export function readRuntimeFlags(flags: FlagReader): Omit<RuntimeEdit, "envAdd" 
 
 /** Returns the arguments of a container, which are given after its flags or in --args. @throws UsageError when they are given in both places */
 export function readArguments(flags: FlagReader, args: readonly string[]): readonly string[] {
-  if (args.length > 0) flags.refuse(["--args"], "the arguments stand at the end of the line already");
+  if (args.length > 0) flags.refuse(["--args"], "cannot be combined with arguments after the flags");
   return args;
 }
 
@@ -116,7 +116,7 @@ export function processOf(task: TaskSpec | undefined): ProcessSpec | undefined {
   const workload = readWorkload(task);
   if (workload.kind === "process") return workload.spec;
   if (workload.kind === "container" || workload.problem === undefined) return undefined;
-  throw new CommandError(`the service's process specification cannot be read: ${workload.problem}`);
+  throw new CommandError(`cannot read the service's process spec: ${workload.problem}`);
 }
 
 /** Returns the runtime of a task with the changes. @throws UsageError when they do not fit the runtime */
@@ -126,7 +126,7 @@ export function editRuntime(task: TaskSpec, edit: RuntimeEdit): TaskSpec["runtim
   if (task.runtime?.$case === "container")
     return { $case: "container", value: editContainer(task.runtime.value, edit) };
   if (isEmptyEdit(edit)) return task.runtime;
-  throw new UsageError("the service runs neither a process nor a container: its command cannot be changed from here");
+  throw new UsageError("the service runs neither a process nor a container: tsctl cannot change its command");
 }
 
 function editProcess(process: ProcessSpec, edit: RuntimeEdit): ProcessSpec {
@@ -134,7 +134,7 @@ function editProcess(process: ProcessSpec, edit: RuntimeEdit): ProcessSpec {
   if (containerFlag !== undefined) throw new UsageError(`${containerFlag}: ${CONTAINERS_ONLY[containerFlag]}`);
   if (edit.stopSignal !== undefined && !isSignal(edit.stopSignal)) {
     throw new UsageError(
-      `--stop-signal: ${edit.stopSignal} is a real-time signal, which no process is stopped by here`,
+      `--stop-signal: ${edit.stopSignal} is a real-time signal, which is not supported for processes`,
     );
   }
   return {

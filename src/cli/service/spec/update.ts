@@ -70,19 +70,19 @@ export function addForceFlag(command: Command, description: string): void {
 export function addChangeFlags(command: Command): void {
   addModeFlags(command, "update");
   command
-    .option("--label-add <key=value>", "add or change a label (may be repeated)", repeated)
-    .option("--label-rm <key>", "remove a label (may be repeated)", repeated)
+    .option("--label-add <key=value>", "Add or update a service label (repeatable)", repeated)
+    .option("--label-rm <key>", "Remove a service label by its key (repeatable)", repeated)
     .optionsGroup("Networks:")
-    .option("--publish-add <port>", "publish a port, as --publish of create (may be repeated)", repeated)
-    .option("--publish-rm <port>", "stop publishing: 80, 80/udp or 8080:80, by target port (may be repeated)", repeated)
-    .option("--network-add <network>", "join a network, as --network of create (may be repeated)", repeated)
-    .option("--network-rm <network>", "leave a network (may be repeated)", repeated)
-    .option("--endpoint-mode <mode>", "vip or dnsrr");
+    .option("--publish-add <port>", "Add or update a published port, in the format of create's --publish (repeatable)", repeated)
+    .option("--publish-rm <port>", "Remove a published port by its target port: 80, 80/udp or 8080:80 (repeatable)", repeated)
+    .option("--network-add <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
+    .option("--network-rm <network>", "Detach from a network (repeatable)", repeated)
+    .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr)");
   addTrafficFlags(command);
   command
     .optionsGroup("Command:")
-    .option("--env-add <name=value>", "add or change an environment variable (may be repeated)", repeated)
-    .option("--env-rm <name>", "remove an environment variable (may be repeated)", repeated);
+    .option("--env-add <name=value>", "Add or update an environment variable (repeatable)", repeated)
+    .option("--env-rm <name>", "Remove an environment variable (repeatable)", repeated);
   addCommandFlags(command);
   addPreStartFlag(command);
   addListEditFlags(command);
@@ -177,7 +177,7 @@ function editNetworks(
 ): NetworkAttachmentConfig[] {
   for (const id of removed) {
     if (!current.some(({ target }) => target === id)) {
-      throw new UsageError("--network-rm: the service is not on that network");
+      throw new UsageError("--network-rm: the service is not attached to that network");
     }
   }
   const replaced = new Set(added.map(({ target }) => target));
@@ -185,5 +185,5 @@ function editNetworks(
 }
 
 function refuseTaskless(): never {
-  throw new UsageError("the service has no task specification: it cannot be changed from here");
+  throw new UsageError("the service has no task spec: tsctl cannot update it");
 }
