@@ -1,104 +1,99 @@
 /** Generates tsctl.1, and tsctl-GROUP.1 for each group of commands, from the command tree. */
-import { buildProgram } from "../../src/cli/program.js";
+import type { Command, Option } from "commander";
+import { WrappingCommand } from "../../src/help/wrapping-command.js";
 import { bold, definition, escaped, literal, page } from "./roff.js";
+import { ownFlags, pathOf, TSCTL, usageOf } from "./tsctl-commands.js";
 
-type Command = ReturnType<typeof buildProgram>;
-type Option = Command["options"][number];
-type Argument = Command["registeredArguments"][number];
+const ENVIRONMENT = {
+  TSWARM_HOST: "Default for --socket",
+  SWARM_SOCKET: "Default for --socket if TSWARM_HOST is not set",
+  TSWARM_CERTIFICATE: "Default for --certificate",
+  TSWARM_CONTEXT: "Default for --context",
+  TSWARM_CONFIG: "Directory of contexts.json (default: ~/.config/tswarm)",
+  NO_COLOR: "Disable colored output",
+};
 
-const EXIT_STATUS: readonly (readonly [string, string])[] = [
-  ["0", "done"],
-  ["1", "failed: the cluster refused, an object does not exist, tswarmd cannot be reached"],
-  ["2", "wrong usage; nothing was changed"],
-  ["3", "net inspect --exit-code found drift, or a node did not respond completely"],
-  ["130", "Ctrl-C ended the waiting; what was asked of the cluster stays asked"],
-];
+const EXIT_STATUS = {
+  0: "Success",
+  1: "Failure: the cluster rejected the request, an object does not exist, or tswarmd is unreachable",
+  2: "Usage error; nothing was changed",
+  3: "With --exit-code: net inspect found drift or got an incomplete response, or stack diff found a difference",
+  130: "Ctrl-C stopped the waiting; the operation continues in the cluster",
+};
 
-const EXAMPLES = [
-  "tsctl init --advertise-addr eth0",
-  "tsctl join --token-file token 10.0.0.1:2377",
-  "tsctl network create shop",
-  "tsctl service create --name web --replicas 3 --network shop --publish 8080:80 -- node server.js",
-  "tsctl service ps web",
-];
+const FILES = {
+  "/run/tswarm/manager/swarmd.sock": "Control socket of the manager",
+  "/run/tswarm/tswarmd.sock": "Socket of the daemon; root only",
+  "/run/tswarm/info.sock": "Read-only node information, for the group of the manager's user",
+};
 
 /** Returns the text of each page by its file name. */
 export function tsctlPages(version: string): Map<string, string> {
-  const program = buildProgram(async () => undefined);
-  const groups = program.commands.filter(({ commands }) => commands.length > 0);
-  const pages = new Map([["tsctl.1", mainPage(program, groups, version)]]);
-  for (const group of groups) pages.set(`tsctl-${group.name()}.1`, groupPage(program, group, version));
-  return pages;
+  const groups = TSCTL.commands.filter(({ commands }) => commands.length > 0);
+  const pages = groups.map((group) => [`tsctl-${group.name()}.1`, groupPage(group, version)] as const);
+  return new Map([["tsctl.1", mainPage(groups, version)], ...pages]);
 }
 
-function mainPage(program: Command, groups: readonly Command[], version: string): string {
-  const commands = program.commands.filter(({ commands: below }) => below.length === 0);
+function mainPage(groups: readonly Command[], version: string): string {
+  const commands = TSCTL.commands.filter(({ commands: below }) => below.length === 0);
+  const description = `${TSCTL.description()}. tsctl connects to a manager's control socket, and to the daemon of this node.`;
   return page({ name: "tsctl", section: 1, version }, [
-    ["NAME", escaped("tsctl - control a tswarm cluster")],
-    ["SYNOPSIS", `${bold("tsctl")} [\\fIflags\\fR] \\fIcommand\\fR [\\fIargument\\fR ...]`],
-    [
-      "DESCRIPTION",
-      escaped(
-        `${program.description()} It talks to a manager through its control socket, and to the daemon of this node through the socket beside it.`,
-      ),
-    ],
-    ["GLOBAL FLAGS", flagList(program.options)],
-    ["COMMANDS", commands.map((command) => commandText("tsctl", command, program)).join("")],
-    ["GROUPS OF COMMANDS", groups.map((group) => definition(`tsctl-${group.name()}(1)`, group.summary())).join("")],
-    [
-      "ENVIRONMENT",
-      definition("TSWARM_HOST", "as --socket, which wins") +
-        definition("SWARM_SOCKET", "the same, where TSWARM_HOST is not set") +
-        definition("NO_COLOR", "no colours"),
-    ],
-    ["EXIT STATUS", EXIT_STATUS.map(([status, meaning]) => definition(status, meaning)).join("")],
-    [
-      "FILES",
-      definition("/run/tswarm/manager/swarmd.sock", "the manager's control socket") +
-        definition("/run/tswarm/tswarmd.sock", "the daemon's socket, for root") +
-        definition("/run/tswarm/info.sock", "tells of the node, for the group of the manager's user"),
-    ],
-    ["EXAMPLES", literal(EXAMPLES)],
-    [
-      "SEE ALSO",
-      [...groups.map((group) => bold(`tsctl-${group.name()}`).concat("(1)")), `${bold("tswarmd")}(8)`].join(", "),
-    ],
+    ["NAME", escaped("tsctl - manage a tswarm cluster")],
+    ["SYNOPSIS", `${bold("tsctl")} [\\fIoptions\\fR] \\fIcommand\\fR [\\fIargument\\fR ...]`],
+    ["DESCRIPTION", `${escaped(description)}\n${footer(TSCTL)}`],
+    ["GLOBAL OPTIONS", TSCTL.options.map(({ flags, description: text }) => definition(flags, text)).join("")],
+    ["COMMANDS", commands.map(commandText).join("")],
+    ["MANAGEMENT COMMANDS", groups.map((group) => definition(`tsctl-${group.name()}(1)`, group.summary())).join("")],
+    ["ENVIRONMENT", definitions(ENVIRONMENT)],
+    ["EXIT STATUS", definitions(EXIT_STATUS)],
+    ["FILES", definitions(FILES)],
+    ["SEE ALSO", `${bold("tswarmd")}(8)`],
   ]);
 }
 
-function groupPage(program: Command, group: Command, version: string): string {
+function groupPage(group: Command, version: string): string {
   const name = `tsctl-${group.name()}`;
-  const also = group.aliases().map((alias) => `tsctl ${alias}`);
   return page({ name, section: 1, version }, [
     ["NAME", escaped(`${name} - ${group.summary().charAt(0).toLowerCase()}${group.summary().slice(1)}`)],
-    ["SYNOPSIS", `${bold(`tsctl ${group.name()}`)} \\fIcommand\\fR [\\fIargument\\fR ...]`],
-    [
-      "DESCRIPTION",
-      escaped(also.length > 0 ? `${group.description()}. Also ${also.join(", ")}.` : `${group.description()}.`),
-    ],
-    ["COMMANDS", group.commands.map((command) => commandText(`tsctl ${group.name()}`, command, program)).join("")],
-    ["SEE ALSO", `${bold("tsctl")}(1), for the flags that every command knows, and the exit status`],
+    ["SYNOPSIS", `${bold(pathOf(group))} \\fIcommand\\fR [\\fIoptions\\fR] [\\fIargument\\fR ...]`],
+    ["DESCRIPTION", introduction(group) + footer(group)],
+    ["COMMANDS", group.commands.map(commandText).join("")],
+    ["SEE ALSO", `${bold("tsctl")}(1) for the global options and the exit status`],
   ]);
 }
 
-function commandText(path: string, command: Command, program: Command): string {
-  const usage = [`${path} ${command.name()}`, ...command.registeredArguments.map(argumentText)].join(" ");
-  const also = command.aliases();
-  const text = `${sentence(command.description())}${also.length > 0 ? ` Also ${also.join(", ")}.` : ""}`;
-  const known = new Set(program.options.map(({ flags }) => flags));
-  const own = command.options.filter(({ flags }) => !known.has(flags));
-  return `.SS ${escaped(usage)}\n${escaped(text)}\n${flagList(own)}`;
+function commandText(command: Command): string {
+  return `.SS ${escaped(usageOf(command))}\n${introduction(command)}${flagList(ownFlags(command))}${footer(command)}`;
 }
 
+function introduction(command: Command): string {
+  const aliases = command.aliases().map((alias) => `${pathOf(command.parent!)} ${alias}`);
+  return escaped(`${command.description()}.${aliases.length > 0 ? ` Aliases: ${aliases.join(", ")}.` : ""}\n`);
+}
+
+/** Lists flags under the headings of their help groups. */
 function flagList(options: readonly Option[]): string {
-  return options.map(({ flags, description }) => definition(flags, description)).join("");
+  const headings = new Set(options.map(({ helpGroupHeading }) => helpGroupHeading));
+  const groups = [...headings].map((heading = "Options:") => {
+    const members = options.filter(({ helpGroupHeading = "Options:" }) => helpGroupHeading === heading);
+    const title = heading === "Options:" ? "" : `.PP\n\\fI${escaped(heading)}\\fR\n`;
+    return title + members.map(({ flags, description }) => definition(flags, description)).join("");
+  });
+  return groups.join("");
 }
 
-function argumentText(argument: Argument): string {
-  const text = `${argument.name()}${argument.variadic ? "..." : ""}`;
-  return argument.required ? `<${text}>` : `[${text}]`;
+/** Formats the notes and examples that end a command's help. */
+function footer(command: Command): string {
+  const text = command instanceof WrappingCommand ? command.helpTexts.join("\n\n") : "";
+  const blocks = text.match(/^ .*(?:\n .*)*|^\S.*(?:\n\S.*)*/gm) ?? [];
+  const formatted = blocks.map((block) =>
+    block.startsWith(" ") ? literal(block.split("\n").map((line) => line.trim())) : `.PP\n${escaped(block)}\n`,
+  );
+  return formatted.join("");
 }
 
-function sentence(text: string): string {
-  return text.endsWith(".") ? text : `${text}.`;
+function definitions(meanings: Readonly<Record<string, string>>): string {
+  return Object.entries(meanings)
+    .map(([term, meaning]) => definition(term, meaning))
+    .join("");
 }

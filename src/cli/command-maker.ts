@@ -20,6 +20,8 @@ export interface LeafEntry {
   readonly usage: string;
   readonly aliases?: readonly string[];
   readonly summary: string;
+  /** What the command's own help says after the summary, without the last full stop. */
+  readonly details?: string;
   /** Imports the command's module. */
   readonly load: () => Promise<CommandDefinition>;
 }

@@ -69,6 +69,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     {
       usage: "docker-context [name]",
       summary: "Point the docker CLI at tswarm on this node",
+ details: "With NAME, it creates a docker context. Without it, it prints a shell command that sets DOCKER_HOST",
       load: async () => (await import("./context/docker-context.js")).DOCKER_CONTEXT_COMMAND,
     },
     {
@@ -133,6 +134,7 @@ export function addEntries(
     } else {
       const leaf = maker.leaf(parent, entry.usage, entry.summary, async () => (await entry.load()).run);
       leaf.aliases(entry.aliases ?? []);
+      if (entry.details) leaf.description(`${entry.summary}. ${entry.details}`);
       loaded.get(entry)?.configure?.(leaf);
     }
   }

@@ -201,8 +201,8 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ image: undefined, runtime: "container" }, ["a b"], /^the image argument: "a b" is no name of an image/],
   [{ runtime: "process" }, ["x"], /^--image: the service runs a process/],
   [{ args: "a" }, ["b"], /^--args: cannot be combined with arguments/],
-  [{ entrypoint: "sh -c 'a" }, [], /^--entrypoint: "sh -c 'a" ends within a quotation/],
-  [{ entrypoint: "a\\" }, [], /^--entrypoint: .* with a backslash/],
+  [{ entrypoint: "sh -c 'a" }, [], /^--entrypoint: "sh -c 'a" has an unclosed quote/],
+  [{ entrypoint: "a\\" }, [], /^--entrypoint: .* a trailing backslash/],
   [{ sysctl: ["=1"] }, [], /^--sysctl: "=1" is not KEY=VALUE/],
   [{ sysctl: ["kernel.hostname=a"] }, [], /^--sysctl: kernel\.hostname is not a namespaced sysctl/],
   [{ oomScoreAdj: "1001" }, [], /^--oom-score-adj: "1001" is not an integer between -1000/],
@@ -219,11 +219,11 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ platform: ["amd64"] }, [], /^--platform: "amd64" is not a platform/],
   [{ platform: ["linux/amd64/v3"] }, [], /^--platform: "linux\/amd64\/v3" is not a platform/],
   [{ mount: ["source=/a,target=/b"] }, [], /"\/a" is not a valid volume name; use type=bind for a host directory/],
-  [{ mount: ['source=a,"target=/b'] }, [], /quotes must stand around a whole field/],
+  [{ mount: ['source=a,"target=/b'] }, [], /quotes must enclose a whole field/],
   [{ mount: ["source=a,target=/b,volume-opt"] }, [], /volume-opt has no value/],
   [{ mount: ["type=image,source=A,target=/b"] }, [], /the source has upper-case letters/],
   [{ mount: ["type=image,source=a,target=/b", "type=image,source=a,target=/c"] }, [], /^--mount: a is mounted twice/],
-  [{ mount: ["type=bind,source=/a,target=/b,bind-recursive=writable"] }, [], /add readonly/],
+  [{ mount: ["type=bind,source=/a,target=/b,bind-recursive=writable"] }, [], /requires readonly/],
   [{ mount: ["type=bind,source=/a,target=/b,volume-nocopy"] }, [], /volume-nocopy is for type=volume only/],
 ];
 for (const [flags, args, message] of REFUSED) {
@@ -274,7 +274,7 @@ test("a misplaced image is rejected with the corrected command line", (t) => {
   t.notThrows(refuse([...create, "node", "nginx:1.27"], ["node", "nginx:1.27"]));
   t.notThrows(refuse([...create, "nginx:1.27"], ["nginx:1.27"], { runtime: "container" }));
   const container = { ...processService("web"), spec: draft({}).spec };
-  t.throws(() => refuseImageAsArgument(container, ["nginx:1.28"]), { message: /write --image nginx:1\.28$/ });
+  t.throws(() => refuseImageAsArgument(container, ["nginx:1.28"]), { message: /use --image nginx:1\.28$/ });
   t.notThrows(() => refuseImageAsArgument(container, ["db:5432"]));
   t.throws(() => refuseImageAsArgument(processService("web"), ["nginx:1.28"]), { message: /web runs a process/ });
 });

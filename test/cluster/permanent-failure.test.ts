@@ -31,7 +31,7 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
     /^tsctl: job job does not complete: /m,
   ],
   ["image", ["--image", "nginx:1.27"], /no node runs containers: /],
-  ["slow", ["--timeout", "2s", "--constraint", "node.labels.disk==ssd", "--", "true"], /not converged within 2 s/],
+  ["slow", ["--timeout", "2s", "--constraint", "node.labels.disk==ssd", "--", "true"], /did not converge within 2 s/],
 ];
 
 test("a command stops waiting when convergence is impossible, and reports why", async (t) => {

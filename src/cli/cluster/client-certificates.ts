@@ -48,8 +48,6 @@ export const CLUSTER_CLIENT_CERTIFICATE_COMMAND: CommandDefinition = {
       .addHelpText(
         "after",
         `
-A client certificate gives access to the cluster from another machine. Without NAME, the certificates are listed.
-
 Examples:
   tsctl cluster client-certificate --read-only --expiry 30d dashboard
   tsctl cluster client-certificate --revoke dashboard`,

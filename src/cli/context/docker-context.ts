@@ -36,8 +36,6 @@ export const DOCKER_CONTEXT_COMMAND: CommandDefinition = {
     command.addHelpText(
       "after",
       `
-With NAME, it creates a docker context. Without, it prints a shell command that sets DOCKER_HOST.
-
 Examples:
   tsctl docker-context swarm && docker context use swarm
   eval "$(tsctl docker-context)"`,

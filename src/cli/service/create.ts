@@ -37,8 +37,6 @@ export const SERVICE_CREATE_COMMAND: CommandDefinition = {
     addWaitFlags(command).addHelpText(
       "after",
       `
-With --image, the tasks are containers and COMMAND is passed to the image. Without it, they are processes that run COMMAND on the host's filesystem. Flags must come before COMMAND.
-
 Examples:
   tsctl service create --name web --replicas 3 --network shop -p 8080:80 --image nginx:1.27
   tsctl service create --name cache --network shop,alias=store --image redis:7 -- --save ""

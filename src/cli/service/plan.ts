@@ -52,7 +52,7 @@ export const SERVICE_PLAN_COMMAND: CommandDefinition = {
     addChangeFlags(command);
     command.addHelpText(
       "after",
-      "\nIt shows how many tasks the update would replace, and on which nodes the new tasks would run.\n\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
+      "\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
     );
   },
   run: planService,

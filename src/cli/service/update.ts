@@ -59,8 +59,6 @@ export const SERVICE_UPDATE_COMMAND: CommandDefinition = {
     addWaitFlags(command).addHelpText(
       "after",
       `
-A COMMAND after -- replaces the command of a process, or the arguments of a container's image.
-
 Examples:
   tsctl service update web --image nginx:1.28
   tsctl service update web --replicas 5
