@@ -69,7 +69,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     {
       usage: "docker-context [name]",
       summary: "Point the docker CLI at tswarm on this node",
- details: "With NAME, it creates a docker context. Without it, it prints a shell command that sets DOCKER_HOST",
+      details: "With NAME, it creates a docker context. Without it, it prints a shell command that sets DOCKER_HOST",
       load: async () => (await import("./context/docker-context.js")).DOCKER_CONTEXT_COMMAND,
     },
     {

@@ -24,7 +24,9 @@ export function noManagerError(info: NodeInfoResponse): CommandError {
     case LocalNodeState.NODE_ERROR:
       return new CommandError(`this node has failed: ${info.error || "see its log"}`);
     case LocalNodeState.NODE_PENDING:
-      return new CommandError(`this node is not ready: ${info.error || "it is joining, or its manager is starting"}; try again`);
+      return new CommandError(
+        `this node is not ready: ${info.error || "it is joining, or its manager is starting"}; try again`,
+      );
     default:
       if (info.role === NodeRole.WORKER && !info.controlAvailable) return new CommandError(WORKER);
       return new CommandError(

@@ -207,7 +207,11 @@ test("Ctrl-C ends the waiting, and the rotation goes on", async (t) => {
   running.signal("SIGINT");
   const { status: code, stderr } = await running.outcome;
   t.is(code, 130);
-  t.true(stderr.endsWith('stopped waiting: the rotation continues in the background; "tsctl node ls" shows the remaining nodes\n'));
+  t.true(
+    stderr.endsWith(
+      'stopped waiting: the rotation continues in the background; "tsctl node ls" shows the remaining nodes\n',
+    ),
+  );
 });
 
 const BAD_CA: readonly (readonly [readonly string[], RegExp])[] = [

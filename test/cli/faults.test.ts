@@ -36,10 +36,7 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["node", "ls", "--format", "yaml"], /--format: "yaml" is not one of table, json/],
   [["node", "ls", "--format"], /option '--format <format>' argument missing/],
   [["node", "ls", "extra"], /too many arguments/],
-  [
-    ["node", "ls", "-s", "nonsense"],
-    /--socket: "nonsense" is neither a socket path \(with a slash\) nor HOST:PORT/,
-  ],
+  [["node", "ls", "-s", "nonsense"], /--socket: "nonsense" is neither a socket path \(with a slash\) nor HOST:PORT/],
   [["node", "ls", "--timeout", "0"], /--timeout: must be greater than 0/],
   [["node", "ls", "-q", "--format", "json"], /--quiet cannot be combined with --format json/],
   [["node", "inspect"], /missing required argument 'node'/],
@@ -223,7 +220,9 @@ test("the reason why tasks do not start is shown, and Ctrl-C keeps the service",
   const outcome = await running.outcome;
   t.is(outcome.status, 130);
   t.true(
-    outcome.stderr.endsWith('stopped waiting for service web: the operation continues in the background, see "tsctl service ps web"\n'),
+    outcome.stderr.endsWith(
+      'stopped waiting for service web: the operation continues in the background, see "tsctl service ps web"\n',
+    ),
     outcome.stderr,
   );
   t.is(peer.services.length, 1);

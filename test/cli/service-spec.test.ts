@@ -135,7 +135,12 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
   ["bad mode", { name: "web", mode: "daemon" }, ["x"], /^--mode/],
   ["global with replicas", { name: "web", mode: "global", replicas: "2" }, ["x"], /^--replicas: a global service/],
   ["global job with replicas", { name: "j", mode: "global-job", replicas: "2" }, ["x"], /^--replicas: a global job/],
-  ["concurrency of a service", { name: "w", maxConcurrent: "2" }, ["x"], /^--max-concurrent: only applies to replicated jobs/],
+  [
+    "concurrency of a service",
+    { name: "w", maxConcurrent: "2" },
+    ["x"],
+    /^--max-concurrent: only applies to replicated jobs/,
+  ],
   ["no concurrency", { name: "j", mode: "replicated-job", maxConcurrent: "0" }, ["x"], /^--max-concurrent: "0"/],
   [
     "updates of a job",
@@ -165,7 +170,12 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     ["x"],
     /so && would be an argument/,
   ],
-  ["a step as JSON", { name: "web", preStart: ['["a", "b"]'] }, ["x"], /^--pre-start: expected a command line, not JSON/],
+  [
+    "a step as JSON",
+    { name: "web", preStart: ['["a", "b"]'] },
+    ["x"],
+    /^--pre-start: expected a command line, not JSON/,
+  ],
   ["bad drain timeout", { name: "web", drainTimeout: "2h" }, ["x"], /^--drain-timeout: "2h" is not a duration from 0/],
   ["bad replicas", { name: "web", replicas: "-1" }, ["x"], /^--replicas/],
   ["port twice", { name: "web", publish: ["80:80", "80:81"] }, ["x"], /^--publish: port 80\/tcp is published twice/],

@@ -38,7 +38,8 @@ const writeBackup: Action = async (invocation) => {
       await connection.call(LocalManagerService.takeSnapshot, {}, settings.longTimeoutMs);
       const problem = await writeOnce(stateDir, archive, key).catch(retryReason);
       if (problem === undefined) break;
-      if (attempt === MAX_ATTEMPTS) throw new CommandError(`the Raft log changed during every attempt to copy it: ${problem}`);
+      if (attempt === MAX_ATTEMPTS)
+        throw new CommandError(`the Raft log changed during every attempt to copy it: ${problem}`);
     }
     const { size } = await lstat(archive);
     await rename(archive, target);
@@ -46,7 +47,8 @@ const writeBackup: Action = async (invocation) => {
     if (settings.format === "json") printJson(invocation, { file: target, bytes: size, key: text });
     else {
       terminal.write(`Backup of ${hostname} written to ${target}: ${formatSize(size)}.\n`);
-      if (text !== "") terminal.write(`\nYou need this key to restore the backup. It is not stored anywhere else:\n\n    ${text}\n`);
+      if (text !== "")
+        terminal.write(`\nYou need this key to restore the backup. It is not stored anywhere else:\n\n    ${text}\n`);
     }
   } finally {
     await rm(scratch, { recursive: true, force: true });
@@ -58,10 +60,7 @@ const writeBackup: Action = async (invocation) => {
 export const BACKUP_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option(
-        "--key-file <path>",
-        "File with the encryption key, created if missing (default: print a new key)",
-      )
+      .option("--key-file <path>", "File with the encryption key, created if missing (default: print a new key)")
       .addHelpText(
         "after",
         `

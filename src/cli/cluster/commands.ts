@@ -11,7 +11,7 @@ export const UPDATE_ENTRY: LeafEntry = {
 export const UNLOCK_ENTRY: LeafEntry = {
   usage: "unlock",
   summary: "Unlock a locked manager",
- details: "It prompts for the unlock key, or reads it from standard input",
+  details: "It prompts for the unlock key, or reads it from standard input",
   load: async () => (await import("./unlock.js")).UNLOCK_COMMAND,
 };
 
@@ -26,7 +26,7 @@ export const UNLOCK_KEY_ENTRY: LeafEntry = {
 export const LEAVE_ENTRY: LeafEntry = {
   usage: "leave",
   summary: "Leave the swarm",
- details: "This node's tasks are stopped",
+  details: "This node's tasks are stopped",
   load: async () => (await import("../swarm/leave.js")).LEAVE_COMMAND,
 };
 
@@ -51,13 +51,14 @@ export const CLUSTER_GROUP: GroupEntry = {
     {
       usage: "client-certificate [name]",
       summary: "Create, list or revoke client certificates",
- details: "A client certificate gives access to the cluster from another machine. Without NAME, the certificates are listed",
+      details:
+        "A client certificate gives access to the cluster from another machine. Without NAME, the certificates are listed",
       load: async () => (await import("./client-certificates.js")).CLUSTER_CLIENT_CERTIFICATE_COMMAND,
     },
     {
       usage: "rotate-network-keys",
       summary: "Rotate the keys of encrypted networks now",
- details: "They are also rotated automatically every 12 hours",
+      details: "They are also rotated automatically every 12 hours",
       load: async () => (await import("./rotate-network-keys.js")).CLUSTER_ROTATE_NETWORK_KEYS_COMMAND,
     },
     UNLOCK_KEY_ENTRY,

@@ -39,11 +39,7 @@ export const listClustersCommand: Action = async (invocation) => {
 /** Defines `tsctl cluster ls` and its flags. */
 export const CLUSTER_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    addListFlags(command).option(
-      "-f, --filter <key=value>",
-      "Filter output by id or name (repeatable)",
-      repeated,
-    );
+    addListFlags(command).option("-f, --filter <key=value>", "Filter output by id or name (repeatable)", repeated);
   },
   run: listClustersCommand,
 };

@@ -56,9 +56,7 @@ export async function fetchUnlockKey(connection: Connection, since = 0): Promise
       return formatUnlockKey(bytes);
     }
     if (tries === MAX_TRIES)
-      throw new CommandError(
-        'this manager is behind the leader: run "tsctl unlock-key" once it has caught up',
-      );
+      throw new CommandError('this manager is behind the leader: run "tsctl unlock-key" once it has caught up');
     await sleep(POLL_INTERVAL_MS);
   }
 }

@@ -17,9 +17,8 @@ Examples:
     })),
     {
       usage: "names <kind>",
-      summary:
-        "List object names for the completion scripts",
- details: "KIND is node, service, network, volume, task, secret, config or stack",
+      summary: "List object names for the completion scripts",
+      details: "KIND is node, service, network, volume, task, secret, config or stack",
       load: async () => (await import("./names.js")).COMPLETION_NAMES_COMMAND,
     },
   ],

@@ -37,11 +37,7 @@ export const NETWORK_CREATE_COMMAND: CommandDefinition = {
         "Subnet in CIDR format, such as 10.1.0.0/24 or fd00:1::/64 (repeatable; default: automatic)",
         repeated,
       )
-      .option(
-        "--gateway <address>",
-        "Gateway address, one per --subnet (repeatable)",
-        repeated,
-      )
+      .option("--gateway <address>", "Gateway address, one per --subnet (repeatable)", repeated)
       .option("--ip-range <cidr>", "Allocate task addresses from a sub-range, one per --subnet (repeatable)", repeated)
       .option("--ipv6", "Enable IPv6 in addition to IPv4")
       .option("--internal", "Restrict external access to the network")
@@ -71,7 +67,8 @@ function encryptionGap(encryption: Encryption, isIngress: boolean, nodes: readon
   const unable = known.filter((node) => !canEncrypt(node, [encryption]));
   if (unable.length === 0) return undefined;
   const advice = encryptionAdvice(encryption, known);
-  if (advice) return `${advice}; until then, ${isIngress ? "published ports are unreachable" : "its tasks stay pending"}`;
+  if (advice)
+    return `${advice}; until then, ${isIngress ? "published ports are unreachable" : "its tasks stay pending"}`;
   const names = unable.slice(0, MAX_NAMED).map(nodeName).join(", ");
   const which = `${unable.length} of ${known.length} nodes (${names}${unable.length > MAX_NAMED ? " …" : ""})`;
   return `${which} cannot encrypt it: ${isIngress ? "published ports are unreachable there" : "its tasks run on the other nodes"}`;
@@ -85,7 +82,8 @@ export function draftNetwork(values: Readonly<Record<string, unknown>>, args: re
   const options = parseLabels(flags.texts("--opt"), "--opt");
   if (flags.isSet("--encrypted")) {
     const { encrypted = "" } = options;
-    if (!encryptionOf({ encrypted })) throw new UsageError(`--encrypted cannot be combined with --opt encrypted=${encrypted}`);
+    if (!encryptionOf({ encrypted }))
+      throw new UsageError(`--encrypted cannot be combined with --opt encrypted=${encrypted}`);
     options.encrypted = encrypted;
   }
   const configs = readAddressing(flags);

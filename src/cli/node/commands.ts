@@ -41,7 +41,7 @@ export const NODE_GROUP: GroupEntry = {
       usage: "rm <node...>",
       aliases: ["remove"],
       summary: "Remove one or more nodes from the swarm",
- details: "A node must be down, and a manager must be demoted first",
+      details: "A node must be down, and a manager must be demoted first",
       load: async () => (await import("./remove.js")).NODE_RM_COMMAND,
     },
   ],

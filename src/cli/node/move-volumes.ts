@@ -26,7 +26,8 @@ export async function drainWithVolumes(
 ): Promise<void> {
   const name = nodeName(node) || node.id;
   const before = node.spec?.availability ?? Availability.ACTIVE;
-  const notDrained = before === Availability.DRAIN ? `node ${name} was already drained` : `node ${name} was not drained`;
+  const notDrained =
+    before === Availability.DRAIN ? `node ${name} was already drained` : `node ${name} was not drained`;
   // A change that cannot be made is refused before anything moves.
   if (node.spec) drain(node.spec);
   await moveAll(invocation, connection, node).catch((error: unknown) => {

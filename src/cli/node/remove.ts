@@ -20,7 +20,10 @@ export const removeNodes = removeAction(async (connection, argument, flags, term
 /** Defines `tsctl node rm` and its flags. */
 export const NODE_RM_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("-f, --force", "Force the removal of a node that is not down, or of a manager that cannot be demoted");
+    command.option(
+      "-f, --force",
+      "Force the removal of a node that is not down, or of a manager that cannot be demoted",
+    );
   },
   run: removeNodes,
 };

@@ -39,7 +39,10 @@ export const updateNodeCommand: Action = async (invocation) => {
 export const NODE_UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--availability <availability>", "Availability of the node: active, pause (no new tasks) or drain (no tasks)")
+      .option(
+        "--availability <availability>",
+        "Availability of the node: active, pause (no new tasks) or drain (no tasks)",
+      )
       .option("--move-volumes", "With drain, first move the node's pinned volumes to other nodes")
       .option("--role <role>", "Role of the node (worker, manager)")
       .option("--label-add <key=value>", "Add or update a node label (repeatable)", repeated)

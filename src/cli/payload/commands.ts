@@ -42,7 +42,9 @@ function payloadGroup(name: "secret" | "config", helpText: string): GroupEntry {
       {
         usage: `inspect <${name}...>`,
         summary:
-          name === "secret" ? "Display detailed information on one or more secrets" : "Display detailed information on one or more configs",
+          name === "secret"
+            ? "Display detailed information on one or more secrets"
+            : "Display detailed information on one or more configs",
         load: async () => (await import("./inspect.js")).payloadInspectCommand(name),
       },
       {

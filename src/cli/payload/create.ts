@@ -32,7 +32,8 @@ export function payloadCreateCommand(name: PayloadKind["name"]): CommandDefiniti
 export function createPayload(kind: PayloadKind): Action {
   return async (invocation) => {
     const [name = "", path = "", ...rest] = invocation.args;
-    if (rest.length > 0) throw new UsageError(`${kind.name} create takes a name and a file, but got ${rest.length} more`);
+    if (rest.length > 0)
+      throw new UsageError(`${kind.name} create takes a name and a file, but got ${rest.length} more`);
     checkName(name);
     const flags = new FlagReader(invocation.flags);
     const labels = parseLabels(flags.texts("--label"), "--label");

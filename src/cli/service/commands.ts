@@ -8,9 +8,9 @@ export const SERVICE_GROUP: GroupEntry = {
   commands: [
     {
       usage: "create [command...]",
-      summary:
-        "Create a new service",
- details: "With --image, its tasks are containers and COMMAND is passed to the image. Without it, they are processes that run COMMAND on the host's filesystem. Flags must come before COMMAND",
+      summary: "Create a new service",
+      details:
+        "With --image, its tasks are containers and COMMAND is passed to the image. Without it, they are processes that run COMMAND on the host's filesystem. Flags must come before COMMAND",
       load: async () => (await import("./create.js")).SERVICE_CREATE_COMMAND,
     },
     {
@@ -23,7 +23,7 @@ export const SERVICE_GROUP: GroupEntry = {
       usage: "ps <service...>",
       aliases: ["tasks"],
       summary: "List the tasks of one or more services",
- details: "In each slot, the newest task is first",
+      details: "In each slot, the newest task is first",
       load: async () => (await import("../task/list.js")).SERVICE_PS_COMMAND,
     },
     {
@@ -43,21 +43,20 @@ export const SERVICE_GROUP: GroupEntry = {
     },
     {
       usage: "update <service> [command...]",
-      summary:
-        "Update a service",
- details: "A COMMAND after -- replaces the command of a process, or the arguments of a container's image",
+      summary: "Update a service",
+      details: "A COMMAND after -- replaces the command of a process, or the arguments of a container's image",
       load: async () => (await import("./update.js")).SERVICE_UPDATE_COMMAND,
     },
     {
       usage: "plan <service> [command...]",
       summary: "Preview an update without applying it",
- details: "It shows how many tasks would be replaced, and on which nodes the new tasks would run",
+      details: "It shows how many tasks would be replaced, and on which nodes the new tasks would run",
       load: async () => (await import("./plan.js")).SERVICE_PLAN_COMMAND,
     },
     {
       usage: "rebalance <service>",
       summary: "Redistribute a service's tasks evenly across nodes",
- details: "Tasks move to less loaded nodes, following the service's update settings",
+      details: "Tasks move to less loaded nodes, following the service's update settings",
       load: async () => (await import("./rebalance.js")).SERVICE_REBALANCE_COMMAND,
     },
     {

@@ -44,9 +44,7 @@ async function findCredentials(
   try {
     const credentials = await credentialsFor(domain, terminal.env);
     if (!credentials && isNeeded) {
-      terminal.writeError(
-        `tsctl: warning: no credentials found for ${domain}: run "docker login ${domain}"\n`,
-      );
+      terminal.writeError(`tsctl: warning: no credentials found for ${domain}: run "docker login ${domain}"\n`);
     }
     return credentials;
   } catch (error) {

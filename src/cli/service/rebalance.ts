@@ -33,7 +33,8 @@ export const SERVICE_REBALANCE_COMMAND: CommandDefinition = {
 };
 
 function movesText(name: string, { moves, reason }: RebalanceResponse, nodeOf: NameOf): string {
-  if (moves.length === 0) return `${name}: nothing to move${reason === "" ? ": the tasks are evenly distributed" : `: ${reason}`}\n`;
+  if (moves.length === 0)
+    return `${name}: nothing to move${reason === "" ? ": the tasks are evenly distributed" : `: ${reason}`}\n`;
   type Move = (typeof moves)[number];
   return renderTable<Move>(
     [

@@ -32,7 +32,8 @@ export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
   "--pull": NO_IMAGE,
   "--read-only":
     "a process uses the host's filesystem: choose a --user without write permission, or use readonly mounts",
-  "--security-opt": "a process uses the host's security policy: use --cap-add and --cap-drop to change its capabilities",
+  "--security-opt":
+    "a process uses the host's security policy: use --cap-add and --cap-drop to change its capabilities",
   "--sysctl": SYSCTL,
   "--sysctl-add": SYSCTL,
   "--sysctl-rm": SYSCTL,

@@ -22,9 +22,9 @@ export const updateService: Action = async (invocation) => {
   const waiting = readWaitFlags(invocation.flags);
   const rollback = new FlagReader(invocation.flags).isSet("--rollback");
   const isChange = asksForChange(invocation.flags, command);
-  if (rollback && isChange)
-    throw new UsageError("--rollback cannot be combined with other changes");
-  if (!rollback && !isChange) throw new UsageError("nothing to update: specify at least one flag, or a command after --");
+  if (rollback && isChange) throw new UsageError("--rollback cannot be combined with other changes");
+  if (!rollback && !isChange)
+    throw new UsageError("nothing to update: specify at least one flag, or a command after --");
   const update = readServiceUpdate(invocation.flags, command, invocation.terminal.env);
   const connection = await invocation.connect();
   const service = await findService(connection, name);

@@ -64,7 +64,10 @@ export function addClusterSettingFlags(command: Command): void {
     .option("--dispatcher-heartbeat <duration>", "Dispatcher heartbeat period")
     .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain")
     .option("--snapshot-interval <entries>", "Number of log entries between Raft snapshots")
-    .option("--log-entries-for-slow-followers <entries>", "Number of log entries to retain after a snapshot, for slow followers")
+    .option(
+      "--log-entries-for-slow-followers <entries>",
+      "Number of log entries to retain after a snapshot, for slow followers",
+    )
     .option("--task-history-limit <number>", "Task history retention limit per slot");
 }
 

@@ -17,7 +17,7 @@ export const SWARM_ENTRIES: readonly LeafEntry[] = [
   {
     usage: "join-token <role>",
     summary: "Show or rotate the join token",
- details: "ROLE is worker or manager",
+    details: "ROLE is worker or manager",
     load: async () => (await import("./join-token.js")).JOIN_TOKEN_COMMAND,
   },
   {

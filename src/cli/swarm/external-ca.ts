@@ -22,7 +22,9 @@ export function parseExternalCa(text: string, flag: string): ExternalCA {
     else options[key] = value;
   }
   if (protocol === "") throw new UsageError(`${flag}: protocol=cfssl is required`);
-  if (protocol !== "cfssl") throw new UsageError(`${flag}: unsupported protocol "${protocol}": only cfssl is supported`);
-  if (!/^https?:\/\/[^/]+/.test(url)) throw new UsageError(`${flag}: url=https://HOST:PORT/api/v1/cfssl/sign is required`);
+  if (protocol !== "cfssl")
+    throw new UsageError(`${flag}: unsupported protocol "${protocol}": only cfssl is supported`);
+  if (!/^https?:\/\/[^/]+/.test(url))
+    throw new UsageError(`${flag}: url=https://HOST:PORT/api/v1/cfssl/sign is required`);
   return ExternalCA.fromPartial({ protocol: Protocol.CFSSL, url, options, caCert });
 }

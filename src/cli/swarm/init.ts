@@ -55,7 +55,10 @@ export const INIT_COMMAND: CommandDefinition = {
       .option("--autolock", "Require the unlock key when a manager restarts")
       .option("--availability <availability>", "Availability of the node (active, pause, drain; default: active)");
     addInitNodeSettingFlags(command);
-    command.option("--force-new-cluster", "Force create a new cluster from the current state, with this node as its only manager");
+    command.option(
+      "--force-new-cluster",
+      "Force create a new cluster from the current state, with this node as its only manager",
+    );
     addInitRetentionFlags(command);
   },
   run: init,

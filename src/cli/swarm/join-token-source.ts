@@ -22,7 +22,9 @@ export async function readJoinToken(flags: FlagReader, terminal: Terminal): Prom
   if (text !== undefined && path !== undefined) throw new UsageError("--token cannot be combined with --token-file");
   if (text !== undefined) return checked(text);
   if (path === undefined)
-    throw new UsageError('--token or --token-file is required: run "tsctl join-token worker" on a manager to get a token');
+    throw new UsageError(
+      '--token or --token-file is required: run "tsctl join-token worker" on a manager to get a token',
+    );
   return checked(path === "-" ? await terminal.readSecret("Enter join token: ") : readTokenFile(path));
 }
 

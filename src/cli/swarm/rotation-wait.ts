@@ -45,7 +45,9 @@ export async function waitForRotation(
     }
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    terminal.writeError('stopped waiting: the rotation continues in the background; "tsctl node ls" shows the remaining nodes\n');
+    terminal.writeError(
+      'stopped waiting: the rotation continues in the background; "tsctl node ls" shows the remaining nodes\n',
+    );
     return undefined;
   } finally {
     restore();

@@ -21,13 +21,13 @@ export const TASK_GROUP: GroupEntry = {
     {
       usage: "inspect <task...>",
       summary: "Display detailed information on one or more tasks",
- details: "TASK is an ID or SERVICE.SLOT",
+      details: "TASK is an ID or SERVICE.SLOT",
       load: async () => (await import("./inspect.js")).TASK_INSPECT_COMMAND,
     },
     {
       usage: "logs <task...>",
       summary: "Fetch the logs of one or more tasks",
- details: "TASK is an ID or SERVICE.SLOT. With --follow, it exits when the tasks have stopped",
+      details: "TASK is an ID or SERVICE.SLOT. With --follow, it exits when the tasks have stopped",
       load: async () => (await import("../logs/logs.js")).TASK_LOGS_COMMAND,
     },
     EXEC_ENTRY,

@@ -40,7 +40,8 @@ const createVolume: Action = async (invocation) => {
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);
   else {
     terminal.write(`${made}\n`);
-    if (wanted === undefined) terminal.writeError(`on node ${visible(nodeName(node))}; use --node to choose another node\n`);
+    if (wanted === undefined)
+      terminal.writeError(`on node ${visible(nodeName(node))}; use --node to choose another node\n`);
   }
   return undefined;
 };

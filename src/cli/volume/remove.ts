@@ -43,7 +43,9 @@ const removeVolumes: Action = async (invocation) => {
 /** A volume that is mounted is refused in the node's words, because --force does not help there. */
 function refusal({ name, node, users }: LocatedVolume, reason: string): CommandError {
   if (users.length > 0) return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
-  return new CommandError(`volume ${name} was not removed from node ${node}: ${reason}; use --force to remove it with its data`);
+  return new CommandError(
+    `volume ${name} was not removed from node ${node}: ${reason}; use --force to remove it with its data`,
+  );
 }
 
 async function forgetCopy({ terminal }: Invocation, connection: Connection, volume: LocatedVolume): Promise<void> {
@@ -63,10 +65,7 @@ export const VOLUME_RM_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--node <node>", "Node to remove the volumes from, if several nodes have them")
-      .option(
-        "-f, --force",
-        "Also remove volumes that a service or a move needs, and ignore missing ones",
-      );
+      .option("-f, --force", "Also remove volumes that a service or a move needs, and ignore missing ones");
   },
   run: removeVolumes,
 };

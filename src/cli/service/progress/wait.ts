@@ -23,7 +23,10 @@ export function addWaitFlags(command: Command): Command {
     .optionsGroup("Waiting:")
     .option("-d, --detach", "Exit immediately instead of waiting for the service to converge")
     .option("-q, --quiet", "Suppress progress output")
-    .option("--verify <duration>", "Time that all tasks must keep running for the service to count as converged (default: 1s)");
+    .option(
+      "--verify <duration>",
+      "Time that all tasks must keep running for the service to count as converged (default: 1s)",
+    );
 }
 
 /** Reads --detach, --quiet and --verify. @throws UsageError */

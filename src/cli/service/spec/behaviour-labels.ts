@@ -105,7 +105,9 @@ function readSteps(flags: FlagReader): string | undefined {
 function parseStep(text: string, flag: string): readonly string[] {
   const words = parseWords(text, flag);
   if (/^\s*\[\s*["{]/.test(text)) {
-    throw new UsageError(`${flag}: expected a command line, not JSON; use the label ${PRE_START_LABEL} for a list of steps`);
+    throw new UsageError(
+      `${flag}: expected a command line, not JSON; use the label ${PRE_START_LABEL} for a list of steps`,
+    );
   }
   const operator = shellOperator(text);
   if (operator === undefined) return words;

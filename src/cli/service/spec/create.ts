@@ -54,7 +54,10 @@ function nameFor(args: readonly string[]): string {
 export function addCreateFlags(command: Command): void {
   command
     .option("--name <name>", "Service name (default: random)")
-    .option("--runtime <runtime>", "Task runtime (process, container; default: container with --image, otherwise process)");
+    .option(
+      "--runtime <runtime>",
+      "Task runtime (process, container; default: container with --image, otherwise process)",
+    );
   addModeFlags(command, "create");
   command
     .option("-l, --label <key=value>", "Set a service label (repeatable)", repeated)
@@ -69,7 +72,11 @@ export function addCreateFlags(command: Command): void {
   addTrafficFlags(command);
   command
     .optionsGroup("Command:")
-    .option("-e, --env <name=value>", "Set an environment variable; NAME alone copies it from tsctl's environment (repeatable)", repeated)
+    .option(
+      "-e, --env <name=value>",
+      "Set an environment variable; NAME alone copies it from tsctl's environment (repeatable)",
+      repeated,
+    )
     .option("--env-file <path>", "Read environment variables from a file (repeatable)", repeated);
   addCommandFlags(command);
   addPreStartFlag(command);

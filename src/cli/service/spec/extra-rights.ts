@@ -26,7 +26,8 @@ export function addPullFlag(command: Command): void {
 export function addExtraRightsFlags(command: Command, of: "create" | "update"): void {
   command.optionsGroup("Privileges (on nodes that allow them):");
   const device = "<path[:path][:rwm]>";
-  if (of === "create") command.option(`--device ${device}`, "Add a host device to the container (repeatable)", repeated);
+  if (of === "create")
+    command.option(`--device ${device}`, "Add a host device to the container (repeatable)", repeated);
   else {
     command
       .option(`--device-add ${device}`, "Add or update a host device (repeatable)", repeated)

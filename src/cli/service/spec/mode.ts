@@ -41,7 +41,10 @@ export function readMode(flags: FlagReader): Mode {
     );
   }
   if (mode !== "replicated-job") {
-    flags.refuse(["--max-concurrent"], "only applies to replicated jobs: remove the flag, or use --mode replicated-job");
+    flags.refuse(
+      ["--max-concurrent"],
+      "only applies to replicated jobs: remove the flag, or use --mode replicated-job",
+    );
   }
   if (mode.endsWith("-job")) {
     flags.refuse([...CHANGE_FLAGS, "--update-progress-deadline"], JOB_IS_NOT_UPDATED);

@@ -60,7 +60,8 @@ export function editMounts(
   const mounts = [...current.filter((mount) => !isGone(mount)), ...add];
   const images = mounts.filter(isImage).map(({ source }) => source);
   const twice = images.find((source, at) => images.indexOf(source) < at);
-  if (twice !== undefined) throw new UsageError(`--mount: ${twice} is mounted twice, but an image can only be mounted once`);
+  if (twice !== undefined)
+    throw new UsageError(`--mount: ${twice} is mounted twice, but an image can only be mounted once`);
   return mounts;
 }
 
@@ -75,9 +76,7 @@ function refuseForProcess(mount: Mount): void {
   }
   const { nonrecursive: _, ...others } = bindOptions ?? {};
   if (Object.values(others).some(Boolean)) {
-    throw new UsageError(
-      `--mount: ${target}: the only bind option that a process supports is bind-recursive=disabled`,
-    );
+    throw new UsageError(`--mount: ${target}: the only bind option that a process supports is bind-recursive=disabled`);
   }
 }
 

@@ -27,7 +27,11 @@ export function addPlacementFlags(command: Command, of: "create" | "update"): vo
     command
       .option("--constraint-add <constraint>", "Add a placement constraint (repeatable)", repeated)
       .option("--constraint-rm <constraint>", "Remove a placement constraint (repeatable)", repeated)
-      .option("--placement-pref-add <preference>", "Add a placement preference after the existing ones (repeatable)", repeated)
+      .option(
+        "--placement-pref-add <preference>",
+        "Add a placement preference after the existing ones (repeatable)",
+        repeated,
+      )
       .option("--placement-pref-rm <preference>", "Remove a placement preference (repeatable)", repeated);
   }
   command

@@ -42,7 +42,10 @@ export type Edit<T> = (current: T | undefined) => T | undefined;
 export function addPolicyFlags(command: Command): void {
   command
     .optionsGroup("Restart policy:")
-    .option("--restart-condition <condition>", "Restart when this condition is met (none, on-failure, any; default: any)")
+    .option(
+      "--restart-condition <condition>",
+      "Restart when this condition is met (none, on-failure, any; default: any)",
+    )
     .option("--restart-delay <duration>", "Delay between restart attempts (default: 5s)")
     .option("--restart-max-attempts <number>", "Maximum number of restarts before giving up (0 for unlimited)")
     .option("--restart-window <duration>", "Window used to count restart attempts");
@@ -53,7 +56,10 @@ export function addPolicyFlags(command: Command): void {
     const actions = prefix === "update" ? "pause, continue, rollback" : "pause, continue";
     command
       .optionsGroup(title)
-      .option(`--${prefix}-parallelism <number>`, `Maximum number of tasks that ${what} replaces simultaneously (0 for all at once)`)
+      .option(
+        `--${prefix}-parallelism <number>`,
+        `Maximum number of tasks that ${what} replaces simultaneously (0 for all at once)`,
+      )
       .option(`--${prefix}-delay <duration>`, `Delay between tasks during ${what}`)
       .option(`--${prefix}-order <order>`, `Order of operations during ${what} (start-first, stop-first)`)
       .option(`--${prefix}-failure-action <action>`, `Action when ${what} fails (${actions})`)
@@ -98,7 +104,10 @@ export function addResourceFlags(command: Command, of: "create" | "update"): voi
     .option("--limit-memory <size>", "Limit memory, such as 64M or 1g");
   addPidsLimitFlag(command);
   command
-    .option("--memory-swap <size>", "Swap in addition to the memory limit (default: same as the limit; -1 for unlimited)")
+    .option(
+      "--memory-swap <size>",
+      "Swap in addition to the memory limit (default: same as the limit; -1 for unlimited)",
+    )
     .option("--memory-swappiness <percent>", "Tune memory swappiness (0 to 100; -1 for the node's setting)")
     .option("--reserve-cpu <cpus>", "Reserve CPUs")
     .option("--reserve-memory <size>", "Reserve memory");

@@ -73,8 +73,16 @@ export function addChangeFlags(command: Command): void {
     .option("--label-add <key=value>", "Add or update a service label (repeatable)", repeated)
     .option("--label-rm <key>", "Remove a service label by its key (repeatable)", repeated)
     .optionsGroup("Networks:")
-    .option("--publish-add <port>", "Add or update a published port, in the format of create's --publish (repeatable)", repeated)
-    .option("--publish-rm <port>", "Remove a published port by its target port: 80, 80/udp or 8080:80 (repeatable)", repeated)
+    .option(
+      "--publish-add <port>",
+      "Add or update a published port, in the format of create's --publish (repeatable)",
+      repeated,
+    )
+    .option(
+      "--publish-rm <port>",
+      "Remove a published port by its target port: 80, 80/udp or 8080:80 (repeatable)",
+      repeated,
+    )
     .option("--network-add <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
     .option("--network-rm <network>", "Detach from a network (repeatable)", repeated)
     .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr)");
