@@ -43,7 +43,7 @@ test("node ls says why a node that has an engine runs no containers", async (t) 
   ];
   const { stdout, stderr } = await tsctl(peer, "node", "ls");
   t.regex(stdout, /host2 .* no\n$/);
-  t.is(stderr, "host2: runs no containers: the engine is Podman\n");
+  t.is(stderr, "host2: cannot run containers: the engine is Podman\n");
 });
 
 test("an empty list prints its header, [] or nothing", async (t) => {
@@ -216,7 +216,7 @@ test("only a host-mode port that reaches no task causes a warning", async (t) =>
     );
   t.is((await publish("host")).stderr, "");
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, internal: true } }];
-  t.is((await publish("host")).stderr, "port 9000/tcp leads to no task: the service is on internal networks alone\n");
+  t.is((await publish("host")).stderr, "port 9000/tcp is unreachable: the service is only attached to internal networks\n");
   t.is((await publish("ingress")).stderr, "");
   t.is((await publish("host", "-p", "9001:80")).stderr, "");
 });

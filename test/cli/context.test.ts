@@ -43,9 +43,9 @@ for (const [title, args, expected] of [
     ["context", "create", "x", "-s", "192.0.2.1:2377"],
     /^tsctl: --certificate is required for a remote manager/,
   ],
-  ["a taken name", ["context", "create", "default", "-s", "/x"], /cannot be the name of a context/],
+  ["a taken name", ["context", "create", "default", "-s", "/x"], /invalid context name/],
   ["one that is not there", ["--context", "nope", "node", "ls"], /^tsctl: --context: context nope not found/],
-  ["two places", ["--context", "nope", "-s", "/x", "node", "ls"], /both say where to go/],
+  ["two places", ["--context", "nope", "-s", "/x", "node", "ls"], /--context cannot be combined with --socket/],
 ] as const) {
   test(`nothing is sent, and the line says what to do: ${title}`, async (t) => {
     const { status, text } = await person(t).tsctl(args);
@@ -78,7 +78,7 @@ test("an invalid contexts file is reported and left unchanged, and an invalid ce
     writeFileSync(key, saved);
     const { status, text } = await using(key);
     t.is(status, 2);
-    t.regex(text, /key\.pem: there is no certificate in it/);
+    t.regex(text, /key\.pem: no certificate found/);
     t.notRegex(text, /c2VjcmV0/);
   }
   t.regex((await using("/dev/zero")).text, /^tsctl: --certificate: \/dev\/zero is not a PEM file\n$/);

@@ -86,7 +86,7 @@ test("docker login credentials go to the registry, and to nodes only with --with
   t.is(stranger.status, 0);
   t.regex(
     stranger.stderr,
-    /^tsctl: warning: no credentials for 127\.0\.0\.1:\d+ to pass on: log in with docker login /,
+    /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+: run "docker login /,
   );
   t.regex(stranger.stderr, /\(127\.0\.0\.1:\d+: authentication required\)\n$/);
 });

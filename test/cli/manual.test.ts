@@ -26,8 +26,8 @@ test("a page for tsctl and one for each group, with every command and flag", (t)
     const text = plain(pages.get(name)!);
     for (const command of commands) {
       t.true(text.includes(`.SS ${path} ${command.name()}`), `${name}: ${command.name()}`);
-      for (const { flags } of command.options) {
-        if (!program.options.some((one) => one.flags === flags))
+      for (const { flags, long } of command.options) {
+        if (!program.options.some((one) => one.long === long))
           t.true(text.includes(`\n${flags}\n`), `${name}: ${flags}`);
       }
     }

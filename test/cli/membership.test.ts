@@ -127,19 +127,19 @@ test("every flag of init reaches the daemon", async (t) => {
 
 const BAD_INIT: readonly (readonly [readonly string[], RegExp])[] = [
   [["--cert-expiry", "59m"], /--cert-expiry: "59m" is too short: must be at least 1h/],
-  [["--default-addr-pool", "10.0.0.1/8"], /--default-addr-pool: .* write 10\.0\.0\.0\/8/],
+  [["--default-addr-pool", "10.0.0.1/8"], /--default-addr-pool: .* use 10\.0\.0\.0\/8/],
   [
     ["--default-addr-pool-mask-length", "33"],
     /--default-addr-pool-mask-length: "33" is not an integer between 1 and 32/,
   ],
-  [["--data-path-port", "80"], /--data-path-port: "80" is not a port from 1024 to 49151/],
+  [["--data-path-port", "80"], /--data-path-port: "80" is not a port between 1024 and 49151/],
   [["--availability", "down"], /--availability: "down" is not one of active, pause, drain/],
   [["--external-ca", "url=https://ca"], /--external-ca: protocol=cfssl is required/],
   [["--external-ca", "protocol=acme,url=https://ca"], /unsupported protocol "acme"/],
   [["--external-ca", "protocol=cfssl,url=ca:8888"], /url=https:\/\/\S+ is required/],
   [["--external-ca", "protocol=cfssl,url=https://ca,cacert=/nonexistent"], /cannot read \/nonexistent/],
   [["--dispatcher-heartbeat", "0"], /must be greater than 0/],
-  [["--snapshot-interval", "0"], /whole number of at least 1/],
+  [["--snapshot-interval", "0"], /integer of at least 1/],
   [["-s", "10.0.0.1:2377"], /10\.0\.0\.1:2377 is not a unix socket/],
 ];
 
@@ -220,7 +220,7 @@ test("join reports what it waits for, and Ctrl-C only stops the waiting", async 
   running.signal("SIGINT");
   const { status: code, stdout, stderr } = await running.outcome;
   t.deepEqual([code, stdout], [130, ""]);
-  t.regex(stderr, /no longer waiting: the daemon may still be trying, "tsctl info" shows/);
+  t.regex(stderr, /stopped waiting: the daemon may still be trying, "tsctl info" shows/);
 });
 
 test("a join that takes too long", async (t) => {
@@ -233,7 +233,7 @@ test("a join that takes too long", async (t) => {
 
 const BAD_JOIN: readonly (readonly [string, readonly string[], RegExp])[] = [
   ["no token", ["10.0.0.1:2377"], /--token or --token-file is required/],
-  ["both", ["--token", TOKEN, "--token-file", "x", "a"], /not both/],
+  ["both", ["--token", TOKEN, "--token-file", "x", "a"], /--token cannot be combined with --token-file/],
   ["a broken token", ["--token", TOKEN.slice(0, -1), "a"], /invalid join token/],
   ["a token as address", ["--token", TOKEN, TOKEN], /not a manager's HOST:PORT/],
   ["a token in a flag that is none", ["--tokne", TOKEN, `--tokne=${TOKEN}`, "a"], /unknown option '--tokne'/],
@@ -294,12 +294,12 @@ const AWAY: readonly (readonly [string, NodePeer["info"], RegExp])[] = [
     { state: LocalNodeState.NODE_LOCKED, role: NodeRole.MANAGER },
     /needs to be unlocked before it can be used/,
   ],
-  ["joining", { state: LocalNodeState.NODE_PENDING }, /this node is not ready: it joins/],
+  ["joining", { state: LocalNodeState.NODE_PENDING }, /this node is not ready: it is joining/],
   ["failed", { state: LocalNodeState.NODE_ERROR, error: "bad certificate" }, /this node has failed: bad certificate/],
   [
     "a manager without its process",
     { state: LocalNodeState.NODE_ACTIVE, role: NodeRole.MANAGER, error: "its process ended" },
-    /the manager of this node does not answer: its process ended/,
+    /no response from this node's manager: its process ended/,
   ],
 ];
 

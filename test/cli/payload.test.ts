@@ -66,8 +66,8 @@ test("what the cluster would refuse is not sent", async (t) => {
     return join(peer.directory, name);
   };
   const [empty, secret, config] = [path("empty", 0), path("secret", 512_000), path("config", 1_024_000)];
-  await refused(t, 2, /NAME: "-x" is not a name/, "secret", "create", "--", "-x", empty);
-  await refused(t, 2, /NAME: "a{65}" is not a name/, "config", "create", "a".repeat(65), empty);
+  await refused(t, 2, /NAME: "-x" is not a valid name/, "secret", "create", "--", "-x", empty);
+  await refused(t, 2, /NAME: "a{65}" is not a valid name/, "config", "create", "a".repeat(65), empty);
   await refused(t, 2, /FILE: .*empty is empty/, "secret", "create", "x", empty);
   await refused(t, 2, /FILE: .* is longer than 511999 bytes/, "secret", "create", "x", secret);
   await refused(t, 2, /FILE: .* is longer than 1023999 bytes/, "config", "create", "x", config);
@@ -189,7 +189,7 @@ test("an unsupported Docker flag is rejected with a reason", async (t) => {
     "--",
     "x",
   );
-  await refused(t, 2, /^tsctl: --read-only: a process runs on the host's files/, "svc", "update", "web", "--read-only");
+  await refused(t, 2, /^tsctl: --read-only: a process uses the host's filesystem/, "svc", "update", "web", "--read-only");
   await refused(t, 2, /unknown option '--frob'/, "service", "create", "--frob");
   await refused(t, 2, /unknown option '--tty'/, "node", "ls", "--tty");
 });

@@ -66,7 +66,7 @@ test("a move is followed through an election, until its service has converged", 
   stopping the tasks
 db: 1 of 1 tasks running
 db: verify: service converged
-volume rows is on node host2 now
+volume rows is now on node host2
 host1 keeps the old copy for a day, as rows.old
 `,
   });
@@ -84,7 +84,7 @@ test("a move that fails, and a service that does not start after the switch, end
   t.context.peer.tasks = () => [taskOf(DB, 1, TaskState.FAILED, ended)];
   const { status, stderr } = await move(t, "rows", "--to", "host2", "-q");
   t.is(status, 1);
-  t.regex(stderr, /^tsctl: service db does not come to run: .*; volume rows is on node host2 now\n$/);
+  t.regex(stderr, /^tsctl: service db does not come to run: .*; volume rows is now on node host2\n$/);
 });
 
 test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
@@ -117,7 +117,7 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
     ["volume move rows --to host2 --cancel", 2, /--to: cannot be combined with --cancel/],
     ["volume move /srv --to host2", 2, /VOLUME: "\/srv" includes invalid characters/],
     ["volume move rows --to host9", 1, /no such node: host9/],
-    ["volume pin rows", 2, /--node is missing/],
+    ["volume pin rows", 2, /--node is required/],
     ["node update --availability pause --move-volumes host1", 2, /requires --availability drain/],
     ["volume move rows --to host2", 1, /moving a volume is not possible .* upgrade all managers/],
     ["volume move rows --cancel", 1, /upgrade all managers/],

@@ -79,7 +79,7 @@ local    twin                host3            db         undecided
   );
   t.regex(
     stderr,
-    /^volume twin is undecided between host1 \(1.5KiB\) and host3 \(no answer\): .*volume pin twin --node NODE/m,
+    /^volume twin is undecided between host1 \(1.5KiB\) and host3 \(no response\): .*volume pin twin --node NODE/m,
   );
   for (const name of ["away", "gone", "lost"]) t.true(stderr.includes(`"tsctl volume release ${name}"`), name);
   t.is((await run(t, "volume ls -q -f dangling=true")).stdout, "free\n");
@@ -100,7 +100,7 @@ test("rm spares what a service names or a move needs, unless it is forced", asyn
   peer.overrides.set("forgetCopy", () => ({}));
   const spared = await run(t, "volume rm --node host1 rows rows.old going free");
   t.like(spared, { status: 1, stdout: "free\n" });
-  t.regex(spared.stderr, /^.*service db names it; --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/);
+  t.regex(spared.stderr, /^.*service db names it; use --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/);
   t.is(await output(t, "volume", "rm", "--force", "--node", "host2", "rows"), "rows\n");
   t.deepEqual(peer.requests("forgetCopy"), [{ name: "rows", nodeId: HOST2.id }]);
   t.is(peer.volumes.get(HOST1.id)?.length, 4);
@@ -126,7 +126,7 @@ test("doctor lists the volumes and services that need the operator", async (t) =
     results.map(({ state, reason }) => `${state}: ${reason}`),
     [
       "warn: not installed, so no volume can move to or from this host",
-      "warn: volume twin is undecided between host1 (1.5KiB) and host3 (no answer)",
+      "warn: volume twin is undecided between host1 (1.5KiB) and host3 (no response)",
       "warn: volume away is on node host3, which does not answer",
       "warn: volume gone is missing on node host1",
       "warn: volume lost is on node host4, which was removed",
