@@ -216,7 +216,10 @@ test("only a host-mode port that reaches no task causes a warning", async (t) =>
     );
   t.is((await publish("host")).stderr, "");
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, internal: true } }];
-  t.is((await publish("host")).stderr, "port 9000/tcp is unreachable: the service is only attached to internal networks\n");
+  t.is(
+    (await publish("host")).stderr,
+    "port 9000/tcp is unreachable: the service is only attached to internal networks\n",
+  );
   t.is((await publish("ingress")).stderr, "");
   t.is((await publish("host", "-p", "9001:80")).stderr, "");
 });

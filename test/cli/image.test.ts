@@ -84,10 +84,7 @@ test("docker login credentials go to the registry, and to nodes only with --with
   });
   const stranger = await run(t, {}, ...create, "--name", "c", "--with-registry-auth");
   t.is(stranger.status, 0);
-  t.regex(
-    stranger.stderr,
-    /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+: run "docker login /,
-  );
+  t.regex(stranger.stderr, /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+: run "docker login /);
   t.regex(stranger.stderr, /\(127\.0\.0\.1:\d+: authentication required\)\n$/);
 });
 

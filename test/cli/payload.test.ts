@@ -181,7 +181,7 @@ test("an unsupported Docker flag is rejected with a reason", async (t) => {
   await refused(
     t,
     2,
-    /^tsctl: --isolation: only supported on Windows$/m,
+    /^tsctl: --isolation: only supported for Windows containers$/m,
     "service",
     "create",
     "--isolation",
@@ -189,7 +189,15 @@ test("an unsupported Docker flag is rejected with a reason", async (t) => {
     "--",
     "x",
   );
-  await refused(t, 2, /^tsctl: --read-only: a process uses the host's filesystem/, "svc", "update", "web", "--read-only");
+  await refused(
+    t,
+    2,
+    /^tsctl: --read-only: a process uses the host's filesystem/,
+    "svc",
+    "update",
+    "web",
+    "--read-only",
+  );
   await refused(t, 2, /unknown option '--frob'/, "service", "create", "--frob");
   await refused(t, 2, /unknown option '--tty'/, "node", "ls", "--tty");
 });

@@ -198,7 +198,11 @@ test("what a task is given is shown", (t) => {
 
 const REFUSED: readonly (readonly [string, Flags, RegExp])[] = [
   ["no command", { healthCmd: "" }, /^--health-cmd: the value must not be empty/],
-  ["a check and none", { healthCmd: "x", healthcheck: false }, /^--no-healthcheck cannot be combined with --health-cmd/],
+  [
+    "a check and none",
+    { healthCmd: "x", healthcheck: false },
+    /^--no-healthcheck cannot be combined with --health-cmd/,
+  ],
   ["an interval without check", { healthInterval: "1s" }, /^--health-interval: the service has no health check/],
   ["a short interval", { healthCmd: "x", healthInterval: "1us" }, /^--health-interval: "1us" is too short/],
   ["a negative timeout", { healthCmd: "x", healthTimeout: "-1s" }, /^--health-timeout: "-1s" is not a duration/],
@@ -219,7 +223,11 @@ const REFUSED: readonly (readonly [string, Flags, RegExp])[] = [
   ["a mount's word", { mount: ["type=bind,source=/a,target=/b,speed=9"] }, /speed is not one of type, source/],
   ["no target", { mount: ["type=tmpfs"] }, /^--mount target: missing in "type=tmpfs"/],
   ["a relative target", { mount: ["type=tmpfs,target=x"] }, /^--mount target: "x" must be an absolute path/],
-  ["a target that climbs", { mount: ["type=tmpfs,target=/a/.."] }, /^--mount target: "\/a\/\.\." must be an absolute path/],
+  [
+    "a target that climbs",
+    { mount: ["type=tmpfs,target=/a/.."] },
+    /^--mount target: "\/a\/\.\." must be an absolute path/,
+  ],
   ["a relative source", { mount: ["type=bind,source=a,target=/b"] }, /^--mount source: "a" must be an absolute path/],
   ["a tmpfs of something", { mount: ["type=tmpfs,source=/a,target=/b"] }, /a tmpfs has no source/],
   ["a bind's size", { mount: ["type=bind,source=/a,target=/b,tmpfs-size=1M"] }, /tmpfs-size is for type=tmpfs only/],

@@ -68,7 +68,7 @@ test.serial("restarts and rollbacks run the build of their revision", async (t) 
   await build("app:1", "v2");
   await user.crash("app");
   await user.expect("app", "v1");
-  t.regex(user.tsctl("service plan --image app:1 app"), /0 stay, 1 replaced/);
+  t.regex(user.tsctl("service plan --image app:1 app"), /0 unchanged, 1 replaced/);
   user.tsctl("service update -d --image app:1 app");
   await user.expect("app", "v2");
   t.regex(user.tsctl("service ps app"), /IMAGE.*\n.* app:1 \(id \w{12}\) /);

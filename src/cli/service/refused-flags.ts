@@ -7,8 +7,8 @@ const NO_IMAGE = "a process has no image";
 const DEVICES = "a process sees the host's devices: choose a --user that has permission to open them";
 
 const REASONS: Readonly<Record<string, string>> = {
-  "--credential-spec": "only supported on Windows",
-  "--isolation": "only supported on Windows",
+  "--credential-spec": "only supported for Windows containers",
+  "--isolation": "only supported for Windows containers",
 };
 
 /** The flags that tsctl has only for containers, each with the reason why a process does not need it. */
