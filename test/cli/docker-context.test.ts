@@ -22,7 +22,7 @@ test("docker-context prints a line for the shell, or has docker make a context",
   const docker = join(folder, "bin", "docker");
   writeFileSync(docker, `#!/bin/sh\necho "$@" >${join(folder, "asked")}\n`);
   chmodSync(docker, 0o755);
-  t.regex((await tsctl("docker-context", "shop")).text, /^shop\n"docker context use shop"/);
+  t.regex((await tsctl("docker-context", "shop")).text, /^shop\nRun "docker context use shop"/);
   t.regex(
     readFileSync(join(folder, "asked"), "utf8"),
     new RegExp(`^context create shop .*--docker host=unix://${socket}\n`),

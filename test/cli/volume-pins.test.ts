@@ -130,7 +130,7 @@ test("doctor lists the volumes and services that need the operator", async (t) =
     [
       "warn: not installed, so no volume can move to or from this host",
       "warn: volume twin is undecided between host1 (1.5KiB) and host3 (no response)",
-      "warn: volume away is on node host3, which does not answer",
+      "warn: volume away is on node host3, which is unreachable",
       "warn: volume gone is missing on node host1",
       "warn: volume lost is on node host4, which was removed",
       "warn: volume rows is on node host2, which is drained",
