@@ -27,13 +27,15 @@ prepare() {
     useradd --system --user-group --home-dir /var/lib/swarmd/manager --no-create-home --shell /usr/sbin/nologin tswarm-manager
   fi
   [ -d /var/lib/swarmd ] || mkdir -m 0711 /var/lib/swarmd
-  # The programs start without their code caches too, but slower.
-  for compile in cli/compile-bundle.js daemon/joined/compile.js; do "$home/bin/node" "$home/build/src/$compile" || :; done
+  # Version 0.1.0 created these code caches during its installation.
+  rm -rf "$home/build/joined" "$home/build/src/cli/tsctl.code"
+  # The programs start without their code caches too, but more slowly.
+  "$home/bin/node" "$home/build/src/daemon/write-code-caches.js" || :
   set_up_engine
 }
 
 forget() {
-  rm -f "$home/build/src/cli/tsctl.code" "$home"/build/joined/*.code
+  rm -f "$home"/build/bundles/*.code
   "$home/bin/node" "$home/build/src/daemon/remove.js" /var/lib/swarmd ||
     echo "tswarm: some of the node's networks could not be removed; reboot to remove them" >&2
   rm -rf /run/tswarm/docker.sock /run/tswarm/task-api

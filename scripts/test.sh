@@ -52,7 +52,8 @@ main() {
   node build/test/leaks/leaks.js remember "$work/before"
 
   status=0
-  node_modules/.bin/ava </dev/null 2>&1 | tee build/test.log || status=$?
+  # AVA gives up, and names the tests that still run, after this long without any result. The longest pause of a healthy run is under a minute.
+  node_modules/.bin/ava --timeout=5m </dev/null 2>&1 | tee build/test.log || status=$?
   passed=$((passed + $(ticks)))
   for kind in 'tests? failed' 'uncaught exceptions?' 'unhandled rejections?' 'tests? skipped' 'tests? todo' 'known failures?'; do
     failed=$((failed + $(count "$kind")))

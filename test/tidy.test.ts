@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { readMovedExports } from "../scripts/compat/moved-exports.js";
+import { BUNDLES } from "../src/host/installation.js";
 import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
 
 const MAX_LINES = 500;
@@ -41,6 +42,7 @@ test("no dead files: every module is imported or started", (t) => {
   for (const target of Object.values(readMovedExports(PROJECT)).flatMap((moves) => Object.values(moves))) {
     if (target.startsWith("src/compat/")) imported.add(target.replace(/#.*/, ".ts"));
   }
+  for (const module of Object.values(BUNDLES)) imported.add(module);
   const texts = files
     .filter((path) => /\.(ts|mjs|sh|json|md)$/.test(path))
     .map((path) => ({ path, text: sourceText(path) }));

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
 import { runCommandLine } from "../../src/cli/command-line.js";
 import { withoutSecrets } from "../../src/cli/terminal.js";
+import { BUILD } from "../../src/host/installation.js";
 
 export interface Outcome {
   readonly status: number | null;
@@ -51,7 +52,7 @@ const LIMIT_MS = 5 * 60_000;
 let thread: Worker | undefined;
 
 function askThread(request: Request): Omit<Question, "request"> {
-  thread ??= new Worker(new URL("./tsctl-thread.js", import.meta.url));
+  thread ??= new Worker(`${BUILD}/scripts/fabric/tsctl-thread.js`);
   thread.unref();
   const { port1, port2 } = new MessageChannel();
   const answered = new Int32Array(new SharedArrayBuffer(4));

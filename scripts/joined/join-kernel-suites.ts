@@ -1,23 +1,32 @@
 /**
- * Bundles the suites that run in another kernel into one file. In a virtual machine, starting a process and loading hundreds of modules takes longer
- * than most tests.
+ * Bundles the suites that run in another kernel. In a virtual machine, starting a process and loading hundreds of modules takes longer than most tests.
+ * In a bundle `import.meta` names build/test/joined, so kernel tests find files through BUILD, except for `*-child.ts` programs beside them.
  */
-import { readFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { build } from "esbuild";
-import { withoutAliases } from "../compat/moved-exports.js";
-import { JOINED, writeJoinedCopy } from "./joined-copy.js";
-import { NODE_PROGRAM } from "./node-program.js";
-
-/** Matches the path of a program that a test starts, which is in the same folder. */
-const CHILD = /join\(import\.meta\.dirname, "([^"]+-child\.js)"\)/g;
+import { type BuildOptions, build } from "esbuild";
+import { entryText, JOINED } from "./entry-file.js";
 
 /**
  * Packets sent by IPsec leave references in the kernel that are released only when the process ends. Until then its namespaces are not destroyed,
  * which blocks the creation of others. So these suites run last, in a separate process.
  */
 const LAST = /^build\/test\/ipsec\//;
+
+const OPTIONS = {
+  bundle: true,
+  platform: "node",
+  format: "esm",
+  target: "node20",
+  outdir: JOINED,
+  entryNames: "[name]",
+  external: ["koffi", "ava"],
+  logLevel: "warning",
+  // Some packages are CommonJS modules, which call `require`.
+  banner: {
+    js: 'import { createRequire as requireOf } from "node:module"; const require = requireOf(import.meta.url);',
+  },
+} satisfies BuildOptions;
 
 /**
  * @param suites the paths that `kernelSuites` returns
@@ -26,50 +35,24 @@ const LAST = /^build\/test\/ipsec\//;
  */
 export async function joinKernelSuites(suites: readonly string[], name: string): Promise<readonly string[]> {
   const groups = [suites.filter((suite) => !LAST.test(suite)), suites.filter((suite) => LAST.test(suite))];
-  const files: string[] = [];
-  for (const [index, group] of groups.entries()) {
-    if (group.length > 0) files.push(await joinGroup(group, `${name}-${index + 1}.test.js`));
-  }
-  return files;
-}
-
-async function joinGroup(suites: readonly string[], file: string): Promise<string> {
-  const copies = suites.map((suite) => {
-    const path = suite.replace("build/test/", "");
-    const place = path.replace(/\.test\.js$/, "").replaceAll("/", " › ");
-    return writeJoinedCopy({ path, place, takesTurns: true, testsKernel: true });
-  });
-  const children = await joinModules(copies.map((copy) => `import "../${copy}";\n`).join(""), JOINED, file);
-  for (const child of children) await joinModules(readFileSync(child, "utf8"), dirname(child), basename(child));
-  return `build/test/joined/${file}`;
-}
-
-/** @returns the programs that the modules start, which have to be beside the bundle */
-async function joinModules(contents: string, resolveDir: string, file: string): Promise<ReadonlySet<string>> {
-  const children = new Set<string>();
-  await build({
-    ...NODE_PROGRAM,
-    stdin: { contents, resolveDir },
-    outfile: join(JOINED, file),
-    // The bundle must import the instance of AVA that runs it.
-    external: [...NODE_PROGRAM.external, "ava"],
-    plugins: [
-      {
-        name: "own-addresses",
-        setup({ onLoad }) {
-          onLoad({ filter: /[\\/]build[\\/].*\.js$/ }, ({ path }) => ({
-            contents: withoutAliases(readFileSync(path, "utf8"))
-              .replaceAll(CHILD, (_, child: string) => {
-                children.add(join(dirname(path), child));
-                return JSON.stringify(join(JOINED, child));
-              })
-              .replaceAll("import.meta.url", JSON.stringify(pathToFileURL(path).href))
-              .replaceAll("import.meta.dirname", JSON.stringify(dirname(path))),
-            loader: "js",
-          }));
-        },
-      },
-    ],
-  });
-  return children;
+  const entryPoints = groups
+    .filter((group) => group.length > 0)
+    .map((group, index) => {
+      const own = `${name}-${index + 1}`;
+      const files = group.map((suite) => {
+        const path = suite.replace("build/test/", "");
+        return { path, place: path.replace(/\.test\.js$/, "").replaceAll("/", " › "), takesTurns: true };
+      });
+      const entry = join(JOINED, `${own}.test.ts`);
+      writeFileSync(entry, entryText(own, files, "../../../test"));
+      return entry;
+    });
+  const { metafile } = await build({ ...OPTIONS, entryPoints, metafile: true });
+  const directories = new Set(Object.keys(metafile.inputs).map(dirname));
+  const children = [...directories]
+    .filter((directory) => directory.startsWith("test/"))
+    .flatMap((directory) => readdirSync(directory).map((file) => join(directory, file)))
+    .filter((path) => path.endsWith("-child.ts"));
+  await build({ ...OPTIONS, entryPoints: children });
+  return entryPoints.map((entry) => `build/test/joined/${basename(entry, ".ts")}.js`);
 }

@@ -1,16 +1,21 @@
 /**
- * Groups test files, because AVA starts a process for each file, which takes up to a second of CPU time. Each file gets a copy, `x.joined.js` beside
- * `x.test.js`, whose titles begin with the file's name. Files in `build/test/joined` import the copies, and `npm test` runs them in place of the
- * originals (see ava.config.mjs). Purely computing files share one process per folder and run concurrently. Others share a process with a few, and
- * run one after the other.
+ * Groups test files, because AVA starts a process for each file, which takes up to a second of CPU time. Generated files in `build/test/joined` import
+ * them, and `npm test` runs those in their place (see ava.config.mjs). Files that only compute share one process per directory and run concurrently.
+ * Others share a process with a few, and run one after the other.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { BUILD } from "../../src/host/installation.js";
 import { withoutAliases } from "../compat/moved-exports.js";
-import { BUILD, JOINED, KERNEL_TEST, OWN_TEST, TESTS, writeJoinedCopy } from "./joined-copy.js";
+import { entryText, JOINED, type JoinedTests, redirectAva, TESTS } from "./entry-file.js";
 
-/** The generated wire types import gRPC only for its types, so they do not count as using it. */
-const GENERATED = join(BUILD, "src/api/generated");
+/** The module by which kernel tests are declared. */
+const KERNEL_TEST = join(TESTS, "kernel/kernel-test.js");
+/** Matches the import of AVA. The compiler keeps the braces from which it has removed the types. */
+const OWN_TEST = /^import test(?:, \{ *\})? from "ava";$/m;
+
+/** Imports that do not count as I/O: the wire types need gRPC only for its types, and a stack trace only reads source maps. */
+const HARMLESS = /\/build\/src\/(api\/generated\/|log\/stack-trace\.js$)/;
 const IMPORT = /^(?:import|export)\b(?:[^;"]*?\bfrom)? ?"([^"]+)"/gm;
 /** Modules for I/O, or with state that is shared by the whole process. */
 const BUSY =
@@ -58,7 +63,7 @@ function kindOf(file: string): Kind {
         if (specifier.endsWith(".js")) modules.add(join(dirname(module), specifier));
       } else if (specifier === "ava") {
         if (module !== file) return "alone";
-      } else if (BUSY.test(specifier) && !module.startsWith(GENERATED)) {
+      } else if (BUSY.test(specifier) && !HARMLESS.test(module)) {
         if (kind === "computes") kind = "takes turns";
       }
     }
@@ -69,25 +74,23 @@ function kindOf(file: string): Kind {
 rmSync(JOINED, { recursive: true, force: true });
 const files = readdirSync(TESTS, { recursive: true, encoding: "utf8" }).filter((path) => /\/.*\.test\.js$/.test(path));
 const originals: string[] = [];
-const rooms = new Map<string, string[]>();
+const rooms = new Map<string, JoinedTests[]>();
 /** The number of files in each folder that run one after the other. */
 const turns = new Map<string, number>();
-mkdirSync(JOINED);
+redirectAva();
 for (const path of files.sort()) {
   const kind = LONG.test(path) ? "alone" : kindOf(join(TESTS, path));
   if (kind === "alone") continue;
   originals.push(`build/test/${path}`);
   const [folder = "", ...place] = path.replace(/\.test\.js$/, "").split("/");
   const takesTurns = kind !== "computes";
-  const testsKernel = kind === "tests the kernel";
-  const copy = writeJoinedCopy({ path, place: place.join(" › "), takesTurns, testsKernel });
   let room = folder;
   if (takesTurns) {
     const before = turns.get(folder) ?? 0;
     turns.set(folder, before + 1);
     room = `${folder}-${Math.floor(before / FILES_IN_TURN) + 1}`;
   }
-  rooms.set(room, [...(rooms.get(room) ?? []), `import "../${copy}";\n`]);
+  rooms.set(room, [...(rooms.get(room) ?? []), { path, place: place.join(" › "), takesTurns }]);
 }
-for (const [room, imports] of rooms) writeFileSync(join(JOINED, `${room}.test.js`), imports.join(""));
+for (const [room, tests] of rooms) writeFileSync(join(JOINED, `${room}.test.js`), entryText(room, tests));
 writeFileSync(join(JOINED, "originals.json"), JSON.stringify(originals));

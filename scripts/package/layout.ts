@@ -47,9 +47,10 @@ export function layOut({ project, modules, runtime, manual }: PackageParts, root
   copy(join(runtime, "LICENSE"), `${HOME}/bin/LICENSE`);
   copy(join(project, "packaging/host-setup.sh"), `${HOME}/bin/host-setup`);
   // V8's code caches are created during the installation, because they depend on the processor.
-  const joined = readdirSync(join(project, "build/joined")).filter((name) => name.endsWith(".cjs"));
-  const programs = ["src/cli/tsctl.cjs", "src/cli/tsctl.parts", ...joined.map((name) => `joined/${name}`)];
-  for (const path of programs) copy(join(project, "build", path), `${HOME}/build/${path}`);
+  const bundles = filesIn(join(project, "build/bundles")).filter((name) => /\.cjs(\.map)?$/.test(name));
+  for (const path of ["src/cli/tsctl.cjs", ...bundles.map((name) => `bundles/${name}`)]) {
+    copy(join(project, "build", path), `${HOME}/build/${path}`);
+  }
   for (const [name, program] of Object.entries(PROGRAMS)) {
     const own = `${HOME}/bin/${basename(name)}`;
     write(root, own, Buffer.from(launcher(join(project, "build", program), program)));

@@ -2,6 +2,7 @@
 
 import { type Command, CommanderError } from "commander";
 import { ClientError } from "../client/failure.js";
+import { stackOf } from "../log/stack-trace.js";
 import type { Perform } from "./command-maker.js";
 import { buildCommandTree, loadCommands } from "./command-tree.js";
 import { alternativeToCommand, alternativeToOption, translateDockerArguments } from "./docker-compatibility.js";
@@ -114,6 +115,6 @@ function report(error: unknown, terminal: Terminal): number {
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
   // An unexpected error is a bug of tsctl, so the stack is printed.
-  terminal.writeError(`tsctl: ${error instanceof Error ? error.stack : String(error)}\n`);
+  terminal.writeError(`tsctl: ${stackOf(error)}\n`);
   return ExitCode.failure;
 }

@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import type { Connection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { listNodes, nodeName } from "../client/objects.js";
+import { packageVersion } from "../host/installation.js";
 import type { CommandDefinition } from "./command-maker.js";
 import type { Action } from "./invocation.js";
 import { printJson } from "./render/list.js";
@@ -66,6 +66,5 @@ async function serverVersion(connection: Connection): Promise<ServerVersion> {
 
 /** Returns the version of this package. */
 export function clientVersion(): string {
-  const text = readFileSync(new URL("../../../package.json", import.meta.url), "utf8");
-  return String((JSON.parse(text) as { version: unknown }).version);
+  return packageVersion();
 }

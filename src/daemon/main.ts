@@ -1,5 +1,4 @@
-#!/usr/bin/env -S node --max-semi-space-size=1 --optimize-for-size --
-/** `tswarmd`, the daemon of a node. Node's options in the first line keep its memory small. */
+/** `tswarmd`, the daemon of a node. */
 import { notifier } from "../../native-bindings/service-notifier.js";
 import { captureStrayOutput, isJournal, logTo } from "../log/log.js";
 import { logLine } from "../log/log-line.js";
@@ -19,7 +18,6 @@ import { type RunFlags, readCommandLine } from "./options.js";
 import { readMembership } from "./state/membership.js";
 import { restore } from "./state/restore.js";
 import { StateDirectory } from "./state/state-directory.js";
-import { optimizeFor } from "./v8-settings.js";
 
 /** The shutdown timeout: longer than the manager's grace period of 5 s, and shorter than the systemd unit's TimeoutStopSec of 30 s. */
 const STOP_TIMEOUT_MS = 10_000;
@@ -116,7 +114,6 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  optimizeFor("memory");
   const command = readCommandLine(process.argv.slice(2));
   if (process.getuid?.() !== 0)
     throw new Error("the daemon must run as root: it manages namespaces, links and packet filters");

@@ -1,5 +1,4 @@
 /** Reads and checks the command line of `tswarmd`. */
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
@@ -29,6 +28,7 @@ import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
 import type { StartFlags } from "./node/start-plan.js";
 import type { NodeSettings } from "./state/membership.js";
 import type { RestoreFlags } from "./state/restore.js";
+import { packageVersion } from "../host/installation.js";
 
 export interface ContainerSettings {
   /** The socket of the Docker Engine; undefined when the node runs no containers. */
@@ -317,6 +317,5 @@ export function withoutAbsent<T extends object>(values: { readonly [K in keyof T
 
 /** The version of the package that this file belongs to. */
 export function version(): string {
-  const file = new URL("../../../package.json", import.meta.url);
-  return (JSON.parse(readFileSync(file, "utf8")) as { version: string }).version;
+  return packageVersion();
 }

@@ -7,6 +7,7 @@ import { format } from "node:util";
 import { DEFAULT_LOG_LEVEL, type LogLevel } from "./level.js";
 import { logLine } from "./log-line.js";
 import { type Priority, RepeatedLines } from "./repeated-lines.js";
+import { stackOf } from "./stack-trace.js";
 
 export interface Log {
   (line: string, priority?: Priority): void;
@@ -67,7 +68,7 @@ export function logTo(output: Output, { part, isJournal, now = Date.now }: LogOp
  */
 export function captureStrayOutput(log: Log, crash: (text: string) => never): void {
   console.error = console.warn = (...values: unknown[]) => log(format(...values), "warning");
-  process.on("uncaughtException", (error: unknown) => crash(String(error instanceof Error ? error.stack : error)));
+  process.on("uncaughtException", (error: unknown) => crash(stackOf(error)));
 }
 
 /** Whether the journal reads a file descriptor; see JOURNAL_STREAM in systemd.exec(5). */

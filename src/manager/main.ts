@@ -19,6 +19,7 @@ import { Manager } from "./manager.js";
 import { ManagerStartError } from "./manager-error.js";
 import { DEFAULT_HEARTBEAT_MS, type ManagerOptions } from "./manager-options.js";
 import { issueThroughDaemon } from "./member/own-renewal.js";
+import { stackOf } from "../log/stack-trace.js";
 
 const FLAGS = {
   "state-dir": { type: "string" },
@@ -225,7 +226,7 @@ async function main(): Promise<void> {
 
 function textOf(error: unknown): string {
   if (error instanceof ManagerStartError) return error.message;
-  return String(error instanceof Error ? error.stack : error);
+  return stackOf(error);
 }
 
 function fail(error: unknown): never {

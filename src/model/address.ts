@@ -26,7 +26,7 @@ const BITS: Readonly<Record<IpFamily, number>> = { 4: 32, 6: 128 };
 /** The library is loaded when it is needed first, which IPv4 addresses by themselves do not: tsctl starts faster without it. */
 let library: typeof import("ip-address") | undefined;
 function load(): typeof import("ip-address") {
-  library ??= createRequire(import.meta.url)("ip-address") as typeof import("ip-address");
+  library ??= createRequire(import.meta.filename)("ip-address") as typeof import("ip-address");
   return library;
 }
 

@@ -13,6 +13,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import type { Log } from "../log/log.js";
+import { stackOf } from "../log/stack-trace.js";
 import { type CertificateSubject, subjectOf } from "./peer-certificate.js";
 import { StatusError } from "./status-error.js";
 
@@ -206,6 +207,6 @@ export function statusOf(error: unknown, path: string, log: DefectLog): { code: 
     return { code, details: message };
   }
   const text = error instanceof Error ? error.message : String(error);
-  log(`${path}: ${error instanceof Error ? error.stack : text}`, "warning");
+  log(`${path}: ${stackOf(error)}`, "warning");
   return { code: status.INTERNAL, details: `internal error: ${text}` };
 }

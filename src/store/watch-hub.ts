@@ -3,6 +3,7 @@
  * concerns, not on the total number of watchers.
  */
 import type { Log } from "../log/log.js";
+import { stackOf } from "../log/stack-trace.js";
 import type { Commit, StoreEvent } from "./change.js";
 import { INDEXES, type IndexKeys, type IndexName, type Kind, type ObjectTypes } from "./tables.js";
 
@@ -82,7 +83,7 @@ export class WatchHub {
       try {
         watcher.listener(own, toldVersion);
       } catch (error) {
-        this.#log(`a watcher of the store failed: ${error instanceof Error ? error.stack : String(error)}`, "warning");
+        this.#log(`a watcher of the store failed: ${stackOf(error)}`, "warning");
       }
     }
   }

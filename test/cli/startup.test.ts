@@ -38,6 +38,7 @@ test("the list of commands is loaded without the wire types and the native bindi
       "src/client/failure.js",
       "src/client/socket-address.js",
       "src/help/wrapping-command.js",
+      "src/log/stack-trace.js",
       "src/model/local-sockets.js",
       "src/model/text/amount.js",
       "src/model/text/decode.js",

@@ -4,6 +4,7 @@ import { isMainThread, parentPort, Worker, workerData } from "node:worker_thread
 import { ipToBytes } from "../../native-bindings/address-text.js";
 import { close, encodeSocketAddress, MSG_DONTWAIT, pollInput, recv, sendto } from "../../native-bindings/libc.js";
 import { openNamespace } from "../../netns/namespace.js";
+import { BUILD } from "../../src/host/installation.js";
 import { openUdp } from "./wire.js";
 
 /** The source or destination of the traffic: a namespace and an address in it. */
@@ -38,7 +39,7 @@ export class Load {
   constructor(from: LoadEnd, to: LoadEnd, pauseMs = 0) {
     const end = ({ network, innerAddress }: LoadEnd) => ({ namespace: network.name, address: innerAddress });
     const data: LoadData = { from: end(from), to: end(to), stop: this.#stop, pauseMs };
-    this.#worker = new Worker(new URL(import.meta.url), { workerData: data });
+    this.#worker = new Worker(`${BUILD}/test/ipsec/load.js`, { workerData: data });
   }
 
   /** Resolves when the first datagram has arrived. */

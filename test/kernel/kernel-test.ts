@@ -19,7 +19,6 @@
  * Name namespaces and links with {@link ./sandbox-name.ts}, because test files run concurrently.
  */
 import test, { type ExecutionContext } from "ava";
-import { titledInTurn } from "../../scripts/joined/titled.js";
 import { missingProbe, type ProbeName } from "./probes.js";
 import { recordOutcome, recordsAreKept } from "./records.js";
 
@@ -45,35 +44,12 @@ interface Left {
   readonly reason: string;
 }
 
-/** The file whose tests are being declared. */
-interface DeclaringFile {
-  readonly url: string;
-  readonly declare: Declare;
-  readonly declareSerial: Declare;
-  /** The tests that this kernel leaves to another. */
-  readonly left: Left[];
-}
-
-let declaring: DeclaringFile = {
-  url: test.meta.file,
-  declare: (title, run) => test(title, run),
-  declareSerial: (title, run) => test.serial(title, run),
-  left: [],
-};
-
-/** Sets the file and title prefix of the tests declared next, for files that share a process. AVA runs all serial tests first, one by one. */
-export function declareTestsOf(url: string, place: string): void {
-  declaring = {
-    url,
-    declare: titledInTurn(place),
-    declareSerial: (title, run) => test.serial(`${place} › ${title}`, run),
-    left: [],
-  };
-}
+/** For each test file of this process, the tests that this kernel leaves to another. */
+const leftOf = new Map<string, Left[]>();
 
 function declare(declareTest: Declare, title: string, options: KernelTestOptions, run: Run): void {
   const { needs } = options;
-  const { url, left } = declaring;
+  const url = test.meta.file;
   const missing = missingProbe(needs) ?? leftToOthers(options);
   if (!missing) {
     declareTest(title, async (t) => {
@@ -86,7 +62,9 @@ function declare(declareTest: Declare, title: string, options: KernelTestOptions
     test.skip(`${title} (needs ${missing.probe}: ${missing.reason})`, run as (t: ExecutionContext) => void);
     return;
   }
-  if (left.length === 0) declareRecord(declaring);
+  const left = leftOf.get(url) ?? [];
+  leftOf.set(url, left);
+  if (left.length === 0) declareRecord(url, left);
   left.push({ title, long: options.long ?? false, ...missing });
 }
 
@@ -99,8 +77,8 @@ function leftToOthers({ needs, everyKernel, long }: KernelTestOptions): Omit<Lef
 }
 
 /** Declares one test that records all skipped tests. AVA needs at least one test per file, and a failure to write a record must fail the run. */
-function declareRecord({ url, left, declare: declareTest }: DeclaringFile): void {
-  declareTest("what this kernel cannot run is left to another", async (t) => {
+function declareRecord(url: string, left: readonly Left[]): void {
+  test("what this kernel cannot run is left to another", async (t) => {
     for (const { title, long, probe, reason } of left) {
       // A long test is not recorded as skipped, because a kernel that can run it may do so only in the long series.
       if (!long) recordOutcome(url, { title, outcome: "left", probe, reason });
@@ -111,10 +89,9 @@ function declareRecord({ url, left, declare: declareTest }: DeclaringFile): void
 }
 
 export const kernelTest = Object.assign(
-  (title: string, options: KernelTestOptions, run: Run): void => declare(declaring.declare, title, options, run),
+  (title: string, options: KernelTestOptions, run: Run): void => declare(test, title, options, run),
   {
     /** Declares a kernel test that runs serially within its file. */
-    serial: (title: string, options: KernelTestOptions, run: Run): void =>
-      declare(declaring.declareSerial, title, options, run),
+    serial: (title: string, options: KernelTestOptions, run: Run): void => declare(test.serial, title, options, run),
   },
 );

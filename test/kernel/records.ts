@@ -4,6 +4,7 @@
 import { appendFileSync, readdirSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
+import { BUILD } from "../../src/host/installation.js";
 
 export interface KernelRecord {
   readonly kernel: string;
@@ -31,8 +32,7 @@ export function recordOutcome(
   outcome: Pick<KernelRecord, "title" | "outcome" | "probe" | "reason">,
 ): void {
   if (!recordsAreKept()) return;
-  const build = fileURLToPath(new URL("../../", import.meta.url));
-  const file = relative(build, fileURLToPath(testFile)).replace(/\.(test|joined)\.js$/, "");
+  const file = relative(BUILD, fileURLToPath(testFile)).replace(/\.test\.js$/, "");
   const record: KernelRecord = { kernel: KERNEL, file, ...outcome };
   appendFileSync(`${FOLDER}/${KERNEL}-${process.pid}.jsonl`, `${JSON.stringify(record)}\n`);
 }

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { PROJECT } from "../sources.js";
+import { checkStackTraces } from "./stack-traces.js";
 
 /** The lintian tags for uncompressed packages. Test packages are uncompressed because compressing would take a minute. */
 const UNPACKED = "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball";
@@ -46,6 +47,7 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     const help = execFileSync(join(root, program), ["--help"], { encoding: "utf8" });
     t.regex(help, /^Usage: (tsctl|tswarmd)/m, program);
   }
+  checkStackTraces(t, join(root, "usr/lib/tswarm/bin/node"), join(root, "usr/lib/tswarm"));
   const traced = join(work, "traced");
   writeFileSync(join(work, "trace.js"), `require("fs").writeFileSync(${JSON.stringify(traced)}, "")`);
   const options = `--require ${join(work, "trace.js")}`;

@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
+import { bundlePath } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
 import type { ProxiedPorts } from "./port-proxy.js";
@@ -68,7 +70,7 @@ export class Ipv6Clients {
 
   #startWorker(): Worker {
     const { log } = this.#options;
-    const worker = new Worker(new URL("./proxy-worker.js", import.meta.url), {
+    const worker = new Worker(bundlePath("ipv6-proxy"), {
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_HEAP_MB },
     });
     worker.on("message", (taken: readonly string[]) => {
@@ -79,7 +81,7 @@ export class Ipv6Clients {
       this.#taken = text;
     });
     worker.on("error", (error) => {
-      log(`clients of IPv6 are not answered for a moment: ${error.message}`, "warning");
+      log(`clients of IPv6 are not answered for a moment: ${stackOf(error)}`, "warning");
       this.#worker = undefined;
       this.#ports = NONE;
     });

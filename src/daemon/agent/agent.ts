@@ -62,7 +62,6 @@ import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import type { Underlay } from "../addresses/host-addresses.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import type { ContainerSettings } from "../options.js";
-import { startThread } from "../v8-settings.js";
 import { describeAgent } from "./agent-description.js";
 import { DiskPressure } from "./disk-pressure.js";
 
@@ -136,22 +135,20 @@ export class Agent {
   static async start(options: AgentOptions): Promise<Agent> {
     const { settings, underlay, nodeId, log } = options;
     const underlayMtu = ipv4PathMtu(underlay);
-    const { client, facts } = await startThread(() =>
-      DataPlaneClient.start(
-        {
-          nodeId,
-          stateDir: settings.stateDir,
-          vxlanPort: settings.dataPathPort,
-          tunnelAddress: underlay.address,
-          underlayMtu,
-          bridgeName: GATEWAY_BRIDGE,
-          loadBalancer: settings.loadBalancer,
-          packetFilter: settings.packetFilter,
-          lookIntervalMs: RESYNC_INTERVAL_MS,
-        },
-        log,
-        options.onFailure,
-      ),
+    const { client, facts } = await DataPlaneClient.start(
+      {
+        nodeId,
+        stateDir: settings.stateDir,
+        vxlanPort: settings.dataPathPort,
+        tunnelAddress: underlay.address,
+        underlayMtu,
+        bridgeName: GATEWAY_BRIDGE,
+        loadBalancer: settings.loadBalancer,
+        packetFilter: settings.packetFilter,
+        lookIntervalMs: RESYNC_INTERVAL_MS,
+      },
+      log,
+      options.onFailure,
     );
     log(
       `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlays by ${underlay.address} (${underlay.linkName})`,

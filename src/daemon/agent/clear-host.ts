@@ -10,7 +10,6 @@ import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { removeRunFolder, runFolder } from "../state/run-folder.js";
-import { startThread } from "../v8-settings.js";
 
 /**
  * Ends the node's tasks and removes its networks. Its membership in the cluster is kept, so a daemon that starts later continues with it.
@@ -22,21 +21,19 @@ export async function clearHost(stateDir: string, nodeId: string, log: Log): Pro
   await Promise.all(taskIds.map((id) => executor.purge(id)));
   await executor.stop();
   await clearContainers(stateDir, nodeId, log);
-  const { client } = await startThread(() =>
-    DataPlaneClient.start(
-      {
-        nodeId,
-        stateDir,
-        vxlanPort: DEFAULT_DATA_PATH_PORT,
-        underlayMtu: 1500,
-        bridgeName: GATEWAY_BRIDGE,
-        loadBalancer: "auto",
-        packetFilter: "auto",
-        lookIntervalMs: 2 ** 30,
-      },
-      log,
-      (error) => log(error.message, "warning"),
-    ),
+  const { client } = await DataPlaneClient.start(
+    {
+      nodeId,
+      stateDir,
+      vxlanPort: DEFAULT_DATA_PATH_PORT,
+      underlayMtu: 1500,
+      bridgeName: GATEWAY_BRIDGE,
+      loadBalancer: "auto",
+      packetFilter: "auto",
+      lookIntervalMs: 2 ** 30,
+    },
+    log,
+    (error) => log(error.message, "warning"),
   );
   await client.teardown();
   await client.stop();

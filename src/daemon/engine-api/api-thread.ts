@@ -10,7 +10,6 @@ import { ApiError } from "../../engine-api/route.js";
 import { openEngineApi } from "../../engine-api/server/engine-api.js";
 import { READ_ONLY_SOCKET_LABEL } from "../../model/docker-socket.js";
 import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
-import { LoadWatch } from "./load-watch.js";
 import {
   type ApiThreadData,
   BACKLOG,
@@ -27,7 +26,6 @@ const READING_TASK = `this socket is read-only: the container has the label ${RE
 const { listeners, managerUid, tls, idleMs, isDebug, ...sockets } = workerData as ApiThreadData;
 const port = parentPort!;
 const post = (message: FromApiThread) => port.postMessage(message);
-post({ kind: "loaded" });
 const api = openEngineApi({ ...sockets, log: (line) => post({ kind: "log", line }) });
 
 /** Whoever controls the engine is root on this host, so the unprivileged user of the manager is refused. */
@@ -54,11 +52,9 @@ const SERVERS: Readonly<Record<Listener["kind"], () => Server>> = {
   "reading task": () => api.server.serve(() => "read", READING_TASK),
 };
 
-const load = new LoadWatch();
 const servers = new Map<Listener["kind"], Server>();
 for (const { kind, fd } of listeners) {
   const server = SERVERS[kind]();
-  server.on("request", () => load.request());
   if (isDebug) server.on("request", logRequest);
   server.listen({ fd }, BACKLOG);
   servers.set(kind, server);

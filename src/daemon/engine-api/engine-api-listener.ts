@@ -5,9 +5,10 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors.js";
+import { bundlePath } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
 import type { LocalServer } from "../local-api/local-server.js";
-import { acceptCodeCaches, optimizeFor } from "../v8-settings.js";
 import type { ListeningSocket } from "./listening-socket.js";
 import {
   type ApiThreadData,
@@ -93,15 +94,12 @@ export class EngineApiListener implements LocalServer {
     this.#acceptors = [];
     const { sockets, log, ...data } = this.#options;
     const listeners = sockets.map(({ kind, fd }) => ({ kind, fd: duplicateDescriptor(fd) }));
-    acceptCodeCaches();
-    const thread = new Worker(new URL("./api-thread.js", import.meta.url), {
+    const thread = new Worker(bundlePath("engine-api"), {
       workerData: { ...data, listeners, isDebug: log.debug !== undefined } satisfies ApiThreadData,
       // The descriptors are opened here and closed there.
       trackUnmanagedFds: false,
       resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB, maxYoungGenerationSizeMb: YOUNG_HEAP_MB },
     });
-    // The thread may end before it has loaded its code, or while V8 is set to optimize for speed.
-    thread.once("exit", () => optimizeFor("memory"));
     const releaseThread = () => {
       if (this.#thread !== thread) return false;
       this.#thread = undefined;
@@ -110,10 +108,9 @@ export class EngineApiListener implements LocalServer {
     thread.on("message", (message: FromApiThread) => {
       if (message.kind === "log") log(message.line, "warning");
       else if (message.kind === "debug") log.debug?.(`Docker Engine API: ${message.line}`);
-      else if (message.kind === "loaded") optimizeFor("memory");
       else if (releaseThread()) this.#open();
     });
-    thread.on("error", (error) => log(`restarting the Docker Engine API: ${error.message}`, "warning"));
+    thread.on("error", (error) => log(`restarting the Docker Engine API: ${stackOf(error)}`, "warning"));
     thread.on("exit", () => {
       // Without the pause, each client would start a thread that cannot run.
       if (releaseThread()) setTimeout(() => this.#open(), RESTART_DELAY_MS).unref();

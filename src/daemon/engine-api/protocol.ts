@@ -32,8 +32,6 @@ export type ToApiThread =
   { readonly kind: "connection"; readonly listener: Listener["kind"]; readonly fd: number } | { readonly kind: "stop" };
 
 export type FromApiThread =
-  /** The thread has loaded its code. */
-  | { readonly kind: "loaded" }
   | { readonly kind: "log" | "debug"; readonly line: string }
   /** Nobody has used the API for a while: the thread accepts nothing more, and ends. */
   | { readonly kind: "idle" };

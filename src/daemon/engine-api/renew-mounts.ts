@@ -1,13 +1,13 @@
 /** Gives running containers the daemon's new sockets in place of those of the daemon before it. */
 import { execFile } from "node:child_process";
 import { setTimeout as wait } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
+import { bundlePath } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
 import { findDeadMounts } from "./dead-mounts.js";
 
-const PROGRAM = fileURLToPath(new URL("./remount.js", import.meta.url));
+const PROGRAM = bundlePath("remount");
 /** A container that is just starting may move its mounts while they are replaced, so a failure is retried. */
 const ATTEMPTS = 3;
 const RETRY_DELAY_MS = 1000;

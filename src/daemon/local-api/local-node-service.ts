@@ -1,7 +1,6 @@
 /** The gRPC service for administrators on the node's own host: it reports the node's state, and lets the node enter and leave clusters. */
 
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { LocalTasks } from "../../agent/access/local-tasks.js";
 import {
@@ -15,6 +14,7 @@ import {
   type NodeInfoResponse,
   type StopTaskRequest,
 } from "../../api/generated/tswarm/v1/node.js";
+import { bundlePath } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
@@ -79,7 +79,7 @@ async function withStatusErrors<T>(work: Promise<T>): Promise<T> {
   }
 }
 
-const PROGRAM = fileURLToPath(new URL("../../host/main.js", import.meta.url));
+const PROGRAM = bundlePath("host-checks");
 /** The timeout of the host checks. It is generous, because they create namespaces and may make the kernel load modules. */
 const PROBE_TIMEOUT_MS = 30_000;
 

@@ -6,11 +6,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { setPriority } from "node:os";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
+import { BUILD } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
 import { asUser, type ManagerUser, managerEnvironment } from "./manager-user.js";
 
-export const MANAGER_PROGRAM = fileURLToPath(new URL("../../manager/main.js", import.meta.url));
+export const MANAGER_PROGRAM = `${BUILD}/src/manager/main.js`;
 /**
  * Node's options for the manager, the same as in its systemd unit. Both are for its event loop.
  *

@@ -6,6 +6,7 @@ import { createServer, type IncomingMessage, type Server, type ServerOptions, Se
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { stackOf } from "../../log/stack-trace.js";
 import { ApiError } from "../route.js";
 import { ByteBudget } from "./byte-budget.js";
 import type { ClientAuthenticator } from "./client-authenticator.js";
@@ -150,7 +151,7 @@ export class ApiServer {
       if (access === "read" && !mayRead(request.method, target.path)) throw new ApiError(403, guard.refusal);
       await this.#route(request, response, target, body, client);
     } catch (error) {
-      if (!(error instanceof ApiError) && !client.isDisconnected) this.#options.log(`Engine API: ${describe(error)}`);
+      if (!(error instanceof ApiError) && !client.isDisconnected) this.#options.log(`Engine API: ${stackOf(error)}`);
       if (!request.complete && !response.headersSent) lingeringClose(request, response);
       writeError(response, error);
     }
@@ -236,8 +237,4 @@ function malformed({ code, message }: NodeJS.ErrnoException): [status: string, m
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") return ["408 Request Timeout", "the request did not arrive in time"];
   return ["400 Bad Request", `malformed request: ${message}`];
-}
-
-function describe(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

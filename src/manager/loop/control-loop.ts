@@ -2,6 +2,7 @@
 
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
 import { RaftError } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
@@ -155,5 +156,5 @@ function shouldLog(error: unknown, failures: number): boolean {
 /** The text to log for an error. It has no stack trace when the store or the Raft log refused a change, as that is no defect of the reconciler. */
 function textOf(error: unknown): string {
   if (error instanceof RaftError || error instanceof StoreError) return error.message;
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return stackOf(error);
 }

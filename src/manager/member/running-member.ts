@@ -6,6 +6,7 @@
 import type { Client, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { Timeout } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import { unavailable } from "../../rpc/status-error.js";
@@ -94,7 +95,7 @@ export class RunningMember {
     this.#terms = new Terms(
       () => new LeaderTerm({ ...options, raft, external, clusterPorts: () => this.#clusterPorts() }),
       options.clock,
-      (error) => log(`this manager leads, but its work cannot begin: ${textOf(error)}`, "warning"),
+      (error) => log(`this manager leads, but its work cannot begin: ${stackOf(error)}`, "warning"),
       () => this.#changed(),
     );
     const route = new LeaderRoute(raft, channelTo);
@@ -220,8 +221,4 @@ export class RunningMember {
     this.served.leadershipChanged();
     this.#onChange();
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

@@ -1,5 +1,6 @@
 /** How a member ends: it is stopped, it was removed from the cluster, or it cannot rely on its disk or its state machine any more. */
 import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
 import type { MemberId } from "../core/member-id.js";
 import { stopped, wasRemoved } from "./errors.js";
 import { Listeners } from "./listeners.js";
@@ -58,7 +59,7 @@ export class Lifecycle {
   failed(error: unknown): void {
     if (this.#reason) return;
     const cause = error instanceof Error ? error : new Error(String(error));
-    this.#log(`raft: member ${this.#self} ends, because it cannot rely on what it has: ${cause.stack}`, "warning");
+    this.#log(`raft: member ${this.#self} ends, because it cannot rely on what it has: ${stackOf(cause)}`, "warning");
     this.#end(stopped);
     void this.#close();
     this.#failureListeners.tell(cause);

@@ -1,5 +1,6 @@
 /** A list of listeners. When one throws, the others are called nevertheless. */
 import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
 export class Listeners<T extends readonly unknown[]> {
   readonly #what: string;
   readonly #log: Log;
@@ -23,10 +24,7 @@ export class Listeners<T extends readonly unknown[]> {
       try {
         listener(...args);
       } catch (error) {
-        this.#log(
-          `raft: a listener to ${this.#what} failed: ${error instanceof Error ? error.stack : String(error)}`,
-          "warning",
-        );
+        this.#log(`raft: a listener to ${this.#what} failed: ${stackOf(error)}`, "warning");
       }
     }
   }

@@ -8,6 +8,7 @@ import {
   type UntypedHandleCall,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { stackOf } from "../../log/stack-trace.js";
 import { type CallContext, contextOf, type DefectLog } from "../server-call.js";
 import { StatusError } from "../status-error.js";
 import { ForwardedCall } from "./forwarded-call.js";
@@ -83,7 +84,7 @@ export class CallProxy {
         refuse(error.code, error.message);
         return;
       }
-      log(`${method.path}: ${(error as Error).stack}`, "warning");
+      log(`${method.path}: ${stackOf(error)}`, "warning");
       refuse(status.INTERNAL, `internal error: ${(error as Error).message}`);
       return;
     }

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { ExecutionContext } from "ava";
 import {
@@ -20,13 +19,14 @@ import type { Endpoint, ServiceRow } from "../../../src/agent/cluster-view.js";
 import { DNS_PORT } from "../../../src/agent/dns/constants.js";
 import type { NameServerOptions } from "../../../src/agent/dns/name-server.js";
 import { RowUpdate } from "../../../src/api/generated-json/tswarm/v1/link.js";
+import { BUILD } from "../../../src/host/installation.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
 import { update } from "../network/rows.js";
 import type { FromServer, ToServer } from "./name-server-process.js";
 import { SHOP, SHOP_ROWS } from "./sandbox.js";
 
 const run = promisify(execFile);
-const PROCESS = fileURLToPath(new URL("name-server-process.js", import.meta.url));
+const PROCESS = `${BUILD}/test/agent/dns/name-server-process.js`;
 /** Long enough for a fake upstream that shares one slow core with all others. */
 const UPSTREAM_TIMEOUT_MS = 2000;
 

@@ -4,13 +4,14 @@ import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { EndpointState, ItemState, type RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
+import { BUILD } from "../../../src/host/installation.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { probe } from "../../kernel/probes.js";
 import { endpoint, serviceRow, update } from "../network/rows.js";
 import { ask } from "./ask.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 
-const SOURCE = resolve(import.meta.dirname, "../../../../test/agent/mesh");
+const SOURCE = resolve(BUILD, "../test/agent/mesh");
 const SHOP: NetworkFacts = {
   id: "shop",
   name: "shop",

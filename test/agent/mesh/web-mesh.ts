@@ -12,11 +12,12 @@ import {
   type ObservedItem,
   ServiceResolution,
 } from "../../../src/api/generated/tswarm/v1/link.js";
+import { BUILD } from "../../../src/host/installation.js";
 import { endpoint, serviceRow, update } from "../network/rows.js";
 import { ask } from "./ask.js";
 import type { MeshHost, MeshHosts } from "./mesh-hosts.js";
 
-export const SOURCE = resolve(import.meta.dirname, "../../../../test/agent/mesh");
+export const SOURCE = resolve(BUILD, "../test/agent/mesh");
 const INGRESS: NetworkFacts = network("ingress", 4096, "10.0.0", true);
 const SHOP: NetworkFacts = network("shop", 4097, "10.0.1", false);
 

@@ -1,9 +1,10 @@
 /** Tests hosts on which the topmost visible control group has processes of its own, as in a container. */
 import { execFileSync } from "node:child_process";
 import { rmdirSync } from "node:fs";
+import { BUILD } from "../../../src/host/installation.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 
-const MODULE = new URL("../../../src/agent/runtime/process/", import.meta.url).href;
+const MODULE = `${BUILD}/src/agent/runtime/process/`;
 
 /** A script that creates a task's cgroups with a pids limit, then prints the root's enabled controllers, the root's processes and the limit. */
 const LIMIT = `

@@ -4,6 +4,7 @@ import { AF_BRIDGE } from "../../../native-bindings/libc.js";
 import { NetlinkOverrunError } from "../../../native-bindings/netlink/errors.js";
 import * as nb from "../../../native-bindings/route/index.js";
 import { inNewNetworkNamespace } from "../../../native-bindings/thread-namespace.js";
+import { BUILD } from "../../../src/host/installation.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { datagram, ScriptedKernel } from "../netlink/scripted-kernel.js";
 
@@ -102,8 +103,8 @@ function hex(byte: number): string {
 }
 
 test("a monitor in a Worker reports changes without blocking the main thread", async (t) => {
-  const route = new URL("../../../native-bindings/route/index.js", import.meta.url).href;
-  const namespace = new URL("../../../native-bindings/thread-namespace.js", import.meta.url).href;
+  const route = `${BUILD}/native-bindings/route/index.js`;
+  const namespace = `${BUILD}/native-bindings/thread-namespace.js`;
   const worker = new Worker(
     `const { parentPort } = require("node:worker_threads");
      (async () => {

@@ -9,6 +9,7 @@ import { checkTrafficPaths } from "../../../netns/host-firewall/traffic-paths.js
 import { inNamespace } from "../../../netns/namespace.js";
 import { anotherPacketFilter, type PacketFilterName } from "../../../netns/packet-filter/choose.js";
 import { checkForwarding } from "../../../src/cli/doctor/firewall.js";
+import { BUILD } from "../../../src/host/installation.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { ADDRESS, makeNetwork, type Network, shell } from "../packet-filter/network.js";
 
@@ -149,7 +150,7 @@ kernelTest(
   (t) => {
     using network = makeNetwork();
     const host = hostOf(t, network);
-    const manual = readFileSync(new URL("../../../../docs/firewalls.md", import.meta.url), "utf8");
+    const manual = readFileSync(`${BUILD}/../docs/firewalls.md`, "utf8");
     shell(
       network.router,
       `${OFF}; ${bridge("docker0")}; nft -f - <<'END'

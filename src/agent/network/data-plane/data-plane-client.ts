@@ -2,7 +2,9 @@
 
 import { Worker } from "node:worker_threads";
 import type { ObserveRequest, ObserveResult } from "../../../api/generated/tswarm/v1/link.js";
+import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
+import { stackOf } from "../../../log/stack-trace.js";
 import type {
   DataPlaneChange,
   DataPlaneFacts,
@@ -31,7 +33,7 @@ export class DataPlaneClient {
 
   private constructor(options: DataPlaneOptions, log: Log) {
     this.#log = log;
-    this.#worker = new Worker(new URL("./data-plane-worker.js", import.meta.url), {
+    this.#worker = new Worker(bundlePath("data-plane"), {
       workerData: { ...options, isDebug: log.debug !== undefined } satisfies DataPlaneOptions,
       // Sockets are opened through libc and closed by Node.js, which must not track them.
       trackUnmanagedFds: false,
@@ -39,7 +41,10 @@ export class DataPlaneClient {
       resourceLimits: { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 3 },
     });
     this.#worker.on("message", (message: FromDataPlane) => this.#received(message));
-    this.#worker.on("error", (error) => this.#fail(error));
+    this.#worker.on("error", (error) => {
+      log(`the data plane thread failed: ${stackOf(error)}`, "err");
+      this.#fail(error);
+    });
     this.#worker.on("exit", (code) => this.#fail(new Error(`the data plane ended with status ${code}`)));
   }
 

@@ -1,0 +1,54 @@
+/** Bundles each program and worker thread into one file of build/bundles, with a source map. See docs/design/startup.md. */
+import { rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { build } from "esbuild";
+import { BUILD, BUNDLES, type BundleName, DAEMON_NODE_OPTIONS } from "../src/host/installation.js";
+
+const PROJECT = resolve(BUILD, "..");
+/**
+ * The paths that users, systemd units and package scripts start, each with its bundle and, for a command, Node's options. Each is replaced by a few
+ * lines that run the bundle.
+ */
+const STARTERS: readonly (readonly [path: string, name: BundleName, options?: readonly string[]])[] = [
+  ["src/cli/tsctl.cjs", "tsctl", []],
+  ["src/cli/main.js", "tsctl", []],
+  ["src/daemon/main.js", "tswarmd", DAEMON_NODE_OPTIONS],
+  ["src/daemon/remove.js", "remove"],
+  ["src/manager/main.js", "manager"],
+];
+
+await build({
+  absWorkingDir: PROJECT,
+  entryPoints: Object.entries(BUNDLES).map(([name, module]) => ({ in: module, out: name })),
+  inject: ["./src/log/uncaught-errors.js"],
+  outdir: "build/bundles",
+  outExtension: { ".js": ".cjs" },
+  bundle: true,
+  platform: "node",
+  target: "node20",
+  // As CommonJS, a bundle loads Node's own modules and koffi only when the code that imports them runs.
+  format: "cjs",
+  define: { "import.meta.dirname": "__dirname", "import.meta.filename": "__filename" },
+  supported: { "dynamic-import": false },
+  logOverride: { "empty-import-meta": "error" },
+  // koffi loads a native library from its own directory.
+  external: ["koffi"],
+  // The paths in the source maps must not depend on where node_modules really is.
+  preserveSymlinks: true,
+  // Names are kept for stack traces. Lines are short because Node prints the line of an uncaught error.
+  minifyWhitespace: true,
+  lineLimit: 160,
+  legalComments: "none",
+  sourcemap: true,
+  sourcesContent: false,
+  logLevel: "warning",
+});
+
+for (const [path, name, options] of STARTERS) {
+  // Without the two hyphens Node would take tsctl's --env-file for its own option, and run the code that NODE_OPTIONS in that file names.
+  const firstLine = options ? `#!/usr/bin/env -S ${["node", ...options].join(" ")} --\n` : "";
+  const prelude = 'import { createRequire } from "node:module";\nconst require = createRequire(import.meta.url);\n';
+  const text = `${firstLine}${path.endsWith(".cjs") ? "" : prelude}require("../../bundles/start.cjs").runBundle("${name}");\n`;
+  for (const old of [path, `${path}.map`]) rmSync(join(BUILD, old), { force: true });
+  writeFileSync(join(BUILD, path), text, { mode: firstLine ? 0o755 : 0o644 });
+}

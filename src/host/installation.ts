@@ -1,0 +1,37 @@
+/**
+ * Finds the files of this installation. Code that runs in a bundle cannot find them relative to its own module, because the bundle is in another
+ * directory (see docs/design/startup.md).
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** The directory of the compiled modules and the bundles. */
+export const BUILD = import.meta.dirname.replace(/^(.*\/build)\/.*$/s, "$1");
+
+/** The programs and worker threads that the build bundles, each with its main module. */
+export const BUNDLES = {
+  start: "src/host/run-bundle.ts",
+  tsctl: "src/cli/main.ts",
+  tswarmd: "src/daemon/main.ts",
+  manager: "src/manager/main.ts",
+  remove: "src/daemon/remove.ts",
+  "host-checks": "src/host/main.ts",
+  remount: "src/daemon/engine-api/remount.ts",
+  "engine-api": "src/daemon/engine-api/api-thread.ts",
+  "data-plane": "src/agent/network/data-plane/data-plane-worker.ts",
+  "ipv6-proxy": "src/agent/ipv6-clients/proxy-worker.ts",
+} as const;
+
+export type BundleName = keyof typeof BUNDLES;
+
+/** Node's options for tswarmd, which keep its memory small. */
+export const DAEMON_NODE_OPTIONS: readonly string[] = ["--max-semi-space-size=1", "--optimize-for-size"];
+
+export function bundlePath(name: BundleName): string {
+  return join(BUILD, "bundles", `${name}.cjs`);
+}
+
+/** Returns the version in package.json. */
+export function packageVersion(): string {
+  return (JSON.parse(readFileSync(join(BUILD, "../package.json"), "utf8")) as { version: string }).version;
+}
