@@ -2,8 +2,8 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 
 /**
- * `npm test` has a quarter of an hour on two cores. What takes minutes of a whole cluster, and repeats in large what other tests do in small, runs by
- * `npm run soak`; what needs whole machines by `npm run systems`; what needs programs that Debian 12 lacks by `npm run engines`.
+ * `npm test` has 25 minutes on two cores. Long tests of whole clusters run in `npm run soak`, tests that need whole machines in `npm run systems`, and
+ * those that need programs that Debian 12 lacks in `npm run engines`.
  */
 const SERIES = {
   soak: [
@@ -51,17 +51,18 @@ function soakWithoutHistory() {
   return ["!build/test/**/{volume,standalone}-upgrade.test.js"];
 }
 
+/** In `npm test` and `npm run test:unit`, most files share a process with others: see scripts/joined/join-tests.ts. */
+const JOINED = "build/test/joined";
+const joinedFiles = () => JSON.parse(readFileSync(new URL(`${JOINED}/files.json`, import.meta.url), "utf8"));
+
 function filesOf(series) {
+  if (series === "unit") return joinedFiles().unit;
   // `npm run engines` names its files.
   if (series === "any") return ["build/test/**/*.test.js"];
   return [...SERIES[series], ...(series === "soak" ? [...DEEPER, ...soakWithoutHistory()] : [])];
 }
 
-/** In `npm test`, files that only compute are joined: see scripts/joined/join-tests.ts. */
-const JOINED = "build/test/joined";
-const replaced = process.env.TSWARM_TEST_RUN
-  ? JSON.parse(readFileSync(new URL(`${JOINED}/originals.json`, import.meta.url), "utf8"))
-  : [`${JOINED}/*`];
+const replaced = process.env.TSWARM_TEST_RUN ? joinedFiles().originals : [`${JOINED}/*`];
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
 const FIRST = [

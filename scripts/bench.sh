@@ -10,7 +10,7 @@ bash scripts/setup.sh test
 # etcd, with which the group "raft" is compared. It is unpacked and not installed, so that its service is never started here.
 if ! command -v etcd >/dev/null; then
   if [ ! -x build/etcd/usr/bin/etcd ]; then
-    echo "bench: fetches Debian's etcd-server"
+    echo "bench: downloading Debian's etcd-server"
     mkdir -p build/etcd
     (cd build/etcd && apt-get download -qq etcd-server && dpkg -x etcd-server_*.deb . && rm etcd-server_*.deb)
   fi

@@ -2,6 +2,7 @@
 # Prepares a machine for the demo and the tests, starting from a Debian 12 with nothing but Node and npm. It installs only what is missing, and may
 # run again or concurrently.
 #
+#   setup.sh build   the npm packages and the build; only this mode needs no root
 #   setup.sh run     what tswarmd needs, and the demo with --processes
 #   setup.sh demo    that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh test    that, and what the tests and the bench need
@@ -20,12 +21,13 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in run | demo | test | engines | systems) ;; *) fail "\"$mode\" is no mode: run, demo, test, engines or systems" ;; esac
+case $mode in build | run | demo | test | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, test, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
-[ "$(id -u)" = 0 ] || fail "namespaces, links and packages need root; run this as root (sudo npm run demo, sudo npm test)"
-command -v node >/dev/null || fail "there is no node in PATH; install Node 20.19 or later"
-command -v npm >/dev/null || fail "there is no npm in PATH; it comes with Node"
+[ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
+  fail "must run as root to create namespaces and install packages: use sudo, or \"npm run test:unit\""
+command -v node >/dev/null || fail "node not found in PATH; install Node 20.19 or later"
+command -v npm >/dev/null || fail "npm not found in PATH; it comes with Node"
 node -e 'const [major, minor] = process.versions.node.split(".").map(Number);
 process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)' ||
   fail "Node $(node -p process.versions.node) is too old: 20.19 or later is needed"
@@ -34,7 +36,7 @@ process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)' ||
 mkdir -p build
 exec 9>build/.setup.lock
 if ! flock --nonblock 9; then
-  say "waits for another set-up of this folder"
+  say "waiting for another setup in this directory"
   flock 9
 fi
 
@@ -100,27 +102,27 @@ install() { # list
   missing="$(missing_of "$1")"
   [ -n "$missing" ] || return 0
   command -v apt-get >/dev/null ||
-    fail "these are missing, and there is no apt-get to install them with: $missing(Debian's names); install them by hand"
-  say "updates the list of packages"
-  apt-get update -qq || fail "apt-get update failed; missing are: $missing"
-  say "installs $missing"
+    fail "apt-get not found: install the equivalents of these Debian packages manually: $missing"
+  say "updating the package list"
+  apt-get update -qq || fail "apt-get update failed; missing packages: $missing"
+  say "installing $missing"
   # shellcheck disable=SC2086
   bash scripts/setup/install-packages.sh $missing 9>&- ||
-    { tail -n 20 build/apt.log >&2; fail "apt-get install failed (build/apt.log)"; }
+    { tail -n 20 build/apt.log >&2; fail "apt-get install failed (see build/apt.log)"; }
   missing="$(missing_of "$1")"
   [ -z "$missing" ] || fail "still missing after the installation: $missing"
 }
 
 build() {
   if ! node scripts/setup/dependencies.mjs; then
-    say "installs npm packages"
+    say "installing npm packages"
     npm ci --include=dev --ignore-scripts --no-progress --loglevel=error </dev/null || fail "npm ci failed"
   fi
 
   if node scripts/setup/build-state.mjs; then
     say "the build is up to date"
   else
-    say "builds"
+    say "building"
     node scripts/setup/build-state.mjs --building
     npm run --silent build </dev/null || fail "the build failed"
     node scripts/setup/build-state.mjs --built
@@ -136,7 +138,7 @@ case $mode in
 run) install "$packages_to_run" ;;
 demo)
   install "$packages_to_run"
-  (install "$packages_of_engine" && bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-) || say "there will be no Docker Engine: the demo shows processes"
+  (install "$packages_of_engine" && bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-) || say "cannot install Docker Engine: the demo will use processes"
   ;;
 test | engines)
   install "$packages_to_run$packages_of_engine$packages_of_test"

@@ -59,8 +59,8 @@ main() {
     failed=$((failed + $(count "$kind")))
   done
   if [ "$status" != 0 ] && [ "$failed" = 0 ]; then
-    echo "  ✘ ava ended with status $status, though no test failed:"
-    # A worker that crashes after its last test is told where it happens, thousands of lines above.
+    echo "  ✘ ava exited with status $status, but no test failed:"
+    # A worker that crashes after its last test is reported where it happens, thousands of lines above.
     grep -E -A 8 '^  ✘ [^[]' build/test.log | sed 's/^/      /' || true
     failed=1
   fi

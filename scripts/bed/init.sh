@@ -35,7 +35,7 @@ fi
 if [ -d "$BED_PROJECT/node_modules/.cache" ]; then mount -t tmpfs tmpfs "$BED_PROJECT/node_modules/.cache"; fi
 
 for modules in /usr/lib/uml/modules/*; do :; done
-mount -t tmpfs tmpfs /lib/modules || echo "bed: there is no folder /lib/modules on this machine: scripts/setup.sh test makes it"
+mount -t tmpfs tmpfs /lib/modules || echo "bed: /lib/modules does not exist on the host: run scripts/setup.sh test"
 mkdir "/lib/modules/$(uname -r)"
 mount --bind "$modules" "/lib/modules/$(uname -r)"
 

@@ -74,6 +74,8 @@ function kindOf(file: string): Kind {
 rmSync(JOINED, { recursive: true, force: true });
 const files = readdirSync(TESTS, { recursive: true, encoding: "utf8" }).filter((path) => /\/.*\.test\.js$/.test(path));
 const originals: string[] = [];
+/** The generated files whose tests only compute, which `npm run test:unit` runs. */
+const unit = new Set<string>();
 const rooms = new Map<string, JoinedTests[]>();
 /** The number of files in each folder that run one after the other. */
 const turns = new Map<string, number>();
@@ -89,8 +91,8 @@ for (const path of files.sort()) {
     const before = turns.get(folder) ?? 0;
     turns.set(folder, before + 1);
     room = `${folder}-${Math.floor(before / FILES_IN_TURN) + 1}`;
-  }
+  } else unit.add(`build/test/joined/${room}.test.js`);
   rooms.set(room, [...(rooms.get(room) ?? []), { path, place: place.join(" › "), takesTurns }]);
 }
 for (const [room, tests] of rooms) writeFileSync(join(JOINED, `${room}.test.js`), entryText(room, tests));
-writeFileSync(join(JOINED, "originals.json"), JSON.stringify(originals));
+writeFileSync(join(JOINED, "files.json"), JSON.stringify({ originals, unit: [...unit] }));

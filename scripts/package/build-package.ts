@@ -96,7 +96,7 @@ export function buildPackage(order: PackageOrder): string {
 function sourceDate(): number {
   const told = process.env.SOURCE_DATE_EPOCH;
   if (told !== undefined) {
-    if (!/^\d{1,11}$/.test(told)) throw new Error(`SOURCE_DATE_EPOCH is "${told}": whole seconds since 1970 are due`);
+    if (!/^\d{1,11}$/.test(told)) throw new Error(`SOURCE_DATE_EPOCH is "${told}": must be whole seconds since 1970`);
     return Number(told);
   }
   try {
@@ -107,6 +107,6 @@ function sourceDate(): number {
     });
     return Number(text.trim());
   } catch {
-    throw new Error("these sources are in no git repository: say their date by SOURCE_DATE_EPOCH");
+    throw new Error("not a git repository: set SOURCE_DATE_EPOCH to the date of the sources");
   }
 }

@@ -14,4 +14,4 @@ apt=(apt-get -qq -o "Dir::Etc::SourceList=$folder/sources.list" -o Dir::Etc::Sou
   -o "Dir::State::Lists=$folder/lists" -o "Dir::Cache=$folder/cache")
 cd "$folder"
 { "${apt[@]}" update && "${apt[@]}" download "$@"; } 2>apt.log ||
-  { cat apt.log >&2; echo "setup: $* cannot be downloaded from Debian $release" >&2; exit 1; }
+  { cat apt.log >&2; echo "setup: cannot download $* from Debian $release" >&2; exit 1; }

@@ -8,7 +8,7 @@ stamp="$(sha256sum <scripts/setup/fetch-docker-tools.sh)"
 [ "$(cat "$folder/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 command -v micromamba >/dev/null || { echo "setup: test/docker-tools needs programs from conda-forge: install micromamba" >&2; exit 1; }
 
-echo "setup: downloads docker, Compose, buildx and Traefik"
+echo "setup: downloading docker, Compose, buildx and Traefik"
 mkdir -p build
 work="$(mktemp -d "$PWD/$folder-XXXXXX")"
 trap 'rm -rf "$work"' EXIT

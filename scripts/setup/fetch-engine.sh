@@ -10,7 +10,7 @@ folder="$(realpath build/engines)/$release"
 stamp="$folder $(sha256sum <"scripts/setup/fetch-engine.sh")"
 [ "$(cat "$folder/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 
-echo "setup: downloads the Docker Engine of Debian $release"
+echo "setup: downloading the Docker Engine of Debian $release"
 work="$(mktemp -d "$folder-XXXXXX")"
 trap 'rm -rf "$work"' EXIT
 bash scripts/setup/download-from-release.sh "$release" "$work" docker.io containerd runc libc6 libseccomp2

@@ -12,7 +12,7 @@ work="$(mktemp -d "build/$package-XXXXXX")"
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 apt-get download -qq "$package" 2>apt.log || { apt-get update -qq && apt-get download -qq "$package" 2>apt.log; } ||
-  { cat apt.log >&2; echo "setup: the package $package cannot be downloaded" >&2; exit 1; }
+  { cat apt.log >&2; echo "setup: cannot download the package $package" >&2; exit 1; }
 dpkg-deb --extract "$package"_*.deb "$package"
 rm -rf "../$package"
 mv "$package" ..

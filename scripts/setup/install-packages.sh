@@ -26,6 +26,6 @@ apt-get install -y -qq --no-install-recommends -o Dpkg::Use-Pty=0 "$@" </dev/nul
 for unit in "${new_units[@]}"; do
   [ -e "/lib/systemd/system/$unit" ] || continue
   ! command -v systemctl >/dev/null || systemctl --quiet disable "$unit" >>build/apt.log 2>&1 || true
-  [ "$unit" != docker.service ] || echo "setup: Docker's own service stays off; to have it: systemctl enable --now docker"
+  [ "$unit" != docker.service ] || echo "setup: docker.service was not started; to enable it: systemctl enable --now docker"
 done
 exit $status

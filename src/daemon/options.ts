@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import { DEFAULT_IMAGE_THRESHOLDS, type ImageThresholds } from "../agent/images/thresholds.js";
 import type { LoadBalancerSetting, PacketFilterSetting } from "../agent/network/data-plane/data-plane-protocol.js";
 import { WrappingCommand } from "../help/wrapping-command.js";
+import { packageVersion } from "../host/installation.js";
 import { DEFAULT_LOG_LEVEL, LOG_LEVELS, type LogLevel } from "../log/level.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import type { Privilege } from "../model/labels/spec-labels.js";
@@ -28,7 +29,6 @@ import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
 import type { StartFlags } from "./node/start-plan.js";
 import type { NodeSettings } from "./state/membership.js";
 import type { RestoreFlags } from "./state/restore.js";
-import { packageVersion } from "../host/installation.js";
 
 export interface ContainerSettings {
   /** The socket of the Docker Engine; undefined when the node runs no containers. */

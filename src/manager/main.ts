@@ -12,6 +12,7 @@ import type { Notifier } from "../../native-bindings/service-notifier.js";
 import { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
 import { readLogLevel } from "../log/level.js";
 import { captureStrayOutput, isJournal, type Log, logTo } from "../log/log.js";
+import { stackOf } from "../log/stack-trace.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import { DEFAULT_SETTINGS } from "../raft/node/settings.js";
 import { portOf } from "./address.js";
@@ -19,7 +20,6 @@ import { Manager } from "./manager.js";
 import { ManagerStartError } from "./manager-error.js";
 import { DEFAULT_HEARTBEAT_MS, type ManagerOptions } from "./manager-options.js";
 import { issueThroughDaemon } from "./member/own-renewal.js";
-import { stackOf } from "../log/stack-trace.js";
 
 const FLAGS = {
   "state-dir": { type: "string" },

@@ -8,7 +8,7 @@ export function checkStackTraces(t: ExecutionContext, node: string, home: string
   /** Runs code that ends with an error, and returns the source line of the trace's first frame in src/. */
   const failingLine = (code: string, ...args: string[]) => {
     const { stderr } = spawnSync(node, ["--eval", code, "--", "program", ...args], { encoding: "utf8" });
-    const [, path, line] = /^ +at (?:.*\()?(src\/\S+\.ts):(\d+):\d+/m.exec(stderr) ?? [];
+    const [, path, line] = /[ (](src\/\S+\.ts):(\d+):\d+/.exec(stderr) ?? [];
     if (!path) throw new Error(`the trace names no TypeScript file: ${stderr}`);
     return sourceText(path).split("\n")[Number(line) - 1]!;
   };

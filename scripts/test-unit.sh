@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# Runs the tests that only compute. They need no root and nothing but `npm ci`. Arguments go to AVA: npm run test:unit -- --match '*scheduler*'
+set -euo pipefail
+cd "$(dirname "$0")/.."
+bash scripts/setup.sh build </dev/null
+node build/scripts/joined/join-tests.js
+TEST_SERIES=unit exec node_modules/.bin/ava --timeout=5m "$@"
