@@ -83,7 +83,7 @@ test("drift that needs manual repair shows its command in full", (t) => {
   const shut = item("firewall", "to tasks", ItemState.ITEM_DIFFERENT, { remedy });
   const text = renderObservations("", [observed("h", [shut])], { ...PLAIN, all: false });
   t.true(text.includes(`\n  fix: ${remedy}\n`));
-  t.false(renderObservations("", [good], { ...PLAIN, all: true }).includes("to do"));
+  t.false(renderObservations("", [good], { ...PLAIN, all: true }).includes("fix:"));
 });
 
 test("all objects on request", (t) => {

@@ -61,7 +61,7 @@ test("a manager that exits later is restarted with backoff, whatever the cause",
   const { supervisor, events, runs, until } = keep(t, "ready die", "fail", "ready fail", "die", "ready");
   await supervisor.begin(FIRST);
   await until("serving", 5);
-  await until("next start", 4);
+  await until("restarting in", 4);
   t.deepEqual(
     events.filter((event) => event.startsWith("the manager exited")),
     [

@@ -17,6 +17,7 @@ import {
   umount2,
 } from "../../../native-bindings/libc.js";
 import { moveToMountNamespace } from "../../../native-bindings/thread-namespace.js";
+import { logLine } from "../../log/log-line.js";
 import { findDeadMounts, type ProcessMount } from "./dead-mounts.js";
 
 /** All of this is synchronous, so that no other code runs while the thread sees a container's files. */
@@ -47,7 +48,7 @@ function remount({ pid, source, target, isReadOnly }: ProcessMount, home: number
 }
 
 function report(text: string): void {
-  writeSync(2, `${text}\n`);
+  writeSync(2, `${logLine(text)}\n`);
 }
 
 async function main(sockets: readonly string[]): Promise<void> {
