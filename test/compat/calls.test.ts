@@ -166,3 +166,8 @@ calls(
   "net",
   (json) => json({}, CONTAINER).HostConfig.NetworkMode,
 );
+calls("cli/connection#DeniedError", 1, (Denied) => new Denied("no").exitCode);
+calls("agent/runtime/docker/container-config#containerConfig", "given", (config) => {
+  const plan = { task: Task.fromPartial({}), spec: draft().spec.task.runtime.value, network: "sandbox", files: [] };
+  return config({ ...plan, hostname: "given" }).Hostname;
+});
