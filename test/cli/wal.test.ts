@@ -74,7 +74,7 @@ test("entries are described by what they change, and no secret's data is shown",
   for (const line of [
     /^segment \S+\.wal: .*, key [0-9a-f]{16}, continues after entry 0$/m,
     new RegExp(`^ +\\d+ {2}entry 1 term 1: add member ff \\(node ${id("n1")} at 10\\.0\\.0\\.1:4242\\)$`, "m"),
-    /^ +\d+ {2}entry 2 term 2: empty (first entry of a new leader)$/m,
+    /^ +\d+ {2}entry 2 term 2: empty \(first entry of a new leader\)$/m,
     new RegExp(`^ +\\d+ {2}entry 3 term 2: create service ${id("web")} web \\(version 3\\)$`, "m"),
     new RegExp(
       `entry 4 term 2:\\n +update secret ${id("secret")} password \\(version 4\\)\\n +remove service ${id("web")}`,
