@@ -103,6 +103,7 @@ const LAYERS: readonly Layer[] = [
       "src/model",
       "src/client",
       "src/stacks",
+      "src/engine-api",
       "src/security",
       "src/raft",
       "src/store",

@@ -1,245 +1,145 @@
-/** Converts objects for the templates of `inspect --format`, with the names that docker's API has. */
-import type { Cluster, Meta, Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
-import {
-  NodeSpec_Availability as Availability,
-  EndpointSpec_ResolutionMode as EndpointMode,
-} from "../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  type Annotations,
-  Mount_Type as MountType,
-  NodeRole,
-  NodeStatus_State as NodeState,
-  type PortConfig,
-  PortConfig_Protocol as Protocol,
-  PortConfig_PublishMode as PublishMode,
-  RaftMemberStatus_Reachability as Reachability,
-  type Resources,
-  RestartPolicy_RestartCondition as RestartCondition,
-  TaskState,
-  UpdateStatus_UpdateState as UpdateState,
-} from "../api/generated/docker/swarmkit/v1/types.js";
-import { engineVersionOf } from "../model/labels/node-labels.js";
-import type { Struct, Value } from "../model/template/values.js";
-import { containerOf, runtimeName } from "../model/workload.js";
-import { networkDriver } from "./network/columns.js";
+/**
+ * Presents the Engine API's JSON to the templates of `inspect --format` as docker's Go structs would: a field that the JSON omits has its zero value,
+ * and durations print with units.
+ */
+import type { Cluster, Config, Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { NEWEST_VERSION } from "../engine-api/server/router.js";
+import { EVERY_FIELD } from "../engine-api/swarm/convert/codec.js";
+import { networkToJson } from "../engine-api/swarm/convert/network.js";
+import { nodeToJson } from "../engine-api/swarm/convert/node.js";
+import { configToJson } from "../engine-api/swarm/convert/payload.js";
+import { serviceToJson } from "../engine-api/swarm/convert/service.js";
+import { clusterToJson } from "../engine-api/swarm/convert/swarm.js";
+import { taskToJson } from "../engine-api/swarm/convert/task.js";
+import { type Struct, type Value, withForms } from "../model/template/values.js";
+import { runtimeName } from "../model/workload.js";
 import type { Payload } from "./payload/kind.js";
-import { timestampText } from "./render/time-ago.js";
-import { formatEnum } from "./render/words.js";
+import { formatDuration } from "./values/duration.js";
 
-const mapOf = (map: Readonly<Record<string, string>> | undefined): Value => new Map(Object.entries(map ?? {}));
+type Json = Readonly<Record<string, unknown>>;
 
-function common(id: string, meta: Meta | undefined): Struct {
-  return {
-    ID: id,
-    Version: { Index: meta?.version?.index ?? 0 },
-    CreatedAt: timestampText(meta?.createdAt),
-    UpdatedAt: timestampText(meta?.updatedAt),
-  };
-}
+const MAPS = /^(Labels|Options|Sysctls|DriverOpts|AuxiliaryAddresses)$/;
+const DURATIONS = /^(Delay|Monitor|Window|Timeout|\w*Interval|\w+Period|NodeCertExpiry)$/;
 
-const named = (annotations: Annotations | undefined): Struct => ({
-  Name: annotations?.name ?? "",
-  Labels: mapOf(annotations?.labels),
-});
-
-const resources = (given: Resources | undefined): Struct => ({
-  NanoCPUs: given?.nanoCpus ?? 0,
-  MemoryBytes: given?.memoryBytes ?? 0,
-});
-
-const ports = (given: readonly PortConfig[] | undefined): Value =>
-  (given ?? []).map(({ name, protocol, targetPort, publishedPort, publishMode }) => ({
-    Name: name,
-    Protocol: formatEnum(Protocol, protocol),
-    TargetPort: targetPort,
-    PublishedPort: publishedPort,
-    PublishMode: formatEnum(PublishMode, publishMode),
-  }));
-
-function taskTemplate(spec: Task["spec"]): Struct {
-  const container = containerOf(spec);
-  const isContainer = runtimeName(spec) === "container";
-  return {
-    ...(container
-      ? {
-          ContainerSpec: {
-            Image: container.image,
-            Labels: mapOf(container.labels),
-            Command: container.command,
-            Args: container.args,
-            Hostname: container.hostname,
-            Env: container.env,
-            Dir: container.dir,
-            User: container.user,
-            Mounts: container.mounts.map(({ type, source, target, readonly }) => ({
-              Type: formatEnum(MountType, type),
-              Source: source,
-              Target: target,
-              ReadOnly: readonly,
-            })),
-            Secrets: container.secrets.map(({ secretId, secretName }) => ({
-              SecretID: secretId,
-              SecretName: secretName,
-            })),
-            Configs: container.configs.map(({ configId, configName }) => ({
-              ConfigID: configId,
-              ConfigName: configName,
-            })),
-          },
-        }
-      : {}),
-    Resources: {
-      Limits: resources(spec?.resources?.limits),
-      Reservations: resources(spec?.resources?.reservations),
-    },
-    RestartPolicy: {
-      Condition: formatEnum(RestartCondition, spec?.restart?.condition ?? RestartCondition.ANY).replace(" ", "-"),
-      MaxAttempts: spec?.restart?.maxAttempts ?? 0,
-    },
-    Placement: {
-      Constraints: spec?.placement?.constraints ?? [],
-      MaxReplicas: spec?.placement?.maxReplicas ?? 0,
-    },
-    Networks: (spec?.networks ?? []).map(({ target, aliases }) => ({ Target: target, Aliases: aliases })),
-    ForceUpdate: spec?.forceUpdate ?? 0,
-    Runtime: isContainer ? "container" : runtimeName(spec),
-  };
-}
-
-function modeOf({ spec }: Service): Struct {
-  const mode = spec?.mode;
-  switch (mode?.$case) {
-    case "replicated":
-      return { Replicated: { Replicas: mode.value.replicas } };
-    case "replicatedJob":
-      return {
-        ReplicatedJob: { MaxConcurrent: mode.value.maxConcurrent, TotalCompletions: mode.value.totalCompletions },
-      };
-    case "globalJob":
-      return { GlobalJob: {} };
-    default:
-      return { Global: {} };
-  }
-}
+// These tables have the values of fields that the JSON omits. `{{json}}` prints them, since scripts rely on these keys, except for null, which is a
+// nil pointer. A list has the table of its items.
+const META = { Version: { Index: 0 }, Spec: { Name: "" } };
+const AMOUNTS = { NanoCPUs: 0, MemoryBytes: 0 };
+const PORTS = [{ Name: "", TargetPort: 0, PublishedPort: 0 }];
+const ENDPOINT = { Mode: "vip", Ports: PORTS };
+const NETWORK = { IPAM: { Config: [{ Subnet: "", Gateway: "", IPRange: "" }] } };
+const TASK_SPEC = {
+  ContainerSpec: {
+    ...{ Image: "", Labels: {}, Command: [], Args: [], Hostname: "", Env: [], Dir: "", User: "" },
+    ...{ Mounts: [{ Source: "", Target: "", ReadOnly: false }], Secrets: [], Configs: [] },
+  },
+  Resources: { Limits: AMOUNTS, Reservations: AMOUNTS },
+  RestartPolicy: { Condition: "any", MaxAttempts: 0 },
+  Placement: { Constraints: [], MaxReplicas: 0 },
+  Networks: [{ Target: "", Aliases: [] }],
+};
+const SERVICE = {
+  ...META,
+  Spec: {
+    Name: "",
+    TaskTemplate: TASK_SPEC,
+    Mode: { Replicated: null, Global: null, ReplicatedJob: null, GlobalJob: null },
+    EndpointSpec: ENDPOINT,
+  },
+  Endpoint: { Spec: ENDPOINT, Ports: PORTS, VirtualIPs: [] },
+  UpdateStatus: { State: "", StartedAt: "", CompletedAt: "", Message: "" },
+  ...{ PreviousSpec: null, JobStatus: null },
+};
+const TASK = {
+  ...META,
+  ...{ Spec: TASK_SPEC, ServiceID: "", Slot: 0, NodeID: "", JobIteration: null },
+  Status: { Message: "", Err: "", ContainerStatus: null, PortStatus: { Ports: null } },
+  NetworksAttachments: [{ Network: NETWORK, Addresses: [] }],
+};
+const NODE = {
+  ...META,
+  Description: {
+    Hostname: "",
+    Platform: { Architecture: "", OS: "" },
+    Resources: AMOUNTS,
+    Engine: { EngineVersion: "", Labels: {}, Plugins: [{ Type: "", Name: "" }] },
+  },
+  Status: { Message: "", Addr: "" },
+};
 
 export function serviceShape(service: Service): Struct {
-  const { id, meta, spec, endpoint, updateStatus } = service;
-  const endpointSpec = (given: NonNullable<Service["endpoint"]>["spec"]): Struct => ({
-    Mode: given?.mode === EndpointMode.DNSRR ? "dnsrr" : "vip",
-    Ports: ports(given?.ports),
+  return shape(SERVICE, (version) => {
+    const json = serviceToJson(service, version) as { readonly Spec: { readonly TaskTemplate: Json } };
+    // The API calls processes containers, since its clients know nothing else.
+    const TaskTemplate = { ...json.Spec.TaskTemplate, Runtime: runtimeName(service.spec?.task) };
+    return { ...json, Spec: { ...json.Spec, TaskTemplate } };
   });
-  return {
-    ...common(id, meta),
-    Spec: {
-      ...named(spec?.annotations),
-      TaskTemplate: taskTemplate(spec?.task),
-      Mode: modeOf(service),
-      EndpointSpec: endpointSpec(spec?.endpoint),
-    },
-    Endpoint: {
-      Spec: endpointSpec(endpoint?.spec),
-      Ports: ports(endpoint?.ports),
-      VirtualIPs: (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => ({ NetworkID: networkId, Addr: addr })),
-    },
-    UpdateStatus: {
-      State: updateStatus ? formatEnum(UpdateState, updateStatus.state).replace(" ", "_") : "",
-      StartedAt: timestampText(updateStatus?.startedAt),
-      CompletedAt: timestampText(updateStatus?.completedAt),
-      Message: updateStatus?.message ?? "",
-    },
-  };
-}
-
-export function nodeShape({ id, meta, spec, description, status, managerStatus, role }: Node): Struct {
-  return {
-    ...common(id, meta),
-    Spec: {
-      ...named(spec?.annotations),
-      Role: formatEnum(NodeRole, spec?.desiredRole ?? role),
-      Availability: formatEnum(Availability, spec?.availability),
-    },
-    Description: {
-      Hostname: description?.hostname ?? "",
-      Platform: { Architecture: description?.platform?.architecture ?? "", OS: description?.platform?.os ?? "" },
-      Resources: resources(description?.resources),
-      Engine: {
-        EngineVersion: engineVersionOf(description),
-        Labels: mapOf(description?.engine?.labels),
-        Plugins: (description?.engine?.plugins ?? []).map(({ type, name }) => ({ Type: type, Name: name })),
-      },
-    },
-    Status: { State: formatEnum(NodeState, status?.state), Message: status?.message ?? "", Addr: status?.addr ?? "" },
-    // This is absent on workers, where docker's templates find nothing either.
-    ManagerStatus: managerStatus && {
-      Leader: managerStatus.leader,
-      Reachability: formatEnum(Reachability, managerStatus.reachability),
-      Addr: managerStatus.addr,
-    },
-  };
 }
 
 export function taskShape(task: Task): Struct {
-  const { id, meta, spec, serviceId, slot, nodeId, status, desiredState, networks } = task;
-  return {
-    ...common(id, meta),
-    Spec: taskTemplate(spec),
-    ServiceID: serviceId,
-    Slot: slot,
-    NodeID: nodeId,
-    Status: {
-      Timestamp: timestampText(status?.timestamp),
-      State: formatEnum(TaskState, status?.state),
-      Message: status?.message ?? "",
-      Err: status?.err ?? "",
-    },
-    DesiredState: formatEnum(TaskState, desiredState),
-    NetworksAttachments: networks.map(({ network, addresses }) => ({
-      Network: network ? networkShape(network) : undefined,
-      Addresses: addresses,
-    })),
-  };
+  const networks = task.networks.flatMap(({ network }) => network ?? []);
+  return shape({ ...TASK, Spec: { ...TASK_SPEC, Runtime: runtimeName(task.spec) } }, (version) => {
+    const json = taskToJson(task, version) as { readonly NetworksAttachments?: readonly { readonly Network: Json }[] };
+    // An attached network also has the fields of `network inspect`.
+    const NetworksAttachments = json.NetworksAttachments?.map((one, at) => ({
+      ...one,
+      Network: { ...one.Network, ...networkToJson(networks[at]!, version) },
+    }));
+    return { ...json, NetworksAttachments };
+  });
+}
+
+export function nodeShape(node: Node): Struct {
+  const ManagerStatus = node.managerStatus && { Leader: false, Addr: "" };
+  return shape({ ...NODE, ManagerStatus }, (version) => nodeToJson(node, version));
 }
 
 export function networkShape(network: Network): Struct {
-  const { id, meta, spec, ipam } = network;
-  const { Name, Labels } = named(spec?.annotations);
-  return {
-    Name,
-    Id: id,
-    ID: id,
-    Created: timestampText(meta?.createdAt),
-    Scope: "swarm",
-    Driver: networkDriver(network),
-    EnableIPv6: spec?.ipv6Enabled ?? false,
-    IPAM: {
-      Driver: ipam?.driver?.name ?? "default",
-      Config: (ipam?.configs ?? []).map(({ subnet, gateway, range }) => ({
-        Subnet: subnet,
-        Gateway: gateway,
-        IPRange: range,
-      })),
-    },
-    Internal: spec?.internal ?? false,
-    Attachable: spec?.attachable ?? false,
-    Ingress: spec?.ingress ?? false,
-    Options: mapOf(spec?.driverConfig?.options),
-    Labels,
-  };
+  return shape({ ...NETWORK, ID: network.id }, (version) => networkToJson(network, version));
 }
 
 /** Returns what `docker info` shows of a cluster under Swarm.Cluster. */
-export function clusterShape({ id, meta, spec, defaultAddressPool, subnetSize, VXLANUDPPort }: Cluster): Struct {
-  return {
-    ...common(id, meta),
-    Spec: named(spec?.annotations),
-    DataPathPort: VXLANUDPPort,
-    DefaultAddrPool: defaultAddressPool,
-    SubnetSize: subnetSize,
-  };
+export function clusterShape(cluster: Cluster): Struct {
+  return shape(META, (version) => clusterToJson(cluster, version));
 }
 
-/** Converts a secret or config; a secret's data is not available here. */
-export function payloadShape({ id, meta, spec }: Payload): Struct {
-  const data = Buffer.from(spec?.data ?? []).toString("base64");
-  return { ...common(id, meta), Spec: { ...named(spec?.annotations), ...(data === "" ? {} : { Data: data }) } };
+/** Converts a secret or config; managers never return a secret's data. */
+export function payloadShape(payload: Payload): Struct {
+  return shape(META, (version) => configToJson(payload as Config, version));
+}
+
+function shape(table: Json, convert: (version: number) => object): Struct {
+  return templateValue("", convert(NEWEST_VERSION), convert(EVERY_FIELD), table) as Struct;
+}
+
+/** @param full the same value as `json`, with every field that the API omits */
+function templateValue(name: string, json: unknown, full: unknown, table: unknown): Value {
+  const value = json ?? table ?? full;
+  if (DURATIONS.test(name) && name !== "SnapshotInterval") return durationOf(Number(value ?? 0));
+  if (typeof value === "bigint") return withForms({}, { text: String(value), json: Number(value), isTrue: true });
+  if (typeof value !== "object" || value === null) return value as Value;
+  if (Array.isArray(value)) {
+    const items = (json ?? []) as readonly unknown[];
+    return items.map((item, at) => templateValue("", item, member(full, at), member(table, 0)));
+  }
+  if (MAPS.test(name)) return new Map(Object.entries(value));
+  const struct = {};
+  for (const key of Object.keys({ ...(json as Json), ...(table as Json), ...(full as Json) })) {
+    const [own, filled] = [member(json, key), member(table, key)];
+    const enumerable = own !== undefined || (Object.hasOwn(table ?? {}, key) && filled !== null);
+    Object.defineProperty(struct, key, { value: templateValue(key, own, member(full, key), filled), enumerable });
+  }
+  return json === undefined ? withForms(struct, { isTrue: false }) : struct;
+}
+
+function member(json: unknown, key: string | number): unknown {
+  return (json as Json | null | undefined)?.[key];
+}
+
+/** Go prints all units below the largest: `1h0m0s`. */
+function durationOf(ns: number): Value {
+  const text = formatDuration({ seconds: Math.trunc(ns / 1e9), nanos: ns % 1e9 })
+    .replace(/h(?!\d+m)/, "h0m")
+    .replace(/m$/, "m0s");
+  return withForms({}, { text, json: ns, isTrue: ns !== 0 });
 }

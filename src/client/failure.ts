@@ -2,3 +2,6 @@
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
 }
+
+/** No object matches an argument. */
+export class NotFoundError extends ClientError {}

@@ -211,6 +211,20 @@ export function taskName(task: Task): string {
   return `${service}.${task.slot > 0 ? task.slot : task.nodeId || task.id}`;
 }
 
+/** Names a service's mode: `replicated` or `global`, or the same for a job. */
+export function serviceMode(service: Service): string {
+  switch (service.spec?.mode?.$case) {
+    case "global":
+      return "global";
+    case "replicatedJob":
+      return "replicated-job";
+    case "globalJob":
+      return "global-job";
+    default:
+      return "replicated";
+  }
+}
+
 /** Returns when an object was created, in milliseconds since 1970; 0 when unknown. */
 export function createdMs(object: Pick<Task, "meta">): number {
   return timestampMs(object.meta?.createdAt);

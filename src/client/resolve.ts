@@ -1,4 +1,4 @@
-import { ClientError } from "./failure.js";
+import { ClientError, NotFoundError } from "./failure.js";
 
 /** The properties of an object by which an argument finds it. */
 export interface Candidate {
@@ -16,7 +16,7 @@ const MAX_SHOWN = 5;
  * @throws ClientError when there is none, or when several fit
  */
 export function pickOne<T extends Candidate>(kind: string, argument: string, candidates: readonly T[]): T {
-  if (argument === "") throw new ClientError(`no such ${kind}: the argument is empty`);
+  if (argument === "") throw new NotFoundError(`no such ${kind}: the argument is empty`);
   const lower = argument.toLowerCase();
   const rules: readonly ((candidate: T) => boolean)[] = [
     ({ id }) => id === argument,
@@ -29,7 +29,7 @@ export function pickOne<T extends Candidate>(kind: string, argument: string, can
     if (found.length === 1) return found[0]!;
     if (found.length > 1) throw ambiguous(kind, argument, found);
   }
-  throw new ClientError(`no such ${kind}: ${argument}`);
+  throw new NotFoundError(`no such ${kind}: ${argument}`);
 }
 
 function distinct<T extends Candidate>(candidates: readonly T[]): T[] {

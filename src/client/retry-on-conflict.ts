@@ -3,8 +3,11 @@ import { ClientError } from "./failure.js";
 
 /** The limit on attempts after version conflicts: enough for a few concurrent writers, while constant contention ends in an error. */
 const MAX_TRIES = 10;
-/** The cluster's message for an outdated version: its code is UNKNOWN, so clients match the text. */
-const STALE = /update out of sequence/;
+
+/** Tells whether an update had an outdated version. The code of that error is UNKNOWN, as in SwarmKit, so clients match its text. */
+export function isVersionConflict(error: unknown): boolean {
+  return error instanceof RpcError && error.message.includes("update out of sequence");
+}
 
 export interface ConflictRetry<T, Result> {
   /** Writes the object with the version that it was read with. */
@@ -28,7 +31,7 @@ export async function retryOnConflict<T, Result>(
     try {
       return await change.write(current);
     } catch (error) {
-      if (!(error instanceof RpcError) || !STALE.test(error.message)) throw error;
+      if (!isVersionConflict(error)) throw error;
       if (tries === MAX_TRIES) {
         throw new ClientError(`${what} is changed by others all the time: gave up after ${MAX_TRIES} tries`);
       }

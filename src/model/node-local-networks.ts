@@ -43,3 +43,7 @@ export function networkOfNode(task: Task): PredefinedNetwork | undefined {
   }
   return undefined;
 }
+
+export function networkDriver(network: Network): string {
+  return network.driverState?.name || network.spec?.driverConfig?.name || "overlay";
+}

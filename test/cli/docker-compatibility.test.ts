@@ -29,6 +29,8 @@ const WORKS: readonly (readonly [string, RegExp])[] = [
   ["network ls -q -f label=nope", /^$/],
   ["task ls --format {{.Name}} --filter name=web.1", /^web\.1\n$/],
   ["service inspect web --format {{.Spec.Name}}/{{.Spec.Mode.Replicated.Replicas}}", /^web\/\d\n$/],
+  ["service inspect web --format {{.UpdateStatus.State}}/{{.Spec.TaskTemplate.Runtime}}", /^\/process\n$/],
+  ["service inspect web --format {{.Spec.TaskTemplate.Placement|json}}", /^{"Constraints":\[],"MaxReplicas":0}\n$/],
   ["service inspect --pretty web", /^ID: /],
   ["node inspect host1 --format {{.Description.Hostname}}", /^host1\n$/],
   ["network inspect shop --format {{.Name}}", /^shop\n$/],

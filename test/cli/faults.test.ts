@@ -43,7 +43,7 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["service", "create", "--name", "x"], /nothing to run/],
   [
     ["service", "create", "--name", "x", "--network", "shop", "--publish", "0:80", "--", "true"],
-    /--publish: "0:80": "0" is not a port/,
+    /--publish: "0:80" is not a port/,
   ],
   [["service", "create", "--name", "x", "--limit-memory", "1x", "--", "true"], /--limit-memory: "1x" is not a size/],
   [["service", "create", "--name", "x", "--verify", "soon", "--", "true"], /--verify: "soon" is not a duration/],
@@ -60,8 +60,8 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["service", "update", "web"], /nothing to update/],
   [["service", "update", "web", "--rollback", "--force"], /--rollback cannot be combined with other changes/],
   [["service", "update", "web", "--publish-rm", "443"], /--publish-rm: the service does not publish 443\/tcp/],
-  [["service", "ps", "web", "--filter", "state=up"], /--filter: "state=up" is not one of/],
-  [["service", "ps", "web", "--filter", "desired-state=up"], /--filter desired-state: "up" is not one of/],
+  [["service", "ps", "web", "--filter", "state=up"], /--filter: "state=up" is not desired-state=, /],
+  [["service", "ps", "web", "--filter", "desired-state=up"], /--filter: desired-state=up is not ready, running, /],
   [["network", "create", "shop", "--subnet", "10.0.0.0"], /--subnet: "10\.0\.0\.0" is not a subnet/],
   [
     ["network", "create", "--subnet", "10.0.0.0/8", "--subnet", "10.1.0.0/16", "x"],

@@ -1,6 +1,6 @@
 /** Tests controlling a cluster from a machine that is no node, with a client certificate. */
 import { type ExecFileException, execFile } from "node:child_process";
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
@@ -44,7 +44,15 @@ test("every manager enforces full and read-only client access, and revocation ta
   const board = (...args: readonly string[]) => tsctl(elsewhere, ...there, "--certificate", "board.pem", ...args);
   t.regex(await board("service", "ls"), /\bweb\b/);
   const READ_ONLY = "tsctl: this client certificate may look at the cluster, and change nothing\n";
+  // Comparing a secret would let a reader guess it.
+  writeFileSync(join(directory, "key"), "hunter2");
+  writeFileSync(
+    join(directory, "s.yaml"),
+    "services: { a: { image: a, secrets: [key] } }\nsecrets: { key: { file: key } }",
+  );
+  await tsctl(elsewhere, "secret", "create", "--label", "com.docker.stack.namespace=s", "s_key", "key");
   for (const change of [
+    ["stack", "diff", "--resolve-image", "never", "-c", "s.yaml", "s"],
     ["service", "rm", "web"],
     ["node", "update", "--availability", "drain", "h1"],
     ["unlock-key"],

@@ -24,7 +24,7 @@ test("a day's work with docker alone", async (t) => {
     }) as [DockerCliUser, DockerCliUser];
     const begunMs = performance.now();
     await begin(one, two, cluster.host("host1").address);
-    await runServices(one);
+    await runServices(one, cluster);
     await runStack(one, directory);
     await end(one, two);
     t.log(`the day took ${((performance.now() - begunMs) / 1000).toFixed(1)} s`);
@@ -84,7 +84,38 @@ interface InspectedService {
   readonly UpdateStatus?: { readonly State: string };
 }
 
-async function runServices(one: DockerCliUser): Promise<void> {
+/** Templates of `inspect` for which tsctl has to print what docker does. */
+const TEMPLATES: Readonly<Record<string, string>> = {
+  service: `{{.ID}} {{.Version.Index}} {{.Spec.Labels}} {{index .Spec.Labels "none"}} {{json .CreatedAt}}
+    {{.Spec.Mode.Replicated.Replicas}} {{if .Spec.Mode.Global}}global{{end}} {{json .Spec.Mode}}
+    {{if .UpdateStatus}}{{.UpdateStatus.State}}{{else}}none{{end}} {{with .PreviousSpec}}{{.TaskTemplate.ContainerSpec.Image}}{{end}}
+    {{with .Spec.UpdateConfig}}{{.Parallelism}} {{.Delay}} {{.Monitor}} {{.Order}} {{json .}}{{end}}
+    {{with .Spec.TaskTemplate}}{{.Resources.Limits.Pids}} {{.Resources.Limits.MemoryBytes}} {{.RestartPolicy.Delay}}
+    {{with .ContainerSpec}}{{.Image}} {{join .Args " "}} {{.Env}} {{.TTY}} {{.StopGracePeriod}} {{.CapabilityAdd}} {{.Sysctls}}
+    {{if .Healthcheck}}checked{{end}} {{json .Secrets}} {{range .Configs}}{{.File.Name}}{{end}}{{end}}{{end}}
+    {{(index .Endpoint.Ports 0).PublishedPort}} {{json .Endpoint.VirtualIPs}}`,
+  task: `{{.Status.ContainerStatus.ContainerID}} {{.Status.ContainerStatus.ExitCode}} {{.Status.State}} {{.Status.Err}} {{.NodeID}}
+    {{.Slot}} {{.Labels}} {{.Spec.ContainerSpec.Image}} {{range .Status.PortStatus.Ports}}{{.PublishedPort}}{{end}}
+    {{range .NetworksAttachments}}{{.Network.ID}} {{.Network.Spec.Name}} {{.Network.Spec.Ingress}} {{.Addresses}}{{end}}`,
+  node: `{{.Description.Hostname}} {{.Spec.Role}} {{.Spec.Labels.zone}} {{.Status.Addr}} {{.Description.Resources.NanoCPUs}}
+    {{.Description.Engine.EngineVersion}} {{.Description.TLSInfo.TrustRoot}} {{if .ManagerStatus}}manager{{end}}`,
+  network: `{{.ID}} {{.Name}} {{.Driver}} {{.Attachable}} {{.Options}} {{json .Labels}} {{.ConfigOnly}}
+    {{range .IPAM.Config}}{{.Subnet}} {{.Gateway}}{{end}}`,
+  secret: "{{.ID}} {{json .Spec}} {{len .Spec.Data}} {{if .Spec.Driver}}driver{{end}}",
+  config: "{{.ID}} {{json .Spec}} {{json .UpdatedAt}}",
+};
+
+async function compareTemplates(one: DockerCliUser, cluster: Cluster): Promise<void> {
+  const task = await one.docker("service ps -q --no-trunc web");
+  const names = { service: "web", task, node: "host2", network: "back", secret: "pass", config: "motd" };
+  for (const [kind, name] of Object.entries(names)) {
+    const format = ["--format", `${TEMPLATES[kind]}.`];
+    const wanted = await one.docker(`${kind === "task" ? "" : `${kind} `}inspect ${name}`, { rest: format });
+    one.t.is(cluster.control([kind, "inspect", name, ...format]).trimEnd(), wanted, kind);
+  }
+}
+
+async function runServices(one: DockerCliUser, cluster: Cluster): Promise<void> {
   const { t } = one;
   await Promise.all([
     one.docker("network create -d overlay --label of=day back"),
@@ -106,6 +137,7 @@ async function runServices(one: DockerCliUser): Promise<void> {
     /^ID +NAME +IMAGE +NODE +DESIRED STATE +CURRENT STATE +ERROR +PORTS\n\w{12} +web\.1 +day:1 +host[12] +Running +Running /,
   );
   await one.until("service logs --raw web", /^hunter2 good morning\n$/);
+  await compareTemplates(one, cluster);
 
   t.is(await one.docker("service scale --detach web=2"), "web scaled to 2");
   await one.docker("service update --quiet --no-resolve-image --update-parallelism 0 --image day:2 web");

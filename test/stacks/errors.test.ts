@@ -6,21 +6,30 @@ import { loadKeys, loadText } from "./load-text.js";
 
 /** Invalid keys of a service, starting in line 4, with the expected messages. */
 const KEYS: readonly (readonly [keys: string, message: string])[] = [
-  ['ports: ["80:x"]', 'web.yaml:4: services.web.ports[0]: "80:x" is no port: write 8080:80'],
-  ["ports:\n  - 80:80\n  - 80:80:80:80", 'web.yaml:6: services.web.ports[1]: "80:80:80:80" is no port: write 8080:80'],
+  [
+    'ports: ["80:x"]',
+    'web.yaml:4: services.web.ports[0]: "80:x" is not a port from 1 to 65535 or a port mapping such as 8080:80',
+  ],
+  [
+    "ports:\n  - 80:80\n  - 80:80:80:80",
+    'web.yaml:6: services.web.ports[1]: "80:80:80:80" is not a port from 1 to 65535 or a port mapping such as 8080:80',
+  ],
   [
     "ports: ['80-81:80-82']",
-    'web.yaml:4: services.web.ports[0]: "80-81:80-82" publishes 2 ports for 3: write ranges of one length',
+    'web.yaml:4: services.web.ports[0]: "80-81:80-82" maps 2 published ports to 3: the ranges must have the same length',
   ],
   ["ports: ['80:80', '80:81']", "web.yaml:4: services.web.ports[1]: port 80/tcp is published by service web already"],
   [
     "ports: ['80:80']\ndeploy: {endpoint_mode: dnsrr}",
     "web.yaml:4: services.web.ports[0]: endpoint_mode: dnsrr has no address for the port: write it with target, published and mode: host",
   ],
-  ["ports: [99999]", 'web.yaml:4: services.web.ports[0]: "99999" is no port: write 8080:80'],
+  [
+    "ports: [99999]",
+    'web.yaml:4: services.web.ports[0]: "99999" is not a port from 1 to 65535 or a port mapping such as 8080:80',
+  ],
   [
     "ports: [80:80/http]",
-    'web.yaml:4: services.web.ports[0]: "80:80/http" has no known protocol: write tcp, udp or sctp after the slash',
+    'web.yaml:4: services.web.ports[0]: "80:80/http" has an unknown protocol: use tcp, udp or sctp',
   ],
   ["ports: [{published: 80}]", "web.yaml:4: services.web.ports[0]: the port has no target: write target: 80"],
   [

@@ -1,11 +1,12 @@
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Matchers } from "../../client/filters.js";
 import { byName, clusterName, listClusters } from "../../client/objects.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, shortId } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
-import { type Matchers, readFilters } from "../values/filter.js";
+import { readFilters } from "../values/filter.js";
 
 const FILTERS: Matchers<Cluster> = {
   id: ({ id }, value) => id.startsWith(value),

@@ -1,32 +1,18 @@
-import { type ClusterEvent, describeEvent, EVENT_TYPES } from "../../client/events/describe.js";
+import { type ClusterEvent, describeEvent } from "../../client/events/describe.js";
 import { watchChanges } from "../../client/events/watch.js";
+import { EVENT_MATCHERS } from "../../client/filters.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { fillTemplate } from "../render/format-template.js";
 import { visible } from "../render/table.js";
-import { isWord, type Matchers, readFilters } from "../values/filter.js";
-
-const byType =
-  (type: string) =>
-  (event: ClusterEvent, value: string): boolean =>
-    event.type === type && (event.id.startsWith(value) || event.attributes.name === value);
-
-const FILTERS: Matchers<ClusterEvent> = {
-  type: ({ type }, value) => isWord("type", EVENT_TYPES, type, value),
-  event: ({ action }, value) => action === value,
-  node: (event, value) => byType("node")(event, value) || event.attributes.node === value,
-  service: (event, value) => byType("service")(event, value) || event.attributes.service === value,
-  network: byType("network"),
-  secret: byType("secret"),
-  config: byType("config"),
-};
+import { readFilters } from "../values/filter.js";
 
 /** Implements `tsctl events`, which prints changes from now on. */
 const showEvents: Action = async (invocation) => {
   const { terminal, settings } = invocation;
-  const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), FILTERS);
+  const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), EVENT_MATCHERS);
   const connection = await invocation.connect();
   for await (const change of watchChanges(connection, () => terminal.now())) {
     const event = describeEvent(change, terminal.now());

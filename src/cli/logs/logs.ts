@@ -1,7 +1,7 @@
 import type { LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
+import { NotFoundError } from "../../client/failure.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { LogNames } from "../../client/logs/log-names.js";
 import { findService, findTask, listTasks } from "../../client/objects.js";
@@ -62,7 +62,7 @@ async function serviceOrTask(
   try {
     return { service: await findService(connection, argument) };
   } catch (error) {
-    if (!(error instanceof ClientError) || !error.message.startsWith("no such service")) throw error;
+    if (!(error instanceof NotFoundError)) throw error;
     const task = await findTask(connection, argument).catch(() => undefined);
     if (!task) throw new CommandError(`no such service or task: ${argument}`);
     return { task };

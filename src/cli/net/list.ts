@@ -1,12 +1,13 @@
 import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NETWORK_FILTERS } from "../../client/filters.js";
 import { byName, listNetworks, listNodes, listTasks, networkName } from "../../client/objects.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { networkDriver, nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { networkDriver, networkSubnets, networkVnis } from "../network/columns.js";
-import { addNetworkFilterFlag, NETWORK_FIELDS, NETWORK_FILTERS } from "../network/docker-fields.js";
+import { networkSubnets, networkVnis } from "../network/columns.js";
+import { addNetworkFilterFlag, NETWORK_FIELDS } from "../network/docker-fields.js";
 import { addListFlags, printList, shortId } from "../render/list.js";
 import { readFilters } from "../values/filter.js";
 

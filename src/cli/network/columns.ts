@@ -19,10 +19,6 @@ export function networkSubnets(network: Network): string[] {
   return configs.map(({ subnet }) => subnet).filter((subnet) => subnet !== "");
 }
 
-export function networkDriver(network: Network): string {
-  return network.driverState?.name || network.spec?.driverConfig?.name || "overlay";
-}
-
 export function networkEncryption(network: Network): Encryption | undefined {
   return encryptionOf(network.spec?.driverConfig?.options);
 }

@@ -1,21 +1,18 @@
-/** Defines the fields and filters of network lists, as docker has them. */
+/** Defines the fields and the filter flag of network lists, as docker has them. */
+
 import type { Command } from "commander";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { networkName } from "../../client/objects.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { networkScope } from "../../client/filters.js";
 import { repeated } from "../command-maker.js";
 import type { Fields } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";
-import { hasLabel, isWord, type Matchers } from "../values/filter.js";
 import { joinLabels } from "../values/pair.js";
-import { networkDriver } from "./columns.js";
 
 const labelsOf = ({ spec }: Network) => spec?.annotations?.labels ?? {};
 const isIpv6 = ({ spec }: Network) => spec?.ipv6Enabled ?? false;
-const scopeOf = (network: Network) => (predefinedNetwork(network) ? "local" : "swarm");
 
 export const NETWORK_FIELDS: Fields<Network> = {
-  Scope: scopeOf,
+  Scope: networkScope,
   IPv4: () => "true",
   IPv6: (network) => String(isIpv6(network)),
   Internal: ({ spec }) => String(spec?.internal ?? false),
@@ -31,11 +28,3 @@ export function addNetworkFilterFlag(command: Command): Command {
     repeated,
   );
 }
-
-export const NETWORK_FILTERS: Matchers<Network> = {
-  id: ({ id }, value) => id.startsWith(value),
-  name: (network, value) => networkName(network).includes(value),
-  driver: (network, value) => networkDriver(network) === value,
-  scope: (network, value) => isWord("scope", ["swarm", "local"], scopeOf(network), value),
-  label: (network, value) => hasLabel(labelsOf(network), value),
-};

@@ -1,5 +1,6 @@
 import { Network } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findNetwork, networkName } from "../../client/objects.js";
+import { networkDriver } from "../../model/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { networkShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
@@ -8,7 +9,7 @@ import { withTemplates } from "../leaf-command.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
-import { networkDriver, networkEncryption, networkSubnets, networkTraits, networkVnis } from "./columns.js";
+import { networkEncryption, networkSubnets, networkTraits, networkVnis } from "./columns.js";
 
 /** Implements `tsctl network inspect NETWORK…`. */
 export const inspectNetworks: Action = async (invocation) => {

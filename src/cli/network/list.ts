@@ -1,11 +1,13 @@
+import { NETWORK_FILTERS } from "../../client/filters.js";
 import { byName, listNetworks, networkName } from "../../client/objects.js";
+import { networkDriver } from "../../model/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, shortId } from "../render/list.js";
 import { readFilters } from "../values/filter.js";
-import { networkDriver, networkEncryption, networkSubnets, networkTraits, networkVnis } from "./columns.js";
-import { addNetworkFilterFlag, NETWORK_FIELDS, NETWORK_FILTERS } from "./docker-fields.js";
+import { networkEncryption, networkSubnets, networkTraits, networkVnis } from "./columns.js";
+import { addNetworkFilterFlag, NETWORK_FIELDS } from "./docker-fields.js";
 
 /** Implements `tsctl network ls`. */
 export const listNetworksCommand: Action = async (invocation) => {

@@ -1,6 +1,6 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NODE_FILTERS } from "../../client/filters.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -8,7 +8,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { availability, capital, formatEnum, managerStatus, nodeState } from "../render/words.js";
-import { hasLabel, isWord, type Matchers, readFilters } from "../values/filter.js";
+import { readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
 import { engineOf, unfitEngine } from "./containers.js";
 import { diskProblem, networkProblems } from "./problems.js";
@@ -24,19 +24,9 @@ const TLS_STATUSES: Readonly<Record<CertificateState, string>> = {
   expired: "Needs Rotation",
 };
 
-const FILTERS: Matchers<Node> = {
-  id: ({ id }, value) => id.startsWith(value),
-  name: (node, value) => nodeName(node).startsWith(value),
-  role: ({ role }, value) => isWord("role", ["manager", "worker"], formatEnum(NodeRole, role), value),
-  membership: ({ spec }, value) =>
-    isWord("membership", ["accepted", "pending"], formatEnum(Membership, spec?.membership), value),
-  label: ({ description }, value) => hasLabel(description?.engine?.labels, value),
-  "node.label": ({ spec }, value) => hasLabel(spec?.annotations?.labels, value),
-};
-
 /** Implements `tsctl node ls`. */
 export const listNodesCommand: Action = async (invocation) => {
-  const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), FILTERS);
+  const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), NODE_FILTERS);
   const connection = await invocation.connect();
   const [found, local, [cluster], networks] = await Promise.all([
     listNodes(connection),

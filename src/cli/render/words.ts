@@ -55,20 +55,6 @@ export function updateState(service: Service): string {
     : `${formatEnum(UpdateState, status.state)}: ${status.message}`;
 }
 
-/** Names a service's mode: `replicated` or `global`, or the same for a job. */
-export function serviceMode(service: Service): string {
-  switch (service.spec?.mode?.$case) {
-    case "global":
-      return "global";
-    case "replicatedJob":
-      return "replicated-job";
-    case "globalJob":
-      return "global-job";
-    default:
-      return "replicated";
-  }
-}
-
 /** Formats resources: `0.5 CPUs, 64MiB`; empty when nothing is set. */
 export function resourcesText(resources: Resources | undefined): string {
   const parts: string[] = [];

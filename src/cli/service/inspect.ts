@@ -1,6 +1,7 @@
 import { EndpointSpec_ResolutionMode as Mode } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
-import { findService, listTasks, serviceName } from "../../client/objects.js";
+import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
+import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
@@ -9,7 +10,7 @@ import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
-import { formatEnum, labelLines, serviceMode, updateState } from "../render/words.js";
+import { formatEnum, labelLines, updateState } from "../render/words.js";
 import { renderTasks } from "../task/columns.js";
 import { nodesOf } from "../task/nodes.js";
 import { formatPort, publishModeName } from "../values/port.js";
@@ -20,7 +21,10 @@ import { servicePorts } from "./list.js";
 export const inspectServices: Action = async (invocation) => {
   const connection = await invocation.connect();
   return inspectEach<Service>(invocation, {
-    find: (argument) => findService(connection, argument),
+    async find(argument) {
+      const service = await findService(connection, argument);
+      return invocation.settings.template === undefined ? service : serviceWithDefaults(connection, service);
+    },
     shape: serviceShape,
     toJson: Service.toJSON,
     payloads: PAYLOADS,

@@ -5,15 +5,16 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
-import { byName, listNodes, listServices, serviceName } from "../../client/objects.js";
+import { SERVICE_FILTERS } from "../../client/filters.js";
+import { byName, listNodes, listServices, serviceMode, serviceName } from "../../client/objects.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
-import { serviceMode, updateState } from "../render/words.js";
-import { hasLabel, isWord, type Matchers, readFilters } from "../values/filter.js";
+import { updateState } from "../render/words.js";
+import { readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
 import { takenPorts } from "./port-warnings.js";
 import { runtimeCell, runtimeText } from "./runtime-text.js";
@@ -22,15 +23,6 @@ interface Row {
   readonly service: Service;
   readonly counts: Counts;
 }
-
-const FILTERS: Matchers<Service> = {
-  id: ({ id }, value) => id.startsWith(value),
-  name: (service, value) => serviceName(service).startsWith(value),
-  mode: (service, value) =>
-    isWord("mode", ["replicated", "global", "replicated-job", "global-job"], serviceMode(service), value),
-  runtime: ({ spec }, value) => isWord("runtime", ["container", "process"], runtimeName(spec?.task), value),
-  label: ({ spec }, value) => hasLabel(spec?.annotations?.labels, value),
-};
 
 /** Implements `tsctl service ls`. */
 export const listServicesCommand: Action = async (invocation) => {
@@ -59,7 +51,7 @@ export function addServiceFilterFlag(command: Command): Command {
 
 /** Reads --filter of a list of services. @throws UsageError */
 export function readServiceFilter({ flags }: Invocation): (service: Service) => boolean {
-  return readFilters(new FlagReader(flags).texts("--filter"), FILTERS);
+  return readFilters(new FlagReader(flags).texts("--filter"), SERVICE_FILTERS);
 }
 
 /** Prints services in the form of every list of them, in the order of their names. */

@@ -1,10 +1,11 @@
+import type { Matchers } from "../../client/filters.js";
 import { byName, listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList } from "../render/list.js";
-import { type Matchers, readFilters } from "../values/filter.js";
+import { readFilters } from "../values/filter.js";
 
 /** A row of `stack ls`, derived from the labels of objects, since the cluster has no object for a stack. */
 interface StackRow {

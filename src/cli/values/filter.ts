@@ -1,41 +1,33 @@
-/** Reads `--filter KEY=VALUE` of lists, as docker does. */
+/** Parses `--filter KEY=VALUE` of lists, as docker does. */
+import { type Matchers, matchAll } from "../../client/filters.js";
 import { UsageError } from "../failure.js";
 import { splitPair } from "./pair.js";
 
-/** For each key, a function that tells whether an object matches a value. */
-export type Matchers<T> = Readonly<Record<string, (object: T, value: string) => boolean>>;
-
-/**
- * Returns a function that tells whether an object matches all filters. Values of one key are alternatives, except those of a label key, which must
- * all match.
- * @throws UsageError for an unknown key
- */
-export function readFilters<T>(texts: readonly string[], matchers: Matchers<T>): (object: T) => boolean {
-  const wanted = new Map<string, string[]>();
+/** Returns the values of each key. @throws UsageError for an unknown key or an invalid value */
+export function filterValues(
+  texts: readonly string[],
+  known: Readonly<Record<string, { readonly words?: readonly string[] }>>,
+  flag = "--filter",
+): ReadonlyMap<string, readonly string[]> {
+  const values = new Map<string, string[]>();
   for (const text of texts) {
     const [key, value] = splitPair(text);
-    if (!Object.hasOwn(matchers, key) || !value) {
-      const keys = Object.keys(matchers).map((one) => `${one}=`);
-      const choice = keys.length > 1 ? `${keys.slice(0, -1).join(", ")} or ${keys.at(-1)}` : keys[0];
-      throw new UsageError(`--filter: "${text}" is not ${choice} with a value`);
+    if (!Object.hasOwn(known, key) || !value) {
+      const keys = Object.keys(known).map((one) => `${one}=`);
+      throw new UsageError(`${flag}: "${text}" is not ${choice(keys)} with a value`);
     }
-    wanted.set(key, [...(wanted.get(key) ?? []), value]);
+    const { words } = known[key]!;
+    if (words && !words.includes(value)) throw new UsageError(`${flag}: ${text} is not ${choice(words)}`);
+    values.set(key, [...(values.get(key) ?? []), value]);
   }
-  return (object) =>
-    [...wanted].every(([key, values]) => {
-      const fits = (value: string) => matchers[key]!(object, value);
-      return key.endsWith("label") ? values.every(fits) : values.some(fits);
-    });
+  return values;
 }
 
-/** Tells whether an object has a label. @param wanted KEY, or KEY=VALUE */
-export function hasLabel(labels: Readonly<Record<string, string>> | undefined, wanted: string): boolean {
-  const [key, value] = splitPair(wanted);
-  return labels !== undefined && Object.hasOwn(labels, key) && (value === undefined || labels[key] === value);
+/** Returns a function that tells whether an object matches all filters. @throws UsageError */
+export function readFilters<T>(texts: readonly string[], matchers: Matchers<T>, flag?: string): (object: T) => boolean {
+  return matchAll(filterValues(texts, matchers, flag), matchers);
 }
 
-/** Compares a value that must be one of a few words. @throws UsageError when the wanted one is not */
-export function isWord(key: string, words: readonly string[], actual: string, wanted: string): boolean {
-  if (words.includes(wanted)) return actual === wanted;
-  throw new UsageError(`--filter: ${key}=${wanted} is not ${words.slice(0, -1).join(", ")} or ${words.at(-1)}`);
+function choice(words: readonly string[]): string {
+  return words.join(", ").replace(/, (?!.*, )/, " or ");
 }

@@ -3,11 +3,10 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hostAddressProblem } from "../../model/host-address.js";
+import { MAX_PORT, type PortErrors, PROTOCOLS, PUBLISH_MODES, parseShortPorts, portRange } from "../../model/ports.js";
 import { UsageError } from "../failure.js";
-
-const PROTOCOLS: Readonly<Record<string, Protocol>> = { tcp: Protocol.TCP, udp: Protocol.UDP, sctp: Protocol.SCTP };
-const MODES: Readonly<Record<string, PublishMode>> = { ingress: PublishMode.INGRESS, host: PublishMode.HOST };
-const MAX_PORT = 65_535;
+import { splitPair } from "./pair.js";
 
 /**
  * Reads what to publish: `8080:80`, `80` (the cluster chooses the published port), `8080-8082:80-82`, each with an optional
@@ -15,81 +14,37 @@ const MAX_PORT = 65_535;
  * @throws UsageError
  */
 export function parsePublish(text: string, flag: string): PortConfig[] {
-  return text.includes("=") ? [parseLong(text, flag)] : parseShort(text, flag);
+  const error = (message: string) => new UsageError(`${flag}: ${message}`);
+  const errors: PortErrors = { error, wrong: (reason) => error(`"${text}" ${reason}`) };
+  return text.includes("=") ? parseLong(text, errors) : parseShortPorts(text, errors, true);
 }
 
-function parseShort(text: string, flag: string): PortConfig[] {
-  const [ports = "", protocolName = "tcp", ...rest] = text.split("/");
-  const parts = ports.split(":");
-  if (parts.length > 2) throw namesAddress(text, flag);
-  const protocol = PROTOCOLS[protocolName.toLowerCase()];
-  if (rest.length > 0 || typeof protocol !== "number") {
-    throw new UsageError(`${flag}: "${text}" has no known protocol: write tcp, udp or sctp after the slash`);
-  }
-  const targets = parseRange(parts.at(-1)!, text, flag);
-  const published = parts.length === 2 ? parseRange(parts[0]!, text, flag) : targets.map(() => 0);
-  if (published.length !== targets.length) {
-    throw new UsageError(
-      `${flag}: "${text}" publishes ${published.length} ports for ${targets.length} targets: both ranges must be of one length`,
-    );
-  }
-  return targets.map((targetPort, at) => ({
-    name: "",
-    protocol,
-    targetPort,
-    publishedPort: published[at]!,
-    publishMode: PublishMode.INGRESS,
-  }));
-}
-
-function namesAddress(text: string, flag: string): UsageError {
-  return new UsageError(
-    `${flag}: "${text}" names an address: a port is published on every address, write it as 8080:80`,
-  );
-}
-
-function parseRange(range: string, text: string, flag: string): number[] {
-  const [first = "", last = first, ...rest] = range.split("-");
-  const from = parsePort(first, text, flag);
-  const to = parsePort(last, text, flag);
-  if (rest.length > 0 || to < from) throw new UsageError(`${flag}: "${text}" has a range that does not ascend`);
-  return Array.from({ length: to - from + 1 }, (_, offset) => from + offset);
-}
-
-function parseLong(text: string, flag: string): PortConfig {
+function parseLong(text: string, { error, wrong }: PortErrors): PortConfig[] {
   const values = new Map<string, string>();
-  for (const field of text.split(",")) {
-    const at = field.indexOf("=");
-    const key = at < 0 ? field : field.slice(0, at);
-    if (/^host[-_]?ip$/i.test(key)) throw namesAddress(text, flag);
-    if (at < 0 || !["published", "target", "protocol", "mode", "name"].includes(key)) {
-      throw new UsageError(`${flag}: "${text}": "${field}" is not one of published=, target=, protocol=, mode=, name=`);
+  for (const [key, value] of text.split(",").map(splitPair)) {
+    if (/^host[-_]?ip$/i.test(key)) {
+      const problem = hostAddressProblem(value ?? "");
+      if (problem !== undefined) throw error(problem);
+    } else if (value === undefined || !["published", "target", "protocol", "mode", "name"].includes(key)) {
+      throw wrong(`has an invalid field "${key}": use published=, target=, protocol=, mode= or name=`);
     }
-    if (values.has(key)) throw new UsageError(`${flag}: "${text}" says ${key} twice`);
-    values.set(key, field.slice(at + 1));
+    if (values.has(key)) throw wrong(`sets ${key} twice`);
+    values.set(key, value ?? "");
   }
-  const target = values.get("target");
-  if (target === undefined) throw new UsageError(`${flag}: "${text}" has no target=PORT`);
-  const protocol = PROTOCOLS[(values.get("protocol") ?? "tcp").toLowerCase()];
-  if (protocol === undefined) throw new UsageError(`${flag}: "${text}": protocol is one of tcp, udp, sctp`);
-  const publishMode = MODES[(values.get("mode") ?? "ingress").toLowerCase()];
-  if (publishMode === undefined) throw new UsageError(`${flag}: "${text}": mode is one of ingress, host`);
-  const published = values.get("published");
-  return {
-    name: values.get("name") ?? "",
-    protocol,
-    targetPort: parsePort(target, text, flag),
-    publishedPort: published === undefined ? 0 : parsePort(published, text, flag),
-    publishMode,
-  };
-}
-
-function parsePort(digits: string, text: string, flag: string): number {
-  const port = /^\d{1,5}$/.test(digits) ? Number(digits) : 0;
-  if (port < 1 || port > MAX_PORT) {
-    throw new UsageError(`${flag}: "${text}": "${digits}" is not a port from 1 to ${MAX_PORT}: write it as 8080:80`);
+  if (!values.has("target")) throw wrong("has no target=PORT");
+  const protocol = PROTOCOLS[(values.get("protocol") ?? "tcp").toLowerCase() as keyof typeof PROTOCOLS];
+  if (typeof protocol !== "number") throw wrong("has an unknown protocol: use tcp, udp or sctp");
+  const publishMode = PUBLISH_MODES[(values.get("mode") ?? "ingress").toLowerCase() as keyof typeof PUBLISH_MODES];
+  if (typeof publishMode !== "number") throw wrong("has an unknown mode: use ingress or host");
+  const [target, published] = ["target", "published"].map((key) =>
+    values.has(key) ? portRange(values.get(key)!) : [0],
+  );
+  if (target?.length !== 1 || published?.length !== 1) {
+    throw wrong(`has an invalid port: use a number from 1 to ${MAX_PORT}`);
   }
-  return port;
+  return [
+    { name: values.get("name") ?? "", protocol, targetPort: target[0]!, publishedPort: published[0]!, publishMode },
+  ];
 }
 
 /** Selects the ports that `--publish-rm` removes: a target port, or a published and a target port, of one protocol. */
@@ -129,12 +84,12 @@ export function refuseDuplicatePorts(ports: readonly PortConfig[], flag: string)
 
 /** Names a protocol: `tcp`, `udp` or `sctp`. */
 export function protocolName(protocol: Protocol): string {
-  return Object.keys(PROTOCOLS).find((name) => PROTOCOLS[name] === protocol) ?? String(protocol);
+  return Protocol[protocol]?.toLowerCase() ?? String(protocol);
 }
 
 /** Names a publish mode: `ingress` or `host`. */
 export function publishModeName(mode: PublishMode): string {
-  return Object.keys(MODES).find((name) => MODES[name] === mode) ?? String(mode);
+  return PublishMode[mode]?.toLowerCase() ?? String(mode);
 }
 
 /** Writes ports, and those that are consecutive on both sides as one range: `*:8080-8082->80-82/tcp`. */

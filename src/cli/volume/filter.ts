@@ -1,44 +1,20 @@
-/** Reads `--filter KEY=VALUE` of volumes, as docker does. */
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
-import { UsageError } from "../failure.js";
-import { splitPair } from "../values/pair.js";
+import { hasLabel, type Matchers } from "../../client/filters.js";
+import { readFilters } from "../values/filter.js";
 
-/** @param isDangling by default, whether nothing has the volume mounted */
-type Test = (volume: NodeVolume, isDangling?: boolean) => boolean;
+type Listed = NodeVolume & { readonly isDangling: boolean };
 
-const KEYS = ["name", "driver", "label", "dangling"] as const;
+const FILTERS: Matchers<Listed> = {
+  name: ({ name }, value) => name.includes(value),
+  driver: ({ driver }, value) => driver === value,
+  label: ({ labels }, value) => hasLabel(labels, value),
+  dangling: Object.assign(({ isDangling }: Listed, value: string) => isDangling === ["true", "1"].includes(value), {
+    words: ["true", "false", "1", "0"],
+  }),
+};
 
-/** Reads the filters. Values of name and driver are alternatives, and labels must all match. @throws UsageError */
-export function readVolumeFilters(texts: readonly string[]): Test {
-  const values = new Map<string, string[]>(KEYS.map((key) => [key, []]));
-  for (const text of texts) {
-    const [key, value = ""] = splitPair(text);
-    const known = values.get(key);
-    if (!known || value === "") {
-      throw new UsageError(`--filter: "${text}" is not name=, driver=, label= or dangling= with a value`);
-    }
-    known.push(value);
-  }
-  const [names, drivers, labels, dangling] = KEYS.map((key) => values.get(key)!) as [
-    string[],
-    string[],
-    string[],
-    string[],
-  ];
-  const isUnused = dangling.map(yesOrNo);
-  return (volume, isDangling = volume.users.length === 0) =>
-    (names.length === 0 || names.some((part) => volume.name.includes(part))) &&
-    (drivers.length === 0 || drivers.includes(volume.driver)) &&
-    labels.map(splitPair).every(([key, value]) => hasLabel(volume, key, value)) &&
-    isUnused.every((wanted) => wanted === isDangling);
-}
-
-function hasLabel({ labels }: NodeVolume, key: string, value: string | undefined): boolean {
-  return Object.hasOwn(labels, key) && (value === undefined || labels[key] === value);
-}
-
-function yesOrNo(text: string): boolean {
-  if (["true", "1"].includes(text)) return true;
-  if (["false", "0"].includes(text)) return false;
-  throw new UsageError(`--filter: dangling=${text} is not true or false`);
+/** Parses `--filter` of volumes. By default a volume is dangling when nothing has it mounted. @throws UsageError */
+export function readVolumeFilters(texts: readonly string[]): (volume: NodeVolume, isDangling?: boolean) => boolean {
+  const matches = readFilters(texts, FILTERS);
+  return (volume, isDangling = volume.users.length === 0) => matches({ ...volume, isDangling });
 }

@@ -1,5 +1,7 @@
 /** Reads the parameter `filters`: `{"name":{"web":true}}`, or the older `{"name":["web"]}`. */
+
 import type { Config, Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { labelFilters, type Matchers, matchAll } from "../../client/filters.js";
 import { parseJson } from "../json.js";
 import { type ApiCall, ApiError } from "../route.js";
 
@@ -29,12 +31,12 @@ export class Filters {
 
   /** Returns `{zone: "a"}` for the filter `label=zone=a`. */
   labels(key = "label"): { [name: string]: string } {
-    return Object.fromEntries(
-      this.get(key).map((given) => {
-        const [name = "", ...value] = given.split("=");
-        return [name, value.join("=")];
-      }),
-    );
+    return labelFilters(this.get(key));
+  }
+
+  /** Returns whether an object passes the filters that have a matcher. @param instead replaces the values of some filters */
+  rule<T>(matchers: Matchers<T>, instead: Readonly<Record<string, readonly string[]>> = {}): (object: T) => boolean {
+    return matchAll(new Map([...this.#values, ...Object.entries(instead)]), matchers);
   }
 
   /** Turns the words of a filter into values. @throws ApiError for an unknown word */

@@ -1,4 +1,5 @@
 /** Resolves an argument of a path or a filter as Docker's daemon does: by full id, then by full name, then by a prefix of an id. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config, Network, Node, Secret, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Connection, RpcError } from "../../client/connection.js";
@@ -15,6 +16,7 @@ import {
 } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
 import { ApiError } from "../route.js";
+import { withDockersDefaults } from "./convert/service.js";
 
 interface Kind<T> {
   readonly word: string;
@@ -85,6 +87,12 @@ export async function getService(
   insertDefaults: boolean,
 ): Promise<Service | undefined> {
   return (await connection.call(ControlService.getService, { serviceId, insertDefaults })).service;
+}
+
+/** Reads a service again with the defaults that `docker service inspect` shows. */
+export async function serviceWithDefaults(connection: Connection, found: Service): Promise<Service> {
+  const service = (await getService(connection, found.id, true)) ?? found;
+  return { ...service, spec: service.spec && withDockersDefaults(service.spec) };
 }
 
 /** Ids are 25 characters long; nothing else can be a full one, which spares a call. */

@@ -1,14 +1,16 @@
 /** Selects networks as Docker's daemon does for a list and for a prune. */
+
 import { runInNewContext } from "node:vm";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { durationMs, timestampMs } from "../../api/time.js";
+import { NETWORK_FILTERS } from "../../client/filters.js";
 import { networkName } from "../../client/objects.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { readDuration } from "../../model/text/duration.js";
 import { type ApiCall, ApiError } from "../route.js";
 import { type Filters, filtersOf } from "./filters.js";
 
-const LIST_FILTERS = ["name", "id", "label", "driver", "scope", "type", "dangling"];
+const LIST_FILTERS = [...Object.keys(NETWORK_FILTERS), "type", "dangling"];
 const PRUNE_FILTERS = ["label", "label!", "until"];
 
 /** How long the patterns of one filter may take. Unlike Go's expressions, JavaScript's can backtrack for ever. */
@@ -26,14 +28,10 @@ export function listRule(call: ApiCall, areInUse: boolean): (networks: readonly 
   if (type !== undefined) throw new ApiError(400, `invalid filter: 'type'='${type}'`);
   if (isDangling === areInUse || !filters.allows("scope", "swarm") || !filters.allows("type", "custom"))
     return () => [];
+  const matches = filters.rule<Network>({ driver: NETWORK_FILTERS.driver, label: NETWORK_FILTERS.label });
   return (networks) => {
-    const plain = networks.filter(
-      (network) =>
-        // Predefined networks are node-local, and the engine lists them.
-        !predefinedNetwork(network) &&
-        filters.allows("driver", network.driverState?.name || network.spec?.driverConfig?.name || "overlay") &&
-        hasLabels(network, filters.get("label")),
-    );
+    // Predefined networks are node-local, and the engine lists them.
+    const plain = networks.filter((network) => !predefinedNetwork(network) && matches(network));
     return matching(matching(plain, filters.get("name"), networkName), filters.get("id"), ({ id }) => id);
   };
 }
@@ -45,6 +43,8 @@ export function networkPruneRule(call: ApiCall, nowMs: number): (network: Networ
   if (other !== undefined) throw new ApiError(400, "more than one until filter specified");
   const untilMs = until === undefined ? Number.POSITIVE_INFINITY : readTime(until, nowMs);
   const spared = filters.get("label!");
+  const hasLabels = (network: Network, wanted: readonly string[]) =>
+    wanted.every((one) => NETWORK_FILTERS.label(network, one));
   return (network) =>
     !predefinedNetwork(network) &&
     !network.spec?.ingress &&
@@ -59,15 +59,6 @@ function danglingOf(filters: Filters): boolean | undefined {
   if (value === undefined) return undefined;
   if (/^(?:1|true|0|false)$/.test(value)) return value === "1" || value === "true";
   throw new ApiError(400, `invalid value for filter 'dangling', must be "true" (or "1"), or "false" (or "0")`);
-}
-
-/** @param wanted each is "KEY" or "KEY=VALUE" */
-function hasLabels({ spec }: Network, wanted: readonly string[]): boolean {
-  const labels = spec?.annotations?.labels ?? {};
-  return wanted.every((filter) => {
-    const [key = "", ...value] = filter.split("=");
-    return Object.hasOwn(labels, key) && (value.length === 0 || labels[key] === value.join("="));
-  });
 }
 
 /** Keeps the networks whose text matches one of these regular expressions anywhere. One that is malformed matches nothing. */

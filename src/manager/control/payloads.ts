@@ -1,7 +1,9 @@
 /** Payloads are secrets and configs as the calls of the API change them: data with a name, of which only the labels can change after the creation. */
 
+import { createHash, timingSafeEqual } from "node:crypto";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { CompareSecretRequest, CompareSecretResponse } from "../../api/generated/tswarm/v1/planner.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
@@ -75,7 +77,7 @@ export class Payloads<K extends "secret" | "config"> {
     await this.#context.store.update((tx) => {
       const before = this.#find(tx, id);
       const spec = before.spec!;
-      const isOther = data.length > 0 && !data.equals(spec.data);
+      const isOther = data.length > 0 && !isSameData(data, spec.data);
       if (isOther || annotations?.name !== spec.annotations?.name) {
         throw invalidArgument("only updates to Labels are allowed");
       }
@@ -109,6 +111,19 @@ export class Payloads<K extends "secret" | "config"> {
     if (!found) throw notFound(`${kind} ${id} not found`);
     return found;
   }
+}
+
+/** Implements `Planner.CompareSecret`. @throws StatusError (INVALID_ARGUMENT, NOT_FOUND) */
+export function compareSecret({ secretId, data }: CompareSecretRequest, read: StoreReader): CompareSecretResponse {
+  const spec = read.get("secret", checkId("secret", secretId))?.spec;
+  if (!spec) throw notFound(`secret ${secretId} not found`);
+  return { equal: isSameData(data, spec.data) };
+}
+
+/** Compares digests, so that the time does not depend on where the data differ, or on whether their lengths do. */
+function isSameData(a: Buffer, b: Buffer): boolean {
+  const digest = (data: Buffer) => createHash("sha256").update(data).digest();
+  return timingSafeEqual(digest(a), digest(b));
 }
 
 /** In these states an update is in progress, or may roll back by itself, so both specifications count. */

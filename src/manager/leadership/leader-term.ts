@@ -4,7 +4,7 @@
  */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
+import type { CheckChangesRequest, CompareSecretRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
 import { unary } from "../../rpc/server-call.js";
@@ -19,6 +19,7 @@ import type { ExternalSigner } from "../ca/cluster-signer.js";
 import { LeaderAuthority } from "../ca/leader-authority.js";
 import { type NewCluster, newCluster } from "../ca/new-cluster.js";
 import { checkChanges } from "../control/dry-run.js";
+import { compareSecret } from "../control/payloads.js";
 import type { ClusterPort } from "../control/validation/endpoint-spec.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
@@ -147,6 +148,10 @@ export class LeaderTerm implements Term {
       imageNeeds: imageNeedsService(store, log),
       planner: {
         ...new Planner({ store, clock, planning: () => this.#planning, log }).service(),
+        compareSecret: unary(
+          (request: CompareSecretRequest) => store.view((read) => compareSecret(request, read)),
+          log,
+        ),
         checkChanges: unary(
           (request: CheckChangesRequest) =>
             store.view((read) => checkChanges(request, read, { clusterPorts: options.clusterPorts?.() ?? [], nodeId })),

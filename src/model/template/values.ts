@@ -13,6 +13,21 @@ export type Value =
 
 export type Struct = { readonly [field: string]: Value };
 
+/** How a struct prints and tests when it stands for another Go value, such as a duration or a nil pointer. */
+export interface Forms {
+  readonly text?: string;
+  readonly json?: number;
+  readonly isTrue: boolean;
+}
+
+const FORMS = new WeakMap<Struct, Forms>();
+const formsOf = (value: Value): Forms | undefined => FORMS.get(value as Struct);
+
+export function withForms(struct: Struct, forms: Forms): Struct {
+  FORMS.set(struct, forms);
+  return struct;
+}
+
 export function isMap(value: Value): value is ReadonlyMap<string, Value> {
   return value instanceof Map;
 }
@@ -27,7 +42,7 @@ export function isStruct(value: Value): value is Struct {
 
 export function isTrue(value: Value): boolean {
   if (isMap(value)) return value.size > 0;
-  return isList(value) ? value.length > 0 : Boolean(value);
+  return isList(value) ? value.length > 0 : (formsOf(value)?.isTrue ?? Boolean(value));
 }
 
 /** Returns the entries of a map in the order in which Go writes them. */
@@ -38,9 +53,9 @@ export function entriesOf(map: ReadonlyMap<string, Value>): readonly (readonly [
 /** Names the kind of a value for error messages. */
 export function kindOf(value: Value): string {
   if (value === null || value === undefined) return "nothing";
-  if (typeof value === "string") return "a text";
+  if (typeof value === "string") return "a string";
   if (typeof value === "number") return "a number";
-  if (typeof value === "boolean") return "true or false";
+  if (typeof value === "boolean") return "a boolean";
   return isList(value) ? "a list" : isMap(value) ? "a map" : "an object";
 }
 
@@ -54,7 +69,7 @@ export function textOf(value: Value): string {
     return `map[${entriesOf(value)
       .map(([key, one]) => `${key}:${textOf(one)}`)
       .join(" ")}]`;
-  return `{${Object.values(value).map(textOf).join(" ")}}`;
+  return formsOf(value)?.text ?? `{${Object.values(value).map(textOf).join(" ")}}`;
 }
 
 /** Go changes to exponents earlier than JavaScript for small numbers, and writes exponents with two digits. */
@@ -69,7 +84,8 @@ export function jsonOf(value: Value): string {
     if (one === undefined) return null;
     if (isList(one)) return one.map(plain);
     if (isMap(one)) return Object.fromEntries(entriesOf(one).map(([key, item]) => [key, plain(item)]));
-    return isStruct(one) ? Object.fromEntries(Object.entries(one).map(([key, item]) => [key, plain(item)])) : one;
+    if (!isStruct(one)) return one;
+    return formsOf(one)?.json ?? Object.fromEntries(Object.entries(one).map(([key, item]) => [key, plain(item)]));
   };
   return JSON.stringify(plain(value)).replace(/[\u2028\u2029]/g, (one) => `\\u${one.charCodeAt(0).toString(16)}`);
 }

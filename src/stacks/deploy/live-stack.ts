@@ -1,10 +1,14 @@
 /** Reads what the cluster has of a stack, and of what the stack needs. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config, Network, Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
+import { isVersionConflict } from "../../client/retry-on-conflict.js";
+import { Status } from "../../client/rpc/status.js";
 import { STACK_LABEL, type Stack } from "../stack.js";
 import { versionsOf } from "./payload-versions.js";
 
@@ -47,28 +51,20 @@ export async function readLiveObjects(connection: Connection, stack: Stack): Pro
   return { services, networks, secrets, configs, currentSecrets: new Set(await Promise.all(compared)) };
 }
 
-/** No object has this version, so that a write with it changes nothing. */
-const NO_VERSION = { index: 0 };
-const STALE = /update out of sequence/;
-const OTHER_DATA = /only updates to Labels are allowed/;
-
-/**
- * Returns whether a secret has certain data, without writing that data to the cluster. The manager compares the data of an update before it looks at
- * the version, so its answer to an update that must fail says which of the two was wrong.
- */
+/** Returns whether a secret has the data of a specification. */
 async function holds(connection: Connection, secret: Secret, spec: SecretSpec): Promise<boolean> {
   // The data of a secret that a driver provides is not in the cluster.
   if (spec.data.length === 0) return true;
-  const annotations = { name: nameOf(secret), labels: {}, indices: [] };
   try {
-    await connection.call(ControlService.updateSecret, {
-      secretId: secret.id,
-      secretVersion: NO_VERSION,
-      spec: { ...spec, annotations },
-    });
+    return (await connection.call(PlannerService.compareSecret, { secretId: secret.id, data: spec.data })).equal;
   } catch (error) {
-    if (error instanceof RpcError && OTHER_DATA.test(error.message)) return false;
-    if (!(error instanceof RpcError) || !STALE.test(error.message)) throw error;
+    if (!(error instanceof RpcError) || error.code !== Status.UNIMPLEMENTED) throw error;
   }
-  return true;
+  // A manager of 0.1.0 checks the data of an update before its version. No object has version 0, so this update changes nothing.
+  const annotations = { name: nameOf(secret), labels: {}, indices: [] };
+  const update = { secretId: secret.id, secretVersion: { index: 0 }, spec: { ...spec, annotations } };
+  const error = await connection.call(ControlService.updateSecret, update).catch((failure: unknown) => failure);
+  if (error instanceof RpcError && error.code === Status.INVALID_ARGUMENT) return false;
+  if (isVersionConflict(error)) return true;
+  throw error;
 }

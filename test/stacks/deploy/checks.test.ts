@@ -1,9 +1,16 @@
 /** Tests what `tsctl stack` refuses or says before it changes anything, against a real manager. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
+import { type Connection, openConnection } from "../../../src/client/connection.js";
 import { containerOf } from "../../../src/model/workload.js";
+import { readLiveObjects } from "../../../src/stacks/deploy/live-stack.js";
+import { STACK_LABEL, type Stack } from "../../../src/stacks/stack.js";
 import { execute, type Outcome } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 
@@ -95,6 +102,25 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
   t.true((await stack("deploy", loose, "--allow-privileges")).stderr.includes(gains));
   t.is(web().labels["com.tswarm.privileged"], "true");
   t.regex((await stack("deploy", loose)).stderr, /^nothing to change/);
+});
+
+test("secrets are compared without a write, also by a manager that lacks CompareSecret", async (t) => {
+  const { cluster } = await start(t);
+  const annotations = { name: "shop_key", labels: { [STACK_LABEL]: "shop" } };
+  const specOf = (data: string) => SecretSpec.fromPartial({ annotations, data: Buffer.from(data) });
+  const { secret } = await cluster.call(ControlService.createSecret, { spec: specOf("one") });
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 30_000 });
+  t.teardown(() => connection.close());
+  for (const missing of [ControlService.updateSecret.path, PlannerService.compareSecret.path]) {
+    const call: Connection["call"] = (method, request) =>
+      connection.call(method.path === missing ? { ...method, path: `${missing}Missing` } : method, request);
+    for (const data of ["one", "two", "one more"]) {
+      const stack = { name: "shop", secrets: [specOf(data)] } as unknown as Stack;
+      const live = await readLiveObjects({ ...connection, call }, stack);
+      t.is(live.currentSecrets.has(secret!.id), data === "one", `${data} without ${missing}`);
+      t.deepEqual(live.secrets, [secret]);
+    }
+  }
 });
 
 test("stack config warns of variables that are not set, wherever they stand", async (t) => {

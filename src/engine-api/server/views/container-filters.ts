@@ -1,4 +1,5 @@
 /** The filters of `GET /containers/json` that concern networks, ports and tasks, of which the engine knows too little. This module is pure. */
+import { rangeEnds } from "../../../model/ports.js";
 import { ApiError } from "../../route.js";
 import type { Filters } from "../../swarm/filters.js";
 import { type ListedContainer, taskIdOf } from "../attached/container-json.js";
@@ -30,9 +31,9 @@ export function containerRule(filters: Filters): (container: ListedContainer) =>
 /** Reads values such as `80`, `53/udp` and `8000-8080/tcp`. */
 function portRanges(filters: Filters, key: string): readonly ((port: number, protocol: string) => boolean)[] {
   return filters.get(key).map((text) => {
-    const [, first, last = first, wanted] = /^(\d+)(?:-(\d+))?(?:\/(\w*))?$/.exec(text) ?? [];
-    if (first === undefined) throw new ApiError(400, `invalid filter '${key}=${text}': write PORT[-PORT][/PROTOCOL]`);
-    return (port, protocol) =>
-      port >= Number(first) && port <= Number(last) && protocol === (wanted?.toLowerCase() || "tcp");
+    const [, range = "", wanted] = /^([^/]*)(?:\/(\w*))?$/.exec(text) ?? [];
+    const ends = rangeEnds(range);
+    if (!ends) throw new ApiError(400, `invalid filter '${key}=${text}': expected PORT[-PORT][/PROTOCOL]`);
+    return (port, protocol) => port >= ends[0] && port <= ends[1] && protocol === (wanted?.toLowerCase() || "tcp");
   });
 }

@@ -1,4 +1,5 @@
 /** Selects the volumes that an engine's prune would remove, by the rules of Docker's `VolumesService.Prune`. This module is pure. */
+import { hasLabel } from "../../../client/filters.js";
 import { type ApiCall, ApiError } from "../../route.js";
 import { filtersOf } from "../../swarm/filters.js";
 
@@ -27,7 +28,7 @@ export function pruneRule(call: ApiCall, version: number): (volume: EngineVolume
   const wanted = [...filters.get("label"), ...(isAll ? [] : [ANONYMOUS_LABEL])];
   const unwanted = filters.get("label!");
   return ({ Driver, Labels, Options }) => {
-    const has = (filter: string) => hasLabel(Labels ?? {}, filter);
+    const has = (filter: string) => hasLabel(Labels, filter);
     const isPlain = Driver === "local" && Object.keys(Options ?? {}).length === 0;
     return isPlain && wanted.every(has) && !(unwanted.length > 0 && unwanted.every(has));
   };
@@ -38,10 +39,4 @@ function readAll(values: readonly string[]): boolean {
   if (/^(?:1|t|T|TRUE|true|True)$/.test(text)) return true;
   if (/^(?:0|f|F|FALSE|false|False)$/.test(text)) return false;
   throw new ApiError(400, `invalid filter 'all=${text}'`);
-}
-
-/** @param filter "KEY" or "KEY=VALUE" */
-function hasLabel(labels: Readonly<Record<string, string>>, filter: string): boolean {
-  const [key = "", ...value] = filter.split("=");
-  return Object.hasOwn(labels, key) && (value.length === 0 || labels[key] === value.join("="));
 }

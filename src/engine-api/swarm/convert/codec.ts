@@ -29,6 +29,9 @@ export type FieldOf<M> = {
 /** The fields of an object by their names in the API, in the order in which Docker writes them. */
 export type Fields<M> = Readonly<Record<string, FieldOf<M>>>;
 
+/** The version in which objects also have the fields that the API omits: with their zero values, or null. It is for templates. */
+export const EVERY_FIELD = Number.POSITIVE_INFINITY;
+
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Rejects a value of the wrong type. @throws ApiError with Docker's prefix "invalid JSON" */
@@ -62,8 +65,9 @@ export function objectCodec<M extends object>(make: () => M, fields: Fields<M>):
       const json: Record<string, unknown> = {};
       for (const [key, [name, codec, since = 0]] of entries) {
         const value = message[name];
-        if (value === undefined || codec.isNone?.(value) || (version < since && value === false)) continue;
-        json[key] = codec.encode(value, version);
+        const isOmitted = value === undefined || codec.isNone?.(value) || (version < since && value === false);
+        if (isOmitted && version !== EVERY_FIELD) continue;
+        json[key] = value === undefined ? null : codec.encode(value, version);
       }
       return json;
     },

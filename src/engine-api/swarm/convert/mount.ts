@@ -47,7 +47,7 @@ const volumeOptions = objectCodec<VolumeOptions>(() => VolumeOptions.fromPartial
 /** Reads options that were written by another client, which may not know of their form: one bad service must not spoil a whole list. */
 function parsedOptions(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return JSON.parse(text || "[]");
   } catch {
     return [[text]];
   }

@@ -1,6 +1,7 @@
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { Driver, IPAMConfig, IPAMOptions } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { networkDriver } from "../../../model/node-local-networks.js";
 import { ApiError } from "../../route.js";
 import { asObject, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
 import { driver } from "./mount.js";
@@ -50,7 +51,7 @@ export function networkToJson(network: Network, version: number): object {
     Id: network.id,
     Created: timeText(network.meta?.createdAt),
     Scope: "swarm",
-    Driver: driverState?.name || spec.driverConfig?.name || "overlay",
+    Driver: networkDriver(network),
     ...(version >= 48 ? { EnableIPv4: true } : {}),
     EnableIPv6: spec.ipv6Enabled,
     IPAM: {

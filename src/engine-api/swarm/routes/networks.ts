@@ -33,7 +33,7 @@ export const networkHandlers: Handlers = {
       if (error instanceof RpcError && (await listNetworks(connection, { names: [name] })).length > 0) {
         throw new ApiError(409, `network with name ${name} already exists`);
       }
-      if (spec.ingress && error instanceof RpcError && error.message.endsWith("is already present")) {
+      if (spec.ingress && error instanceof RpcError && error.code === Status.FAILED_PRECONDITION) {
         throw new ApiError(409, `rpc error: code = AlreadyExists desc = ${error.message}`);
       }
       throw await forbidden(error, () => cluster.node());

@@ -1,8 +1,7 @@
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Membership as Membership } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { nodeName, nodesRequest } from "../../../client/objects.js";
+import { NODE_FILTERS } from "../../../client/filters.js";
+import { nodesRequest } from "../../../client/objects.js";
 import { ConversionCache } from "../conversion-cache.js";
 import { nodeToJson, readNodeSpec } from "../convert/node.js";
 import { filtersOf } from "../filters.js";
@@ -11,12 +10,11 @@ import type { Handlers } from "../handlers.js";
 import { isOn, versionOf } from "../query.js";
 import { listCache, listJson } from "../response-cache.js";
 
-const FILTERS = ["name", "id", "label", "node.label", "role", "membership"];
-const ROLES = { worker: NodeRole.WORKER, manager: NodeRole.MANAGER };
-const MEMBERSHIPS = { accepted: Membership.ACCEPTED, pending: Membership.PENDING };
+const ROLES = { worker: "worker", manager: "manager" };
+const MEMBERSHIPS = { accepted: "accepted", pending: "pending" };
 
 interface ShownNode {
-  readonly name: string;
+  readonly node: Node;
   readonly isManager: boolean;
   readonly json: string;
 }
@@ -25,7 +23,7 @@ interface ShownNode {
 export const shownNodes = new ConversionCache(ControlService.listNodes, (bytes, version): ShownNode => {
   const node = Node.decode(bytes);
   return {
-    name: nodeName(node),
+    node,
     isManager: node.managerStatus !== undefined,
     json: JSON.stringify(nodeToJson(node, version)),
   };
@@ -33,19 +31,19 @@ export const shownNodes = new ConversionCache(ControlService.listNodes, (bytes, 
 
 export const nodeHandlers: Handlers = {
   "GET /nodes": async (cluster, call) => {
-    const filters = filtersOf(call, FILTERS);
-    const request = nodesRequest({
-      namePrefixes: filters.get("name"),
-      idPrefixes: filters.get("id"),
-      labels: filters.labels(),
-      nodeLabels: filters.labels("node.label"),
-      roles: filters.words("role", ROLES),
-      memberships: filters.words("membership", MEMBERSHIPS),
+    const filters = filtersOf(call, Object.keys(NODE_FILTERS));
+    // SwarmKit takes `KEY=` for `KEY`.
+    const labels = (key: string) => filters.get(key).map((one) => one.replace(/^([^=]*)=$/, "$1"));
+    const matches = filters.rule(NODE_FILTERS, {
+      label: labels("label"),
+      "node.label": labels("node.label"),
+      role: filters.words("role", ROLES),
+      membership: filters.words("membership", MEMBERSHIPS),
     });
     const connection = cluster.manager();
     const json = await listCache.get(connection, `nodes ${call.version} ${call.query}`, async () => {
-      const nodes = await shownNodes.list(connection, request, call.version);
-      return listJson(nodes.filter(({ name }) => filters.allowsName(name)).map(({ json }) => json));
+      const nodes = await shownNodes.list(connection, nodesRequest({}), call.version);
+      return listJson(nodes.filter(({ node }) => matches(node)).map(({ json }) => json));
     });
     return { status: 200, json };
   },

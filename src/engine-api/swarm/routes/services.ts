@@ -4,9 +4,9 @@ import {
   UpdateServiceRequest_Rollback as Rollback,
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { ResolveImages } from "../../../api/generated/tswarm/v1/service_images.js";
 import { type Connection, RpcError } from "../../../client/connection.js";
+import { SERVICE_FILTERS } from "../../../client/filters.js";
 import { type Written, writeNewService, writeService } from "../../../client/image/service-writes.js";
 import { serviceName, servicesRequest } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
@@ -15,23 +15,14 @@ import { jsonText } from "../../json.js";
 import { ApiError } from "../../route.js";
 import { isDockerCli, resolveOf } from "../client-look-ups.js";
 import { ConversionCache } from "../conversion-cache.js";
-import { serviceToJson, statusToJson, withDockersDefaults } from "../convert/service.js";
+import { serviceToJson, statusToJson } from "../convert/service.js";
 import { filtersOf } from "../filters.js";
-import { findService, getService } from "../find.js";
+import { findService, getService, serviceWithDefaults } from "../find.js";
 import type { Handlers } from "../handlers.js";
 import { booleanOf, versionOf } from "../query.js";
 import { listCache, listJson } from "../response-cache.js";
 import { sentService } from "../sent-service.js";
 import { warningsOf } from "../volume-warnings.js";
-
-const FILTERS = ["name", "id", "label", "mode", "runtime"];
-
-const MODES: Readonly<Record<NonNullable<ServiceSpec["mode"]>["$case"], string>> = {
-  replicated: "replicated",
-  global: "global",
-  replicatedJob: "replicated-job",
-  globalJob: "global-job",
-};
 
 /** Returns whether a runtime passes the filter `runtime`, whose default is containers. Processes count as containers. */
 export function hasRuntime(runtime: string, wanted: readonly string[]): boolean {
@@ -47,9 +38,8 @@ const ROLLBACKS: Readonly<Record<string, Rollback>> = {
 
 interface ShownService {
   readonly id: string;
-  readonly name: string;
-  /** The service's mode as the filter `mode` names it. */
-  readonly mode: string;
+  /** The name and the mode, for filters. */
+  readonly summary: Service;
   readonly runtime: string;
   readonly json: string;
 }
@@ -57,11 +47,9 @@ interface ShownService {
 const shownServices = new ConversionCache(ControlService.listServices, (bytes, version): ShownService => {
   const service = Service.decode(bytes);
   const { id, spec } = service;
-  const mode = MODES[spec?.mode?.$case ?? "replicated"];
   return {
     id,
-    name: serviceName(service),
-    mode,
+    summary: Service.fromPartial({ spec: { annotations: { name: serviceName(service) }, mode: spec?.mode } }),
     runtime: runtimeName(spec?.task),
     json: jsonText(serviceToJson(service, version)),
   };
@@ -69,7 +57,7 @@ const shownServices = new ConversionCache(ControlService.listServices, (bytes, v
 
 export const serviceHandlers: Handlers = {
   "GET /services": async (cluster, call) => {
-    const filters = filtersOf(call, FILTERS);
+    const filters = filtersOf(call, Object.keys(SERVICE_FILTERS));
     const wantsStatus = booleanOf(call, "status");
     const connection = cluster.manager();
     const request = servicesRequest({
@@ -77,10 +65,10 @@ export const serviceHandlers: Handlers = {
       idPrefixes: filters.get("id"),
       labels: filters.labels(),
     });
+    const matches = filters.rule<Service>({ name: SERVICE_FILTERS.name, mode: SERVICE_FILTERS.mode });
     const json = await listCache.get(connection, `services ${call.version} ${call.query}`, async () => {
       const services = (await shownServices.list(connection, request, call.version)).filter(
-        ({ name, mode, runtime }) =>
-          filters.allowsName(name) && filters.allows("mode", mode) && hasRuntime(runtime, filters.get("runtime")),
+        ({ summary, runtime }) => matches(summary) && hasRuntime(runtime, filters.get("runtime")),
       );
       return listJson(wantsStatus ? await withStatuses(connection, services) : services.map(({ json }) => json));
     });
@@ -104,10 +92,8 @@ export const serviceHandlers: Handlers = {
     const insertsDefaults = booleanOf(call, "insertDefaults");
     const connection = cluster.manager();
     const found = await findService(connection, call.params.id!);
-    if (!insertsDefaults) return { status: 200, body: serviceToJson(found, call.version) };
-    const service = (await getService(connection, found.id, true)) ?? found;
-    const spec = service.spec && withDockersDefaults(service.spec);
-    return { status: 200, body: serviceToJson({ ...service, spec }, call.version) };
+    const service = insertsDefaults ? await serviceWithDefaults(connection, found) : found;
+    return { status: 200, body: serviceToJson(service, call.version) };
   },
 
   "POST /services/{id}/update": async (cluster, call) => {
