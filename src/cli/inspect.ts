@@ -21,7 +21,7 @@ export interface Inspection<T> {
 
 /** Adds Docker's --pretty, which asks for what tsctl does anyway. */
 export function addPretty(command: Command): Command {
-  return withTemplates(command).option("--pretty", "a page for people, as without it");
+  return withTemplates(command).option("--pretty", "Print in a human-friendly format (the default)");
 }
 
 /**

@@ -239,20 +239,20 @@ function rpcError({ code, details }: CallFailure, path: string, server: Server):
     case Status.UNIMPLEMENTED:
       // A server may also use this code for a request that it does not support; that has a reason of its own.
       if (details !== "" && !UNKNOWN_CALL.test(details)) return new RpcError(details, code);
-      return new RpcError(`tswarmd at ${where} does not know ${path.slice(1)}: ${details}`, code);
+      return new RpcError(`tswarmd at ${where} does not support ${path.slice(1)}: ${details}`, code);
     default:
       return new RpcError(details || `${statusName(code)} from tswarmd at ${where}`, code);
   }
 }
 
 function timeoutError({ where, timeoutMs, hints }: Server): TimeoutError {
-  return new TimeoutError(`tswarmd at ${where} has not answered within ${humanDuration(timeoutMs)}${hints.timeout}`);
+  return new TimeoutError(`tswarmd at ${where} did not respond within ${humanDuration(timeoutMs)}${hints.timeout}`);
 }
 
 function unreachable({ code, message, stage }: ConnectError, server: Server): UnreachableError {
   const { where, hints } = server;
   if (stage === "tls" && code !== "ETIMEDOUT")
-    return new UnreachableError(`${where} is served, but not by tswarmd: ${message}${hints.address}`);
+    return new UnreachableError(`the server at ${where} is not tswarmd: ${message}${hints.address}`);
   switch (code) {
     case "ENOENT":
     case "ECONNREFUSED":

@@ -111,7 +111,7 @@ export async function findNode(connection: Connection, argument: string): Promis
 async function ownNode(connection: Connection): Promise<Node> {
   const nodeId = (await readManagerStatus(connection))?.nodeId;
   const [node] = nodeId ? await listNodes(connection, { idPrefixes: [nodeId] }) : [];
-  if (!node) throw new ClientError("the manager does not say which node it belongs to: name the node");
+  if (!node) throw new ClientError("the manager did not report its node ID: specify a node");
   return node;
 }
 
@@ -128,7 +128,7 @@ export async function findCluster(connection: Connection, argument: string): Pro
 /** Returns the only cluster that a manager knows. @throws ClientError */
 export async function currentCluster(connection: Connection): Promise<Cluster> {
   const [cluster] = await listClusters(connection);
-  if (!cluster) throw new ClientError("the manager knows no cluster");
+  if (!cluster) throw new ClientError("the manager returned no cluster");
   return cluster;
 }
 

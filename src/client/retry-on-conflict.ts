@@ -33,10 +33,10 @@ export async function retryOnConflict<T, Result>(
     } catch (error) {
       if (!isVersionConflict(error)) throw error;
       if (tries === MAX_TRIES) {
-        throw new ClientError(`${what} is changed by others all the time: gave up after ${MAX_TRIES} tries`);
+        throw new ClientError(`${what} keeps being changed by other clients: gave up after ${MAX_TRIES} attempts`);
       }
       const found = await change.reread();
-      if (found === undefined) throw new ClientError(`${what} is not there any more`);
+      if (found === undefined) throw new ClientError(`${what} no longer exists`);
       current = found;
     }
   }

@@ -80,7 +80,7 @@ class Writer {
   /** Converts a value. @param path the keys that lead to it, each after a NUL */
   valueOf(field: Field, path: string): Value {
     if (++this.#count > MAX_VALUES) {
-      throw field.error(`with its aliases filled in the file has more than ${MAX_VALUES} values`);
+      throw field.error(`after expanding aliases, the file has more than ${MAX_VALUES} values`);
     }
     if (field.isMapping) return this.#mapping(field, path);
     if (field.isList) return this.#list(field, path);

@@ -45,7 +45,7 @@ test("ls shows the volumes of all nodes, with docker's filters", async (t) => {
   t.is(await names("-f", "name=ack", "-f", "name=x"), "backup\n");
   t.is(await names("-f", "driver=local", "-f", "dangling=0"), "data\n");
   await refused(t, 2, /"size=1" is not name=, driver=, label= or dangling=/, "ls", "-f", "size=1");
-  await refused(t, 2, /dangling=maybe is not true or false/, "ls", "-f", "dangling=maybe");
+  await refused(t, 2, /dangling=maybe is not true, false/, "ls", "-f", "dangling=maybe");
 });
 
 test("an unresponsive node is reported, and the volumes of the others are listed", async (t) => {

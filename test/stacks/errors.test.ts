@@ -18,10 +18,10 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
     "ports: ['80-81:80-82']",
     'web.yaml:4: services.web.ports[0]: "80-81:80-82" maps 2 published ports to 3: the ranges must have the same length',
   ],
-  ["ports: ['80:80', '80:81']", "web.yaml:4: services.web.ports[1]: port 80/tcp is published by service web already"],
+  ["ports: ['80:80', '80:81']", "web.yaml:4: services.web.ports[1]: port 80/tcp is already published by service web"],
   [
     "ports: ['80:80']\ndeploy: {endpoint_mode: dnsrr}",
-    "web.yaml:4: services.web.ports[0]: endpoint_mode: dnsrr has no address for the port: write it with target, published and mode: host",
+    "web.yaml:4: services.web.ports[0]: endpoint_mode: dnsrr does not support ingress ports: use target, published and mode: host",
   ],
   [
     "ports: [99999]",
@@ -31,73 +31,67 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
     "ports: [80:80/http]",
     'web.yaml:4: services.web.ports[0]: "80:80/http" has an unknown protocol: use tcp, udp or sctp',
   ],
-  ["ports: [{published: 80}]", "web.yaml:4: services.web.ports[0]: the port has no target: write target: 80"],
-  [
-    "ports: {80: 80}",
-    "web.yaml:4: services.web.ports: this is no list: write each entry in a line of its own, as - ENTRY",
-  ],
-  ["deploy: {replica: 3}", "web.yaml:4: services.web.deploy.replica: there is no such key: write replicas"],
-  ["enviroment: {A: 1}", "web.yaml:4: services.web.enviroment: there is no such key: write environment"],
-  ["Volumes: [a]", "web.yaml:4: services.web.Volumes: there is no such key: write volumes"],
-  ["nonsense: 1", "web.yaml:4: services.web.nonsense: there is no such key"],
-  ["deploy: {replicas: two}", 'web.yaml:4: services.web.deploy.replicas: "two" is no whole number of at least 0'],
+  ["ports: [{published: 80}]", "web.yaml:4: services.web.ports[0]: the port has no target: add target: 80"],
+  ["ports: {80: 80}", "web.yaml:4: services.web.ports: must be a list: put each entry on its own line, as - ENTRY"],
+  ["deploy: {replica: 3}", "web.yaml:4: services.web.deploy.replica: unknown key: did you mean replicas?"],
+  ["enviroment: {A: 1}", "web.yaml:4: services.web.enviroment: unknown key: did you mean environment?"],
+  ["Volumes: [a]", "web.yaml:4: services.web.Volumes: unknown key: did you mean volumes?"],
+  ["nonsense: 1", "web.yaml:4: services.web.nonsense: unknown key"],
+  ["deploy: {replicas: two}", 'web.yaml:4: services.web.deploy.replicas: "two" is not an integer of at least 0'],
   [
     "deploy: {mode: daemon}",
     'web.yaml:4: services.web.deploy.mode: "daemon" is not one of replicated, global, replicated-job, global-job',
   ],
   [
     "deploy: {mode: global, replicas: 2}",
-    "web.yaml:4: services.web.deploy.replicas: a global service has one task on each node: leave the replicas out",
+    "web.yaml:4: services.web.deploy.replicas: a global service has one task on each node: remove replicas",
   ],
   [
     "stop_grace_period: 10",
-    'web.yaml:4: services.web.stop_grace_period: "10" is no duration: write numbers with units, such as 500ms, 10s or 1m30s',
+    'web.yaml:4: services.web.stop_grace_period: "10" is not a duration: use a number with a unit, such as 500ms, 10s or 1m30s',
   ],
   [
     "deploy: {resources: {limits: {memory: lots}}}",
-    'web.yaml:4: services.web.deploy.resources.limits.memory: "lots" is no size: write a number with a unit b, k, m, g or t, such as 64M',
+    'web.yaml:4: services.web.deploy.resources.limits.memory: "lots" is not a size: use a number with a unit b, k, m, g or t, such as 64M',
   ],
   [
     "deploy: {placement: {constraints: [node.role=manager]}}",
-    'web.yaml:4: services.web.deploy.placement.constraints[0]: "node.role=manager" is no constraint: write KEY == VALUE or KEY != VALUE, such as node.role == worker',
+    'web.yaml:4: services.web.deploy.placement.constraints[0]: "node.role=manager" is not a constraint: use KEY == VALUE or KEY != VALUE, such as node.role == worker',
   ],
-  ["tty: maybe", 'web.yaml:4: services.web.tty: "maybe" is neither true nor false'],
+  ["tty: maybe", 'web.yaml:4: services.web.tty: "maybe" is not true or false'],
   [
     "networks: [back]",
-    "web.yaml:4: services.web.networks[0]: there is no network back: write back: below networks: at the end of the file",
+    "web.yaml:4: services.web.networks[0]: undefined network back: add back: under the top-level networks:",
   ],
-  [
-    "secrets: [pw]",
-    "web.yaml:4: services.web.secrets[0]: there is no secret pw: write pw: below secrets: at the end of the file",
-  ],
+  ["secrets: [pw]", "web.yaml:4: services.web.secrets[0]: undefined secret pw: add pw: under the top-level secrets:"],
   [
     "volumes: [data:/data]",
-    "web.yaml:4: services.web.volumes[0]: there is no volume data: write data: below volumes:, or ./data for a folder",
+    "web.yaml:4: services.web.volumes[0]: undefined volume data: add data: under volumes:, or use ./data for a directory",
   ],
   [
     "volumes: [data:data]",
-    'web.yaml:4: services.web.volumes[0]: "data:data" is no mount: write SOURCE:TARGET, such as ./data:/data, or only TARGET',
+    'web.yaml:4: services.web.volumes[0]: "data:data" is not a valid mount: use SOURCE:TARGET, such as ./data:/data, or only TARGET',
   ],
   [
     "volumes: ['C:\\data:/data']",
-    'web.yaml:4: services.web.volumes[0]: "C:\\\\data:/data" is a path of Windows, which no node has: write the path on the nodes',
+    'web.yaml:4: services.web.volumes[0]: "C:\\\\data:/data" is a Windows path: use the path on the Linux nodes',
   ],
-  ["tty: ${TTY}", 'web.yaml:4: services.web.tty: "" (from ${TTY}) is neither true nor false'],
+  ["tty: ${TTY}", 'web.yaml:4: services.web.tty: "" (from ${TTY}) is not true or false'],
   [
     "cap_add: [NET]",
-    'web.yaml:4: services.web.cap_add[0]: "NET" is no capability: write one such as NET_ADMIN, or ALL',
+    'web.yaml:4: services.web.cap_add[0]: "NET" is not a capability: use a name such as NET_ADMIN, or ALL',
   ],
-  ["command: sh -c 'x", "web.yaml:4: services.web.command: the command ends within a quotation, or with a backslash"],
-  ["image: Nginx", "web.yaml:4: services.web.image: the key stands here a second time: leave one out"],
-  ["env_file: x.env", "web.yaml:4: services.web.env_file: cannot read x.env: there is no such file"],
-  ["hostname: [a]", "web.yaml:4: services.web.hostname: this is a list, no text"],
-  ["extends: api", "web.yaml:4: services.web.extends: there is no service api"],
+  ["command: sh -c 'x", "web.yaml:4: services.web.command: the command has an unclosed quote or a trailing backslash"],
+  ["image: Nginx", "web.yaml:4: services.web.image: duplicate key: remove one"],
+  ["env_file: x.env", "web.yaml:4: services.web.env_file: cannot read x.env: no such file or directory"],
+  ["hostname: [a]", "web.yaml:4: services.web.hostname: must be a string, not a list"],
+  ["extends: api", "web.yaml:4: services.web.extends: undefined service api"],
   ["extends: web", "web.yaml:4: services.web.extends: more than 20 services extend each other"],
   [
     "working_dir: ${DIR:?say where}",
-    "web.yaml:4: services.web.working_dir: the text needs the variable DIR: say where",
+    "web.yaml:4: services.web.working_dir: the value needs the variable DIR: say where",
   ],
-  ["\ttty: true", "web.yaml:4: a tab indents this line: YAML takes spaces only"],
+  ["\ttty: true", "web.yaml:4: the line is indented with a tab: YAML allows only spaces"],
 ];
 
 for (const [keys, message] of KEYS) {
@@ -109,13 +103,13 @@ for (const [keys, message] of KEYS) {
 
 /** Whole files that are wrong, and the message about them. */
 const FILES: readonly (readonly [text: string, message: string])[] = [
-  ["", "web.yaml: this is no Compose file: it has no services: at the beginning of a line"],
-  ["services:", "web.yaml: there are no services: write services: with one below"],
-  ["services: {web: }", "web.yaml:1: services.web: the service is empty: write image: NAME below it, indented"],
-  ["services: {web: {command: x}}", "web.yaml:1: services.web: the service has no image: write image: NAME"],
+  ["", "web.yaml: not a Compose file: it has no top-level services:"],
+  ["services:", "web.yaml: no services are defined: add at least one under services:"],
+  ["services: {web: }", "web.yaml:1: services.web: the service is empty: add image: NAME under it, indented"],
+  ["services: {web: {command: x}}", "web.yaml:1: services.web: the service has no image: add image: NAME"],
   [
     "services:\n  web:\n    build: .",
-    "web.yaml:2: services.web: the service has no image: a cluster does not build images: build and push it, then write image: NAME",
+    "web.yaml:2: services.web: the service has no image: stacks do not build images: build and push it, then add image: NAME",
   ],
   [
     "services: {web: {image: Nginx}}",
@@ -123,46 +117,40 @@ const FILES: readonly (readonly [text: string, message: string])[] = [
   ],
   [
     "services: {my.web: {image: nginx}}",
-    "web.yaml:1: services.my.web: the service cannot be called shop_my.web: use up to 63 letters, digits, - and _, with a letter or digit at the end",
+    "web.yaml:1: services.my.web: invalid service name shop_my.web: use up to 63 letters, digits, - and _, with a letter or digit at the end",
   ],
-  [
-    "services:\nweb:\n  image: nginx",
-    "web.yaml:2: web: this is a service, which belongs below services: indent it there",
-  ],
+  ["services:\nweb:\n  image: nginx", "web.yaml:2: web: a service must be defined under services: indent it there"],
   [
     "services:\n  web:\n    image: nginx\n    environment:\n      - A: 1",
-    "web.yaml:5: services.web.environment[0]: the entry is an object: write - KEY=VALUE, or KEY: VALUE without the dash",
+    "web.yaml:5: services.web.environment[0]: the entry must not be a mapping: use - KEY=VALUE, or KEY: VALUE without the dash",
   ],
   [
     "services:\n  web:\n    ports:\n      - 80:80\n     - 81:81",
-    "web.yaml:5: the indentation fits no line above: keys of one object, and entries of one list, begin in the same column",
+    "web.yaml:5: bad indentation: the keys of a mapping and the entries of a list must start in the same column",
   ],
   [
     "services:\n  web:\n    deploy:\n    replicas: 3",
-    "web.yaml:4: services.web.replicas: the key belongs below deploy: indent it there",
+    "web.yaml:4: services.web.replicas: the key belongs under deploy: indent it there",
   ],
   [
     "services:\n  a: {image: a, ports: ['80:80']}\n  b: {image: b, ports: ['80:80/udp', '80:8080']}",
-    "web.yaml:3: services.b.ports[1]: port 80/tcp is published by service a already",
+    "web.yaml:3: services.b.ports[1]: port 80/tcp is already published by service a",
   ],
-  ["service: {}", "web.yaml:1: service: there is no such key: write services"],
+  ["service: {}", "web.yaml:1: service: unknown key: did you mean services?"],
   [
     "services:\n  web:\n    image: nginx\n   tty: true",
-    "web.yaml:4: the indentation fits no line above: keys of one object, and entries of one list, begin in the same column",
+    "web.yaml:4: bad indentation: the keys of a mapping and the entries of a list must start in the same column",
   ],
   [
     "services:\n  web:\n    image nginx\n    tty: true",
-    "web.yaml:3: a key has no colon, or a text continues where a key belongs: write KEY: VALUE",
+    "web.yaml:3: a key has no colon, or a value continues where a key is expected: use KEY: VALUE",
   ],
-  ["services:\n  web:\n    image: nginx: latest", "web.yaml:3: two colons stand in one line: put the value in quotes"],
-  ["services:\n  web: *web", "web.yaml:2: services.web: there is no anchor &web above"],
-  [
-    "services:\n  web:\n    image: @web",
-    "web.yaml:3: a value begins with a character that has a meaning in YAML: put the value in quotes",
-  ],
+  ["services:\n  web:\n    image: nginx: latest", "web.yaml:3: the line has two colons: quote the value"],
+  ["services:\n  web: *web", "web.yaml:2: services.web: anchor &web is not defined above"],
+  ["services:\n  web:\n    image: @web", "web.yaml:3: the value starts with a reserved YAML character: quote it"],
   [
     "services: {web: {image: nginx}}\nsecrets: {pw: }",
-    "web.yaml:2: secrets.pw: the secret has no content: write file: PATH, or external: true when it exists already",
+    "web.yaml:2: secrets.pw: the secret has no content: add file: PATH, or external: true if it already exists",
   ],
   [
     "services: {web: {image: nginx}}\nsecrets: {pw: {environment: PW}}",
@@ -170,11 +158,11 @@ const FILES: readonly (readonly [text: string, message: string])[] = [
   ],
   [
     "services: {web: {image: nginx}}\nconfigs: {c: {content: ''}}",
-    "web.yaml:2: configs.c: the config is empty, which the cluster does not allow",
+    "web.yaml:2: configs.c: the config must not be empty",
   ],
   [
     "services: {web: {image: nginx, networks: [pay]}}\nnetworks: {pay: {driver_opts: {encrypted: maybe}}}",
-    'web.yaml:2: networks.pay.driver_opts: option encrypted: "maybe" is neither true nor false',
+    'web.yaml:2: networks.pay.driver_opts: option encrypted: "maybe" is not true or false',
   ],
 ];
 

@@ -36,9 +36,7 @@ for (const [how, text] of SAME) {
 
 test("a second document is left out, with a warning", (t) => {
   const { warnings, ...stack } = loadText(`${CLEAN}---\nservices: {other: {image: nginx}}`);
-  t.deepEqual(warnings, [
-    "web.yaml:15: a second document begins here, and is left out: write one document in each file",
-  ]);
+  t.deepEqual(warnings, ["web.yaml:15: a second YAML document starts here and is ignored: use one document per file"]);
   t.deepEqual({ ...stack, warnings: [] }, loadText(CLEAN));
   t.deepEqual(loadText(`${CLEAN}---\n`), loadText(CLEAN));
 });
@@ -49,20 +47,16 @@ const REFUSED: readonly (readonly [how: string, text: string | Uint8Array, messa
     Buffer.from(CLEAN, "latin1"),
     "web.yaml:5: the line is neither UTF-8 nor UTF-16: save the file as UTF-8",
   ],
-  [
-    "a fence of Markdown",
-    `\`\`\`yaml${CLEAN}\`\`\``,
-    "web.yaml:1: a fence of Markdown stands here: leave the line out",
-  ],
+  ["a fence of Markdown", `\`\`\`yaml${CLEAN}\`\`\``, "web.yaml:1: the line is a Markdown code fence: remove it"],
   [
     "a no-break space",
     CLEAN.replace("image: ", "image:\u00a0"),
-    /^web\.yaml:\d: a no-break space stands here or in the line above, as web pages have them: write an ordinary one$/,
+    /^web\.yaml:\d: this line or the one above has a non-breaking space, as copied from web pages: use a normal space$/,
   ],
   [
     "a key that is there twice",
     "services:\n  web: {image: a}\n  web: {image: b}",
-    "web.yaml:3: services.web: the key stands here a second time: leave one out",
+    "web.yaml:3: services.web: duplicate key: remove one",
   ],
 ];
 
@@ -88,14 +82,14 @@ const EXPLOSIONS: readonly (readonly [how: string, text: string, message: RegExp
     `x-a: &a ${"x".repeat(500_000)}\nx-b: [${Array(100).fill("*a").join(", ")}]`,
     /more than 20000000/,
   ],
-  ["an alias of itself", "x-a: &a [*a]", /there is no anchor &a above/],
-  ["lists in lists", `x: ${"[".repeat(500_000)}`, /more than 100 levels are nested/],
-  ["objects in objects", `x: ${"{a: ".repeat(100_000)}`, /more than 100 levels are nested/],
-  ["entries in entries", `x:\n  ${"- ".repeat(100_000)}a`, /more than 100 levels are nested/],
+  ["an alias of itself", "x-a: &a [*a]", /anchor &a is not defined above/],
+  ["lists in lists", `x: ${"[".repeat(500_000)}`, /nested more than 100 levels deep/],
+  ["objects in objects", `x: ${"{a: ".repeat(100_000)}`, /nested more than 100 levels deep/],
+  ["entries in entries", `x:\n  ${"- ".repeat(100_000)}a`, /nested more than 100 levels deep/],
   [
     "keys below keys",
     Array.from({ length: 1200 }, (_, at) => `${" ".repeat(at)}a:`).join("\n"),
-    /more than 100 levels are nested/,
+    /nested more than 100 levels deep/,
   ],
   [
     "defaults in defaults",

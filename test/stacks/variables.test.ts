@@ -41,7 +41,7 @@ for (const [text, expected] of CASES) {
 
 test("variables without a value are named once, in one warning", (t) => {
   const stack = loadKeys("command: [$ONE, $TWO, $ONE]\nhostname: ${THREE:-x}");
-  t.deepEqual(stack.warnings, ["these variables are not set, and empty: ONE, TWO"]);
+  t.deepEqual(stack.warnings, ["these variables are not set and default to an empty string: ONE, TWO"]);
 });
 
 test("an empty variable counts as none wherever it does for Docker", (t) => {
@@ -54,8 +54,8 @@ ports: ["$U:80"]
 deploy: {mode: $U, endpoint_mode: $U, restart_policy: {condition: $U}, resources: {limits: {cpus: $U}}}`);
   const plain = loadKeys('ports: ["80"]\ndeploy: {restart_policy: {}, resources: {limits: {}}}');
   t.deepEqual(stack.services, plain.services);
-  t.throws(() => loadKeys("networks: [$U]"), { message: /"" \(from \$U\) is no name of a network$/ });
-  t.throws(() => loadKeys("env_file: $U"), { message: /"" \(from \$U\) names no file$/ });
+  t.throws(() => loadKeys("networks: [$U]"), { message: /"" \(from \$U\) is not a valid network name$/ });
+  t.throws(() => loadKeys("env_file: $U"), { message: /"" \(from \$U\) is not a file name$/ });
 });
 
 test("unused values are not interpolated", (t) => {
@@ -78,7 +78,9 @@ test("the process environment takes precedence over .env, and --env-file replace
   t.deepEqual(commandOf({ env: { A: "own" } }), ["own", "2", "own2"]);
   t.deepEqual(commandOf({ envFile: "other.env" }), ["", "other", ""]);
   t.deepEqual(commandOf({ envFile: [".env", "other.env", "more.env"] }), ["1", "other", "more"]);
-  t.throws(() => commandOf({ envFile: "absent.env" }), { message: "cannot read absent.env: there is no such file" });
+  t.throws(() => commandOf({ envFile: "absent.env" }), {
+    message: "cannot read absent.env: no such file or directory",
+  });
 });
 
 const LINES: readonly (readonly [line: string, expected: Readonly<Record<string, string>>])[] = [

@@ -3,44 +3,44 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl stack`. */
 export const STACK_GROUP: GroupEntry = {
   name: "stack",
-  summary: "Deploy Compose files as stacks of services, and compare, list and remove stacks",
+  summary: "Manage stacks",
   commands: [
     {
       usage: "deploy [stack]",
       aliases: ["up"],
-      summary: "Create or update a stack from Compose files; what is equal already stays as it is",
+      summary: "Deploy a new stack or update an existing stack",
       load: async () => (await import("./deploy.js")).STACK_DEPLOY_COMMAND,
     },
     {
       usage: "diff [stack]",
-      summary: "Show what a deployment would change, field by field; nothing is changed",
+      summary: "Show what a deployment would change",
       load: async () => (await import("./diff.js")).STACK_DIFF_COMMAND,
     },
     {
       usage: "config [stack]",
-      summary: "Print what the Compose files say together, with all variables filled in",
+      summary: "Print the merged Compose file, with variables interpolated",
       load: async () => (await import("./config.js")).STACK_CONFIG_COMMAND,
     },
     {
       usage: "ls",
       aliases: ["list"],
-      summary: "List stacks, also those that docker has deployed",
+      summary: "List stacks",
       load: async () => (await import("./list.js")).STACK_LS_COMMAND,
     },
     {
       usage: "services <stack>",
-      summary: "List the services of a stack",
+      summary: "List the services in a stack",
       load: async () => (await import("./members.js")).STACK_SERVICES_COMMAND,
     },
     {
       usage: "ps <stack>",
-      summary: "List the tasks of a stack, newest first in each slot",
+      summary: "List the tasks in a stack",
       load: async () => (await import("./members.js")).STACK_PS_COMMAND,
     },
     {
       usage: "rm <stack...>",
       aliases: ["remove", "down"],
-      summary: "Remove stacks: services, networks, secrets and configs. Volumes stay",
+      summary: "Remove one or more stacks, but not their volumes",
       load: async () => (await import("./remove.js")).STACK_RM_COMMAND,
     },
   ],

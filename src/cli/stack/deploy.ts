@@ -25,7 +25,7 @@ const deployStack: Action = async (invocation) => {
   const waiting = readWaitFlags(invocation.flags);
   const rollsBack = flags.isSet("--rollback-on-failure");
   if (rollsBack && waiting.detach) {
-    throw new UsageError("--rollback-on-failure: with --detach nobody waits for a failure: leave one out");
+    throw new UsageError("--rollback-on-failure: cannot be combined with --detach");
   }
   const stack = await readStack(invocation);
   const connection = await invocation.connect();
@@ -57,13 +57,13 @@ const deployStack: Action = async (invocation) => {
     return ExitCode.success;
   } catch (error) {
     if (interrupt.signal.aborted) {
-      display.conclude(`no longer waiting: what was changed stays, and "tsctl stack ps ${plan.stack}" shows it`);
+      display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${plan.stack}"`);
       return ExitCode.interrupted;
     }
     if (!(error instanceof ClientError)) throw error;
     const reason = await explain(invocation, connection, error);
     if (error instanceof RolloutError && error.isOld) {
-      const again = `"tsctl service update --force ${error.service}" tries it again`;
+      const again = `"tsctl service update --force ${error.service}" retries it`;
       throw new CommandError(`${reason}; it did not run before this deployment either: ${again}`);
     }
     if (!rollsBack || error instanceof ConcurrentChangeError)
@@ -81,10 +81,10 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
     addStackFileFlags(command);
     addStackImageFlags(command, "deploy");
     command
-      .option("--prune", "afterwards remove what the stack has and the files do not")
-      .option("--rollback-on-failure", "when a service fails, take the whole stack back to what it was")
-      .option("--allow-privileges", "let an existing stack gain privileged, devices, gpus or a looser security_opt")
-      .option("--no-wait-order", "start all services at once, whatever depends_on says, as docker does");
+      .option("--prune", "Remove services, networks, secrets and configs that are no longer in the files")
+      .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
+      .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt")
+      .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
     addWaitFlags(command).addHelpText(
       "after",
       `
@@ -102,18 +102,18 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
   if (texts.length === 0) return;
   throw new CommandError(
-    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges, or else remove these keys, which docker and earlier releases ignore`,
+    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges, or remove these keys, which docker and earlier releases ignore`,
   );
 }
 
 function summary(stack: string, { changes }: StackDisplay, isDetached: boolean): string {
-  if (changes.length === 0) return `nothing to change: the stack ${stack} is what its files say`;
-  return isDetached ? `not waiting: "tsctl stack ps ${stack}" shows how far it is` : `the stack ${stack} has converged`;
+  if (changes.length === 0) return `nothing to change: the stack ${stack} is up to date`;
+  return isDetached ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : `the stack ${stack} has converged`;
 }
 
 /** Says what is left of a deployment that failed. */
 function leftovers(stack: string, { changes }: StackDisplay): string {
-  return changes.length === 0 ? "nothing was changed" : `what was changed stays, see "tsctl stack ps ${stack}"`;
+  return changes.length === 0 ? "nothing was changed" : `changes made so far are kept, see "tsctl stack ps ${stack}"`;
 }
 
 /** Rolls the stack back. @returns the outcome, as the end of an error message */
@@ -123,15 +123,15 @@ async function undo(
   display: StackDisplay,
   options: DeployOptions,
 ): Promise<string> {
-  if (display.changes.length === 0) return "nothing had been changed";
-  display.tell(`taking the stack ${plan.stack} back to what it was`);
+  if (display.changes.length === 0) return "nothing was changed";
+  display.tell(`rolling back the stack ${plan.stack}`);
   try {
     await rollBack(connection, plan.stack, live, display.changes, options);
-    return "the stack is what it was before";
+    return "the stack was rolled back";
   } catch (error) {
-    if (options.signal.aborted) return "it is being taken back, and you no longer wait for that";
+    if (options.signal.aborted) return "stopped waiting for the rollback";
     if (!(error instanceof ClientError)) throw error;
-    return `the stack could not be taken back: ${error.message}`;
+    return `the stack could not be rolled back: ${error.message}`;
   }
 }
 

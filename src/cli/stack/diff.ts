@@ -30,7 +30,7 @@ const diffStack: Action = async (invocation) => {
       const names = plan.orphans.map(({ kind, name }) => `${kind} ${name}`).join(", ");
       terminal.writeError(`not in the files, and removed only by a deployment with --prune: ${visible(names)}\n`);
     }
-    if (!differs) terminal.writeError(`nothing to change: the stack ${visible(plan.stack)} is what its files say\n`);
+    if (!differs) terminal.writeError(`nothing to change: the stack ${visible(plan.stack)} is up to date\n`);
   }
   return differs && flags.isSet("--exit-code") ? ExitCode.drift : ExitCode.success;
 };
@@ -41,8 +41,8 @@ export const STACK_DIFF_COMMAND: CommandDefinition = {
     addStackFileFlags(command);
     addStackImageFlags(command, "diff");
     command
-      .option("--prune", "as if what the files do not have were removed")
-      .option("--exit-code", "end with status 3 when there is a difference");
+      .option("--prune", "Include what a deployment with --prune would remove")
+      .option("--exit-code", "Exit with status 3 if there are differences");
   },
   run: diffStack,
 };

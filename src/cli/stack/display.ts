@@ -85,7 +85,7 @@ export class StackDisplay {
 }
 
 function stateText({ progress, waitsFor }: ServiceState): string {
-  if (!progress) return waitsFor.length === 0 ? "is next" : `waits for ${waitsFor.join(" and ")}`;
+  if (!progress) return waitsFor.length === 0 ? "pending" : `waits for ${waitsFor.join(" and ")}`;
   const reason = progress.converged ? undefined : progress.slots.find((slot) => slot.reason !== "")?.reason;
   return progressText(progress) + (reason ? ` (${reason})` : "");
 }

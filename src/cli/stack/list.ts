@@ -66,11 +66,7 @@ const listStacks: Action = async (invocation) => {
 /** Defines `tsctl stack ls` and its flags. */
 export const STACK_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    addListFlags(command).option(
-      "-f, --filter <key=value>",
-      "only stacks with name= (may be repeated; values are alternatives)",
-      repeated,
-    );
+    addListFlags(command).option("-f, --filter <key=value>", "Filter output by name (repeatable)", repeated);
   },
   run: listStacks,
 };

@@ -41,15 +41,11 @@ export function addStackFileFlags(command: Command): Command {
   return command
     .option(
       "-c, --compose-file <path>",
-      "Compose file, - for standard input; later files are merged over earlier ones (may be repeated)",
+      "Path to a Compose file, or - for standard input; later files override earlier ones (repeatable)",
       repeated,
     )
-    .option(
-      "--env-file <path>",
-      "file with variables for the Compose files, in place of .env (may be repeated)",
-      repeated,
-    )
-    .option("--profile <profile>", "also services of this profile; * for all (may be repeated)", repeated);
+    .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated)
+    .option("--profile <profile>", "Enable a profile, or * for all (repeatable)", repeated);
 }
 
 /** Reads which files, variables and profiles a stack is made of. @throws UsageError */
@@ -59,7 +55,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const files = flags
     .values("--compose-file", nonEmpty)
     .flatMap((text) => text.split(",").filter((file) => file !== ""));
-  if (files.length === 0) throw new UsageError("--compose-file: name the Compose file: -c compose.yaml");
+  if (files.length === 0) throw new UsageError("--compose-file: a Compose file is required: -c compose.yaml");
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
   const input = files.includes(STANDARD_INPUT)
@@ -68,7 +64,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const [name] = args;
   if (name !== undefined && !NAME.test(name)) {
     throw new UsageError(
-      `STACK: "${name}" is not a name: use letters, digits, - and _, with a letter or digit at both ends`,
+      `STACK: "${name}" is not a valid name: use letters, digits, - and _, with a letter or digit at both ends`,
     );
   }
   return {
@@ -116,11 +112,8 @@ export interface PlannedStack {
 
 /** Adds the flags for how images are resolved. Only `deploy` passes credentials on to the nodes. */
 export function addStackImageFlags(command: Command, of: "deploy" | "diff"): void {
-  command.option(
-    "--resolve-image <when>",
-    "look the digests of images up: always, changed (only images that the file has changed) or never (default always)",
-  );
-  if (of === "deploy") command.option("--with-registry-auth", "pass this host's registry credentials on to the nodes");
+  command.option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: always)");
+  if (of === "deploy") command.option("--with-registry-auth", "Send registry credentials to the nodes");
 }
 
 /** Compares the stack with the cluster. @throws CommandError when a conflict prevents the deployment */

@@ -9,7 +9,7 @@ import { visible } from "../render/table.js";
 export function driftLines({ drift, stack }: Plan): readonly string[] {
   return drift.map(
     ({ network, option, inCluster, inFile }) =>
-      `network ${network} stays as it is: ${option} is ${inCluster}, and the file says ${inFile}; only "tsctl stack rm ${stack}" and a new deployment change a network`,
+      `network ${network} is not changed: ${option} is ${inCluster}, and the file says ${inFile}; only "tsctl stack rm ${stack}" and a new deployment change a network`,
   );
 }
 
@@ -37,16 +37,16 @@ function serviceLines({ name, live, action, changes }: ServicePlan): readonly st
   if (action === "keep") return [];
   if (action === "create") return [`create service ${name}`];
   if (changes.length === 0 && live && isPausedByStep(live)) {
-    return [`update service ${name}: its pre-start step is tried again`];
+    return [`update service ${name}: its pre-start step is retried`];
   }
   const effect = replacesTasks(changes) ? "its tasks are replaced" : "no task is replaced";
   const fields = changes.map((change) => `  ${changeText(change)}`);
-  return [`update service ${name}: ${effect}`, ...(fields.length > 0 ? fields : ["  credentials of the registry"])];
+  return [`update service ${name}: ${effect}`, ...(fields.length > 0 ? fields : ["  registry credentials"])];
 }
 
 function changeText({ field, before, after }: FieldChange): string {
   if (before === undefined) return `${field}: ${after} is new`;
-  if (after === undefined) return `${field}: ${before} goes`;
+  if (after === undefined) return `${field}: ${before} is removed`;
   return `${field}: ${before} → ${after}`;
 }
 

@@ -31,16 +31,14 @@ const removeStacks: Action = async (invocation) => {
       for (const line of staying) display.tell(line);
       const explanation = detach
         ? `is in use until the tasks have stopped: "tsctl stack rm ${stack}" removes it then`
-        : "is in use by something else, and stays";
+        : "is still in use and was not removed";
       for (const { kind, name } of left) display.warn(`${kind} ${name} ${explanation}`);
       isLeft ||= left.length > 0 && !detach;
     });
     return failed || isLeft ? ExitCode.failure : ExitCode.success;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    display.conclude(
-      "no longer waiting: the services are removed, and what they used stays until the command runs again",
-    );
+    display.conclude("stopped waiting: the services are removed; run the command again to remove what they used");
     return ExitCode.interrupted;
   } finally {
     restore();
@@ -52,8 +50,8 @@ const removeStacks: Action = async (invocation) => {
 export const STACK_RM_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("-d, --detach", "do not wait until the tasks have stopped")
-      .option("-q, --quiet", "wait without saying so");
+      .option("-d, --detach", "Exit without waiting for the tasks to stop")
+      .option("-q, --quiet", "Suppress progress output");
   },
   run: removeStacks,
 };

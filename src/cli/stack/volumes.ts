@@ -17,7 +17,7 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
   const [nodes, { pins }] = await Promise.all([listNodes(connection), listPins(connection)]);
   const { volumes, problems } = await findVolumes(connection, nodes);
   const known = new Set([...volumes, ...pins.filter(({ hasData }) => hasData)].map(({ name }) => name));
-  const where = problems.length === 0 ? "no node has" : "no node that answers has";
+  const where = problems.length === 0 ? "no node has" : "no reachable node has";
   return external
     .filter((name) => !known.has(name))
     .map((name) => `${where} the external volume ${name}, so it is created empty: "tsctl volume ls" shows the names`);
@@ -32,6 +32,6 @@ export async function stayingVolumes(connection: Connection, stack: string): Pro
   const holders = new Map(pins.map(({ name, nodeName, nodeId }) => [name, nodeId === "" ? "" : nodeName]));
   const names = new Set(uses.filter(({ serviceId }) => ids.has(serviceId)).map(({ volume }) => volume));
   return [...names].map((name) =>
-    holders.get(name) ? `volume ${name} stays on node ${holders.get(name)}` : `volume ${name} stays where it is`,
+    holders.get(name) ? `volume ${name} stays on node ${holders.get(name)}` : `volume ${name} is kept`,
   );
 }

@@ -21,7 +21,11 @@ const DESIRED_STATES = [
 
 /** Adds --filter to a command that lists tasks. */
 export function addTaskFilterFlag(command: Command): Command {
-  return command.option("-f, --filter <key=value>", "Filter by desired-state, node, name or id (repeatable)", repeated);
+  return command.option(
+    "-f, --filter <key=value>",
+    "Filter output by desired-state, node, name or id (repeatable)",
+    repeated,
+  );
 }
 
 /**

@@ -68,13 +68,13 @@ function failureOf(service: Service, rollbackWanted: boolean): string | undefine
 /** Returns why an update in progress cannot go on. Failing tasks are no reason, because the cluster decides how that ends. */
 function updateFailure(view: ServiceView): string | undefined {
   const reason = view.service.updateStatus?.state === UpdateState.UPDATING ? missingPrivilege(view) : undefined;
-  return reason && `the update of service ${serviceName(view.service)} cannot go on: ${reason}`;
+  return reason && `the update of service ${serviceName(view.service)} cannot continue: ${reason}`;
 }
 
 /** Returns the reason why a service that is not being updated will not converge. */
 function convergenceFailure(view: ServiceView): string | undefined {
   const reason = permanentFailure(view);
-  return reason && `service ${serviceName(view.service)} does not come to run: ${reason}`;
+  return reason && `service ${serviceName(view.service)} failed to start: ${reason}`;
 }
 
 function slotsOf(tasks: readonly Task[], upToDate: ReadonlySet<string>): SlotProgress[] {

@@ -50,7 +50,7 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
     return `task ${taskName(newest)} ended (${err || "no reason"}) and is ${message}`;
   // A task of a job is meant to complete.
   if (state === TaskState.COMPLETE && newest.desiredState > TaskState.COMPLETE && !newest.jobIteration) {
-    return `task ${taskName(newest)} has come to its end, and is not restarted: what ends by itself is a job (mode replicated-job)`;
+    return `task ${taskName(newest)} has completed and is not restarted: use mode replicated-job for tasks that run to completion`;
   }
   if (state === TaskState.PENDING && UNSCHEDULABLE.test(err)) return err;
   const rejected = tasks.filter(({ status }) => status?.state === TaskState.REJECTED).slice(0, MAX_REJECTIONS);
@@ -58,5 +58,5 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
   const isPersistent =
     rejected.length === MAX_REJECTIONS && rejected.every(({ status }) => status?.err === first!.status?.err);
   if (!isPersistent || tasks.some(({ status }) => status?.state === TaskState.RUNNING)) return undefined;
-  return `task ${taskName(first!)} was refused ${MAX_REJECTIONS} times: ${first!.status!.err}; the cluster goes on trying`;
+  return `task ${taskName(first!)} was rejected ${MAX_REJECTIONS} times: ${first!.status!.err}; the cluster keeps retrying`;
 }

@@ -63,8 +63,8 @@ function repeatedFailure(seen: ServiceView, attempts: FailedAttempts): string | 
   const reason = isUpdating(service) ? undefined : attempts.reason(seen);
   if (reason === undefined) return undefined;
   const name = serviceName(service);
-  const what = isJob(service.spec) ? `job ${name} does not complete` : `service ${name} does not come to run`;
-  return `${what}: ${reason}; the cluster goes on trying`;
+  const what = isJob(service.spec) ? `job ${name} does not complete` : `service ${name} failed to start`;
+  return `${what}: ${reason}; the cluster keeps retrying`;
 }
 
 /** Reads a service and everything that its progress depends on. */
@@ -79,7 +79,7 @@ async function view(
     listTasks(connection, filters),
     listTasks(connection, { ...filters, upToDate: true }),
   ]);
-  if (service === undefined) throw new ClientError(`service ${awaited.name} was removed while it was waited for`);
+  if (service === undefined) throw new ClientError(`service ${awaited.name} was removed while waiting for it`);
   const tasks = all.filter(({ serviceId }) => serviceId === awaited.id);
   const upToDate = new Set(current.filter(({ serviceId }) => serviceId === awaited.id).map(({ id }) => id));
   const readyNodes = new Set<string>();

@@ -73,7 +73,7 @@ async function readConfig(path: string): Promise<DockerConfig> {
 /** Parses the configuration. Error messages never quote the text, because it contains passwords. */
 function parse(text: string, where: string): DockerConfig {
   const value = read(text.trim() || "{}");
-  if (typeof value !== "object" || value === null) throw new Error(`${where} is no JSON object`);
+  if (typeof value !== "object" || value === null) throw new Error(`${where} is not a JSON object`);
   return value;
 }
 
@@ -113,7 +113,7 @@ function hostOf(key: string): string {
 /** Asks a credential helper for credentials (https://github.com/docker/docker-credential-helpers). */
 async function fromHelper(key: string, helper: string, env: Environment): Promise<RegistryCredentials | undefined> {
   const program = `docker-credential-${helper}`;
-  if (!/^[\w.-]+$/.test(helper)) throw new Error(`Docker's configuration names no valid credential helper`);
+  if (!/^[\w.-]+$/.test(helper)) throw new Error(`invalid credential helper in Docker's configuration`);
   const { error, stdout } = await run(program, key, env);
   if (error) {
     if (/credentials not found/i.test(stdout)) return undefined;

@@ -39,12 +39,12 @@ export async function send(request: HttpRequest): Promise<BufferedHttpResponse> 
     if (answer.status < 300 || answer.status > 399 || location === undefined) return answer;
     const url = new URL(location, current.url);
     if (url.protocol !== "https:" && url.protocol !== current.url.protocol) {
-      throw new Error(`${current.url.host} leads away from TLS, to ${url.origin}`);
+      throw new Error(`${current.url.host} redirects to the non-TLS address ${url.origin}`);
     }
     const { authorization: _, ...others } = current.headers ?? {};
     current = { ...current, url, headers: url.host === current.url.host ? current.headers : others };
   }
-  throw new Error(`${request.url.host} leads to ever other addresses`);
+  throw new Error(`${request.url.host} redirects too many times`);
 }
 
 async function sendOnce({ url, body, headers, verifiesHost, ...options }: HttpRequest): Promise<BufferedHttpResponse> {
@@ -60,7 +60,7 @@ async function sendOnce({ url, body, headers, verifiesHost, ...options }: HttpRe
   let bytes = 0;
   for await (const part of answer as AsyncIterable<Buffer>) {
     bytes += part.length;
-    if (bytes > MAX_ANSWER_BYTES) throw new Error(`${url.host} answers with more than ${MAX_ANSWER_BYTES} bytes`);
+    if (bytes > MAX_ANSWER_BYTES) throw new Error(`${url.host} sent a response of more than ${MAX_ANSWER_BYTES} bytes`);
     parts.push(part);
   }
   return { status: answer.statusCode ?? 0, headers: answer.headers, body: Buffer.concat(parts) };

@@ -40,7 +40,7 @@ export async function lookUpImage(image: ImageReference, options: LookUpOptions)
     const fromEngine = options.engineSocket && (await askEngine(tagged, options.engineSocket, options, signal));
     return fromEngine || (await queryRegistry(tagged, options.credentials, signal));
   } catch (error) {
-    if (signal.aborted) throw new Error(`no answer within ${options.timeoutMs / 1000} seconds`);
+    if (signal.aborted) throw new Error(`no response within ${options.timeoutMs / 1000} seconds`);
     // For a host with several addresses, Node.js reports one error for each address.
     const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
     throw new Error((first instanceof Error ? first.message : String(first)).replace(/\s+/g, " ").trim());

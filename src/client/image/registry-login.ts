@@ -39,7 +39,7 @@ export async function answerChallenge(
   const { realm = "", service = "", scope = "" } = parameters;
   const url = new URL(realm);
   if (url.protocol !== "https:" && base.url.protocol === "https:") {
-    throw new Error(`${base.url.host} gives out its tokens without TLS, at ${url.origin}`);
+    throw new Error(`${base.url.host} uses a token server without TLS: ${url.origin}`);
   }
   const request = { ...base, url, headers: {} };
   if (credentials?.identityToken) {
@@ -58,9 +58,9 @@ function basic({ username, password }: RegistryCredentials): string {
 }
 
 function token({ status, body }: Awaited<ReturnType<typeof send>>, { host }: URL): string {
-  if (status !== 200) throw new Error(`${host} gives out no token: status ${status}`);
+  if (status !== 200) throw new Error(`${host} returned no token: status ${status}`);
   const answer = JSON.parse(body.toString("utf8")) as { readonly token?: unknown; readonly access_token?: unknown };
   const value = answer.token ?? answer.access_token;
-  if (typeof value !== "string" || value === "") throw new Error(`${host} gives out no token`);
+  if (typeof value !== "string" || value === "") throw new Error(`${host} returned no token`);
   return `Bearer ${value}`;
 }

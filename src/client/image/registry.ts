@@ -40,7 +40,7 @@ export async function queryRegistry(
   const described = manifest.manifests?.map(({ platform }) => platform);
   if (described) return { digest, platforms: knownPlatforms(described) };
   if (manifest.config?.digest === undefined)
-    throw new Error(`${host} keeps ${image.path} in a form that is no image's`);
+    throw new Error(`${host} returned an invalid image manifest for ${image.path}`);
   const config = await get(`/v2/${image.path}/blobs/${manifest.config.digest}`, "*/*");
   return { digest, platforms: knownPlatforms([JSON.parse(config.body.toString("utf8")) as ImagePlatform]) };
 }

@@ -143,7 +143,7 @@ export class CallBatcher {
         continue;
       }
       this.#pending.delete(id);
-      reject(new CallFailure(Status.DEADLINE_EXCEEDED, "no answer in time"));
+      reject(new CallFailure(Status.DEADLINE_EXCEEDED, "timed out waiting for a response"));
     }
     this.#armTimer(nextMs);
   }

@@ -182,7 +182,7 @@ function openSession(address: SocketAddress, tls: TlsSettings, timeoutMs: number
     const secure = connectTls({ ...tlsOptions(tls), socket: socket as Socket });
     secure.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, stage)));
     secure.once("secureConnect", () => {
-      if (secure.alpnProtocol !== "h2") return fail(new ConnectError("EPROTO", "it does not speak HTTP/2", "tls"));
+      if (secure.alpnProtocol !== "h2") return fail(new ConnectError("EPROTO", "it does not support HTTP/2", "tls"));
       const session = connect("https://tswarm", {
         createConnection: () => secure,
         settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
@@ -232,7 +232,7 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryRe
       reject(new CallFailure(code, details, serverTime(head)));
       release(stream);
     };
-    const timer = setTimeout(() => fail(Status.DEADLINE_EXCEEDED, "no answer in time"), timeoutMs);
+    const timer = setTimeout(() => fail(Status.DEADLINE_EXCEEDED, "timed out waiting for a response"), timeoutMs);
     stream.on("response", (headers) => {
       head = headers;
       if (headers["grpc-status"] !== undefined) trailers = headers;
@@ -243,7 +243,7 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryRe
     stream.on("data", (part: Buffer) => {
       size += part.length;
       if (size > MAX_MESSAGE_BYTES)
-        return fail(Status.RESOURCE_EXHAUSTED, `the answer is longer than ${MAX_MESSAGE_BYTES} bytes`);
+        return fail(Status.RESOURCE_EXHAUSTED, `the response is longer than ${MAX_MESSAGE_BYTES} bytes`);
       parts.push(part);
     });
     stream.once("error", (error) => fail(Status.UNAVAILABLE, `connection dropped: ${error.message}`));
@@ -251,11 +251,11 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryRe
     stream.once("end", () => {
       if (head[":status"] === undefined) return fail(Status.UNAVAILABLE, "connection dropped");
       if (trailers === undefined)
-        return fail(Status.UNKNOWN, `the server answered HTTP status ${head[":status"]} and no gRPC status`);
+        return fail(Status.UNKNOWN, `the server returned HTTP status ${head[":status"]} without a gRPC status`);
       const code = Number(trailers["grpc-status"]);
       if (code !== Status.OK) return fail(code, detailsOf(trailers));
       const message = readMessage(Buffer.concat(parts));
-      if (message === undefined) return fail(Status.INTERNAL, "the answer is no whole message");
+      if (message === undefined) return fail(Status.INTERNAL, "the response is incomplete");
       isSettled = true;
       clearTimeout(timer);
       const serverTimeMs = serverTime(head);

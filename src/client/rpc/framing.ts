@@ -45,7 +45,7 @@ export class MessageReader {
   #length(): number {
     const bytes = this.#whole();
     const length = bytes.readUInt32BE(1);
-    if (bytes[0] !== 0) throw new Error("a message is compressed, though nobody asked for that");
+    if (bytes[0] !== 0) throw new Error("received an unexpected compressed message");
     if (length > this.maxBytes) throw new Error(`a message is longer than ${this.maxBytes} bytes`);
     return HEAD_BYTES + length;
   }

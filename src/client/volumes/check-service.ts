@@ -100,7 +100,6 @@ function misplacedLabels({ spec }: ServiceChange): readonly string[] {
   const ofContainers = containerOf(spec.task)?.labels ?? {};
   const ofService = spec.annotations?.labels ?? {};
   return LABELS.filter((label) => Object.hasOwn(ofContainers, label) && !Object.hasOwn(ofService, label)).map(
-    (label) =>
-      `${label} has no effect as a label of containers: make it a label of the service (in a Compose file, below deploy.labels)`,
+    (label) => `${label} has no effect as a container label: make it a service label (deploy.labels in a Compose file)`,
   );
 }

@@ -71,6 +71,6 @@ export async function untilCleanedUp(
 
 async function getMove(connection: Connection, id: string): Promise<{ move: VolumeMove; sentBytes: number }> {
   const { move, sentBytes } = await connection.call(VolumePinsService.getMove, { id });
-  if (!move) throw new ClientError(`the cluster does not know the move ${id} any more`);
+  if (!move) throw new ClientError(`volume move ${id} no longer exists`);
   return { move, sentBytes };
 }

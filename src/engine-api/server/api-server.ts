@@ -229,12 +229,12 @@ function lingeringClose({ socket }: IncomingMessage, response: ServerResponse): 
   });
 }
 
-const READ_ONLY = "this client certificate is good for looking only";
+const READ_ONLY = "this client certificate is read-only";
 
 function malformed({ code, message }: NodeJS.ErrnoException): [status: string, message: string] {
   if (code === "HPE_HEADER_OVERFLOW") {
-    return ["431 Request Header Fields Too Large", `the request's head is longer than ${MAX_HEAD_BYTES} bytes`];
+    return ["431 Request Header Fields Too Large", `the request headers are longer than ${MAX_HEAD_BYTES} bytes`];
   }
-  if (code === "ERR_HTTP_REQUEST_TIMEOUT") return ["408 Request Timeout", "the request did not arrive in time"];
+  if (code === "ERR_HTTP_REQUEST_TIMEOUT") return ["408 Request Timeout", "timed out reading the request"];
   return ["400 Bad Request", `malformed request: ${message}`];
 }

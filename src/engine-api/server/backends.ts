@@ -25,7 +25,7 @@ export async function engineBody<T>(engine: EngineProxy, { method, url, signal }
 /** Returns the body of a successful response of the engine. @throws ApiError for an answer that is an error */
 export function bodyOf<T>({ status, body }: EngineResponse): T {
   if (status < 400) return body as T;
-  const { message = `the Docker Engine answers with status ${status}` } = (body ?? {}) as { readonly message?: string };
+  const { message = `the Docker Engine returned status ${status}` } = (body ?? {}) as { readonly message?: string };
   throw new ApiError(status, message);
 }
 

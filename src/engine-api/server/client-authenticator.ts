@@ -65,11 +65,11 @@ export class ClientAuthenticator {
     const { facts, units } = this.#options;
     const { O: organization, OU: unit, CN: id } = socket.getPeerCertificate().subject ?? {};
     const isReadOnly = unit === units.readOnly;
-    if (!isReadOnly && unit !== units.full) throw new ApiError(403, "this is no certificate of a client");
+    if (!isReadOnly && unit !== units.full) throw new ApiError(403, "not a client certificate");
     if (!(await facts.isManager())) {
       throw new ApiError(
         503,
-        "this node is no manager, and cannot tell whether your certificate was taken back: ask a manager",
+        "this node is not a manager and cannot check whether the certificate was revoked: connect to a manager",
       );
     }
     const cluster = await this.#cachedCluster();
@@ -77,7 +77,8 @@ export class ClientAuthenticator {
       (one) =>
         one.id === id && cluster.id === organization && one.isReadOnly === isReadOnly && one.expiresMs > Date.now(),
     );
-    if (!isKnown) throw new ApiError(403, "this client certificate was taken back, or is over: a manager makes others");
+    if (!isKnown)
+      throw new ApiError(403, "this client certificate was revoked or has expired: create a new one on a manager");
     return isReadOnly ? "read" : "all";
   }
 

@@ -96,7 +96,7 @@ export class EngineProxy {
     const { method, url = "/", headers } = request;
     const bytes = Number(headers["content-length"] ?? 0);
     if (headers["transfer-encoding"] !== undefined || !(bytes <= MAX_UPGRADE_BODY_BYTES)) {
-      throw new ApiError(400, "a request that takes over its connection needs a short body of known length");
+      throw new ApiError(400, "a connection upgrade request needs a short body of known length");
     }
     const body = await readExactly(client, head, bytes);
     const { connection = "Upgrade", upgrade = "tcp" } = headers;
@@ -127,7 +127,7 @@ export class EngineProxy {
     const length = String(Buffer.byteLength(body ?? ""));
     const content: Headers = body === undefined ? {} : { "content-type": "application/json", "content-length": length };
     const call = this.#open({ ...options, headers: { ...options.headers, ...content } });
-    const timer = setTimeout(() => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
+    const timer = setTimeout(() => call.destroy(new Error(`no response within ${timeoutMs / 1000} s`)), timeoutMs);
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         call.on("response", resolve).on("error", reject);
@@ -152,7 +152,7 @@ export class EngineProxy {
     answer.once("close", () => call.destroy());
     if (answer.statusCode === 200) return answer;
     const { message } = ((await readJsonResponse(answer)) ?? {}) as { readonly message?: string };
-    throw new ApiError(answer.statusCode!, message ?? `the Docker Engine answers with status ${answer.statusCode}`);
+    throw new ApiError(answer.statusCode!, message ?? `the Docker Engine returned status ${answer.statusCode}`);
   }
 
   #open({ method, url, headers = {}, signal }: Omit<EngineRequest, "headers"> & { readonly headers?: Headers }) {
@@ -168,7 +168,7 @@ export class EngineProxy {
   #reason(error: NodeJS.ErrnoException): ApiError {
     if (error instanceof ApiError) return error;
     const isNotListening = error.code === "ECONNREFUSED" || error.code === "ENOENT";
-    const what = isNotListening ? "does not run: start it" : `does not answer: ${error.message}`;
+    const what = isNotListening ? "is not running: start it" : `is not responding: ${error.message}`;
     return new ApiError(503, `the Docker Engine at ${this.#socketPath} ${what}`);
   }
 }
@@ -178,12 +178,12 @@ export function refuseLoop({ via }: IncomingHttpHeaders): void {
   if (via !== VIA) return;
   throw new ApiError(
     508,
-    "the socket of the Docker Engine leads back to tswarm: --engine-socket has to name the engine's own",
+    "the Docker Engine socket points back to tswarm: set --engine-socket to the engine's own socket",
   );
 }
 
 export const NO_ENGINE =
-  "this node has no Docker Engine, which this request needs: install one, or say with --engine-socket where it is";
+  "this node has no Docker Engine, which this request needs: install one, or set --engine-socket";
 
 /** A repeated header stays repeated: BuildKit lists the services of a session in that way, and does not split a joined value. */
 function endToEndHeaders({ headersDistinct }: IncomingMessage): Headers {
@@ -235,7 +235,7 @@ async function readExactly(client: Duplex, head: Buffer, bytes: number): Promise
     if (body?.length === bytes) return body;
     if (body) client.unshift(body);
     if (client.readableEnded || client.destroyed || performance.now() > endMs) {
-      throw new ApiError(400, "the request's body is shorter than it says");
+      throw new ApiError(400, "the request body is shorter than its Content-Length");
     }
     await wait(1);
   }
@@ -275,7 +275,7 @@ export async function readJsonResponse(answer: IncomingMessage): Promise<unknown
   let bytes = 0;
   for await (const part of answer as AsyncIterable<Buffer>) {
     bytes += part.length;
-    if (bytes > MAX_ANSWER_BYTES) throw new Error(`its answer is longer than ${MAX_ANSWER_BYTES} bytes`);
+    if (bytes > MAX_ANSWER_BYTES) throw new Error(`its response is longer than ${MAX_ANSWER_BYTES} bytes`);
     parts.push(part);
   }
   const text = Buffer.concat(parts).toString("utf8").trim();

@@ -96,7 +96,7 @@ export async function* wholeLines(stream: Parts): AsyncGenerator<Uint8Array> {
     const end = all.lastIndexOf(NEWLINE) + 1;
     if (end > 0) yield all.subarray(0, end);
     rest = all.subarray(end);
-    if (rest.length > MAX_EVENT_BYTES) throw new Error("an event of the Docker Engine has no end");
+    if (rest.length > MAX_EVENT_BYTES) throw new Error("an event from the Docker Engine is too long");
   }
   if (rest.length > 0) yield rest;
 }

@@ -65,10 +65,7 @@ export class RequestBody {
           request.pause();
           reject(error);
         });
-      const timer = setTimeout(
-        () => fail(new ApiError(408, "the request's body did not arrive in time")),
-        this.#timeoutMs,
-      );
+      const timer = setTimeout(() => fail(new ApiError(408, "timed out reading the request body")), this.#timeoutMs);
       const onData = (part: Buffer) => {
         try {
           if (this.#held + part.length > MAX_BODY_BYTES) throw tooLong();
@@ -87,5 +84,5 @@ export class RequestBody {
 }
 
 function tooLong(): ApiError {
-  return new ApiError(413, `the request's body is longer than ${MAX_BODY_BYTES} bytes`);
+  return new ApiError(413, `the request body is longer than ${MAX_BODY_BYTES} bytes`);
 }

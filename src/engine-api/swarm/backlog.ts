@@ -32,7 +32,7 @@ export class Backlog {
   async *read(): AsyncGenerator<Buffer> {
     while (!this.#isClosed) {
       if (this.#waiting.length > 0) yield Buffer.concat(this.#waiting.splice(0));
-      else if (this.#isFull) throw new Error("the client reads too slowly, and has lost what came next");
+      else if (this.#isFull) throw new Error("the client reads too slowly: later output was dropped");
       else {
         await new Promise<void>((resolve) => {
           this.#wake = resolve;

@@ -98,6 +98,6 @@ function readTime(text: string, nowMs: number): number {
   if (!Number.isNaN(ms)) return ms;
   throw new ApiError(
     400,
-    `failed to parse value as time or duration: "${text}": give an age such as 24h, a date, or seconds since 1970`,
+    `failed to parse value as time or duration: "${text}": use a duration such as 24h, a date or a Unix timestamp`,
   );
 }

@@ -42,7 +42,7 @@ export function versionOf(call: ApiCall, kind: string): { readonly index: number
 export function timeOf(call: ApiCall, name: string): Timestamp | undefined {
   const given = call.query.get(name) || "0";
   const parts = /^(\d{1,12})(?:\.(\d{1,9}))?$/.exec(given);
-  if (!parts) throw new ApiError(400, `invalid value for ${name}: "${given}" is no time in seconds since 1970`);
+  if (!parts) throw new ApiError(400, `invalid value for ${name}: "${given}" is not a Unix timestamp`);
   const time = { seconds: Number(parts[1]), nanos: Number((parts[2] ?? "").padEnd(9, "0")) };
   return time.seconds === 0 && time.nanos === 0 ? undefined : time;
 }

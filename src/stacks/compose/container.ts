@@ -114,7 +114,7 @@ function readCapabilities(add: Field | undefined, drop: Field | undefined) {
   const read = (field: Field | undefined) =>
     (field?.list() ?? []).map((one) => {
       const name = capabilityName(one.text().trim());
-      if (!name) throw one.wrong("is no capability: write one such as NET_ADMIN, or ALL");
+      if (!name) throw one.wrong("is not a capability: use a name such as NET_ADMIN, or ALL");
       return name;
     });
   const capabilityAdd = [...new Set(read(add))].sort(compareBytes);
@@ -126,7 +126,7 @@ function readUlimits(field: Field | undefined): Ulimit[] {
   const limits = (field?.entries() ?? []).map(([name, limit]) => {
     const value = (key: string) => {
       const one = limit.isMapping ? limit.get(key) : limit;
-      if (!one) throw limit.error(`the limit has no ${key}: write one number for both, or soft and hard`);
+      if (!one) throw limit.error(`the limit has no ${key}: give one number, or both soft and hard`);
       return one.whole(-1);
     };
     return { name, soft: value("soft"), hard: value("hard") };
@@ -151,7 +151,7 @@ function readHosts(field: Field | undefined): string[] {
   }
   return withoutEmpty(field.list()).map((one) => {
     const [, host, address] = /^([^:=]+)[:=](.+)$/.exec(one.text()) ?? [];
-    if (host === undefined || address === undefined) throw one.wrong("is no host: write NAME:ADDRESS");
+    if (host === undefined || address === undefined) throw one.wrong("is not a host entry: use NAME:ADDRESS");
     return line(host, address);
   });
 }
@@ -161,7 +161,7 @@ function readCredentialSpec(field: Field | undefined, service: string, { notes, 
   checkKeys(field, CREDENTIAL_SPEC, notes, service, "credential_spec.");
   const [config, file, registry] = ["config", "file", "registry"].map((key) => field.get(key));
   if ([config, file, registry].filter(Boolean).length !== 1) {
-    throw field.error("exactly one of config, file and registry says where it is");
+    throw field.error("exactly one of config, file and registry must be set");
   }
   if (config) return { source: { $case: "config", value: configs.nameOfUsed(config.text(), config) } } as const;
   if (file) return { source: { $case: "file", value: file.text() } } as const;
@@ -183,7 +183,7 @@ export function readHealth(
   const words = test === undefined ? [] : test.isList ? test.texts() : ["CMD-SHELL", test.text()];
   const isDisabled = field.get("disable")?.flag() ?? false;
   if (test?.isList && words.length > 0 && !["NONE", "CMD", "CMD-SHELL"].includes(words[0]!)) {
-    throw test.error("a list begins with CMD, CMD-SHELL or NONE: write [CMD, curl, …]");
+    throw test.error("the list must start with CMD, CMD-SHELL or NONE: use [CMD, curl, …]");
   }
   return {
     test: isDisabled ? ["NONE"] : words,

@@ -34,7 +34,7 @@ export function readMode(service: Field): { readonly mode: ServiceSpec["mode"]; 
   const given = deploy?.get("replicas") ?? service.get("scale");
   const replicas = given?.whole() ?? 1;
   if (mode === "global" || mode === "globalJob") {
-    if (given) throw given.error("a global service has one task on each node: leave the replicas out");
+    if (given) throw given.error("a global service has one task on each node: remove replicas");
     return { mode: { $case: mode, value: {} }, hasReplicas: false };
   }
   const hasReplicas = given !== undefined;
@@ -86,7 +86,7 @@ export function readRestart(service: Field, name: string, notes: ComposeWarnings
     case "no":
     case "false":
       // As with Docker, a task is replaced all the same: otherwise the service would end with its node.
-      notes.ignore('restart: "no", for which a cluster has deploy.restart_policy.condition: none', name);
+      notes.ignore('restart: "no", for which swarm mode uses deploy.restart_policy.condition: none', name);
       return undefined;
     default:
       throw restart.wrong("is not one of no, always, unless-stopped, on-failure, on-failure:3");
@@ -119,7 +119,7 @@ function swapOf(swap: Field, memory: Field | undefined): number {
   if (swap.text() === "-1") return -1;
   const bytes = swap.bytes() - (memory?.bytes() ?? 0);
   if (!memory || bytes < 0)
-    throw swap.error("the limit is on memory and swap together: write a larger one than mem_limit");
+    throw swap.error("the limit covers memory and swap together, so it must be larger than mem_limit");
   return bytes;
 }
 
@@ -132,7 +132,7 @@ function amounts(own: Field | undefined, cpus: Field | undefined, memory: Field 
 function readGeneric(field: Field): GenericResource {
   const discrete = field.get("discrete_resource_spec");
   const [kind, value] = [discrete?.get("kind"), discrete?.get("value")];
-  if (!kind || !value) throw field.error("no resource is named: write discrete_resource_spec: with kind and value");
+  if (!kind || !value) throw field.error("discrete_resource_spec with kind and value is required");
   return { resource: { $case: "discreteResourceSpec", value: { kind: kind.text(), value: value.whole() } } };
 }
 
@@ -142,12 +142,12 @@ export function readPlacement(service: Field, name: string, notes: ComposeWarnin
   if (field) checkKeys(field, PLACEMENT, notes, name, "deploy.placement.");
   const text = service.get("platform");
   const platform = text && readPlatform(text.text());
-  if (text && !platform) throw text.wrong("is no platform: write OS/ARCHITECTURE, such as linux/amd64");
+  if (text && !platform) throw text.wrong("is not a platform: use OS/ARCHITECTURE, such as linux/amd64");
   return {
     constraints: field?.get("constraints")?.list().map(readConstraint) ?? [],
     preferences: (field?.get("preferences")?.list() ?? []).map((one) => {
       const spread = one.get("spread");
-      if (!spread) throw one.error("the preference is empty: write spread: node.labels.NAME");
+      if (!spread) throw one.error("the preference is empty: add spread: node.labels.NAME");
       return { Preference: { $case: "spread", value: { spreadDescriptor: spread.text() } } };
     }),
     platforms: platform ? [platform] : [],
@@ -158,7 +158,7 @@ export function readPlacement(service: Field, name: string, notes: ComposeWarnin
 function readConstraint(field: Field): string {
   const text = field.text();
   if (!/^\s*[\w.-]+\s*(?:==|!=)\s*\S/.test(text)) {
-    throw field.wrong("is no constraint: write KEY == VALUE or KEY != VALUE, such as node.role == worker");
+    throw field.wrong("is not a constraint: use KEY == VALUE or KEY != VALUE, such as node.role == worker");
   }
   return text;
 }

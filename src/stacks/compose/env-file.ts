@@ -59,7 +59,7 @@ export function readServiceEnv(
     found.set(name, quoted ? unescaped(quoted) : value);
   }
   if (quotedNames.length > 0) {
-    warn(`${file}: quotes are no part of the value of ${shortList(quotedNames)}: format: raw keeps them`);
+    warn(`${file}: quotes are removed from the value of ${shortList(quotedNames)}: format: raw keeps them`);
   }
   if (commented.length > 0) warn(`${file}: the # and what follows are part of the value of ${shortList(commented)}`);
   return found;

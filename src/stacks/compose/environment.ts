@@ -17,7 +17,7 @@ export function readEnvironment(service: Field, reader: ProjectReader, notes: Co
     for (const [name, value] of readVariableFile(field, reader, notes)) env.set(name, value);
   }
   for (const [name, { value, field }] of service.get("environment")?.pairs() ?? []) {
-    if (name === "" || /[\0=]/.test(name)) throw field.error("a variable has no such name");
+    if (name === "" || /[\0=]/.test(name)) throw field.error("invalid variable name");
     env.set(name, value ?? field.node.source.variables.get(name));
   }
   return [...env].map(([name, value]) => (value === undefined ? name : `${name}=${value}`)).sort(compareBytes);
@@ -30,7 +30,7 @@ export function readVariableFile(
   notes: ComposeWarnings,
 ): ReadonlyMap<string, string> {
   const path = field.isMapping ? field.get("path") : field;
-  if (!path) throw field.error("no file is named: write path: FILE");
+  if (!path) throw field.error("path is required: add path: FILE");
   const isRequired = field.isMapping ? (field.get("required")?.flag() ?? true) : true;
   const isRaw = field.isMapping && field.get("format")?.text() === "raw";
   const file = path.text();

@@ -88,18 +88,19 @@ export class Field {
       return this.node.items.map((node, at) => new Field(node, at, this));
     }
     if (this.node.kind === "scalar" && orOne) return [this];
-    throw this.error("this is no list: write each entry in a line of its own, as - ENTRY");
+    throw this.error("must be a list: put each entry on its own line, as - ENTRY");
   }
 
   /** Returns the text with its variables filled in; undefined for null. */
   optionalText(): string | undefined {
     const { node } = this;
-    if (node.kind !== "scalar") throw this.error(`this is ${node.kind === "list" ? "a list" : "an object"}, no text`);
+    if (node.kind !== "scalar")
+      throw this.error(`must be a string, not ${node.kind === "list" ? "a list" : "a mapping"}`);
     if (node.raw === undefined) return undefined;
     try {
       return node.source.variables.fill(node.raw);
     } catch (error) {
-      if (error instanceof VariableError) throw this.error(`the text ${error.message}`);
+      if (error instanceof VariableError) throw this.error(`the value ${error.message}`);
       throw error;
     }
   }
@@ -118,7 +119,7 @@ export class Field {
   words(): string[] {
     if (this.isList) return this.texts();
     const words = splitWords(this.text());
-    if (!words) throw this.error("the command ends within a quotation, or with a backslash");
+    if (!words) throw this.error("the command has an unclosed quote or a trailing backslash");
     return words;
   }
 
@@ -135,7 +136,7 @@ export class Field {
     const text = this.text().trim();
     if (TRUE.test(text)) return true;
     if (FALSE.test(text)) return false;
-    throw this.wrong("is neither true nor false");
+    throw this.wrong("is not true or false");
   }
 
   /** Reads an integer within inclusive bounds. */
@@ -144,20 +145,20 @@ export class Field {
     const value = /^-?\d{1,16}(?:\.0+)?$/.test(text) ? Number(text) : Number.NaN;
     if (value >= min && value <= max) return value;
     const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-    throw this.wrong(`is no whole number ${range}`);
+    throw this.wrong(`is not an integer ${range}`);
   }
 
   /** Reads a share from 0 to 1. */
   ratio(): number {
     const text = this.text().trim();
     const value = /^(?:\d+(?:\.\d*)?|\.\d+)(?:e-?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
-    if (!(value >= 0 && value <= 1)) throw this.wrong("is no number from 0 to 1");
+    if (!(value >= 0 && value <= 1)) throw this.wrong("is not a number from 0 to 1");
     return value;
   }
 
   duration(): Duration {
     const duration = readDuration(this.text().trim());
-    if (!duration) throw this.wrong("is no duration: write numbers with units, such as 500ms, 10s or 1m30s");
+    if (!duration) throw this.wrong("is not a duration: use a number with a unit, such as 500ms, 10s or 1m30s");
     return duration;
   }
 
@@ -166,13 +167,14 @@ export class Field {
     const text = this.text().trim().replace(/^0o/, "0");
     const isDecimal = this.node.kind === "scalar" && this.node.isPlain && /^[1-9]\d*$/.test(text);
     const mode = /^\d{1,5}$/.test(text) ? Number.parseInt(text, isDecimal ? 10 : 8) : Number.NaN;
-    if (!(mode <= MAX_MODE) || (!isDecimal && /[89]/.test(text))) throw this.wrong("is no mode of a file: write 0400");
+    if (!(mode <= MAX_MODE) || (!isDecimal && /[89]/.test(text)))
+      throw this.wrong("is not a file mode: use an octal number such as 0400");
     return { mode, isDoubtful: isDecimal && /^[4-7][04-7][04-7]$/.test(text) };
   }
 
   bytes(): number {
     const bytes = readSize(this.text().trim());
-    if (bytes === undefined) throw this.wrong("is no size: write a number with a unit b, k, m, g or t, such as 64M");
+    if (bytes === undefined) throw this.wrong("is not a size: use a number with a unit b, k, m, g or t, such as 64M");
     return bytes;
   }
 
@@ -180,7 +182,7 @@ export class Field {
     const text = this.text().trim();
     // As for Docker, an empty text is no limit.
     const nano = text === "" ? 0 : readCpus(text);
-    if (nano === undefined) throw this.wrong("is no number of CPUs: write one such as 0.5 or 2");
+    if (nano === undefined) throw this.wrong("is not a number of CPUs: use a number such as 0.5 or 2");
     return nano;
   }
 
@@ -193,7 +195,7 @@ export class Field {
     }
     for (const field of this.list()) {
       if (field.isMapping)
-        throw field.error("the entry is an object: write - KEY=VALUE, or KEY: VALUE without the dash");
+        throw field.error("the entry must not be a mapping: use - KEY=VALUE, or KEY: VALUE without the dash");
       const text = field.text();
       const at = text.indexOf("=");
       const key = at < 0 ? text : text.slice(0, at);
@@ -211,7 +213,7 @@ export class Field {
   #entries(): ReadonlyMap<string, Node> {
     if (this.node.kind === "mapping") return this.node.entries;
     if (this.isNull) return NO_ENTRIES;
-    throw this.error("this is no object: write its keys below it, indented, as KEY: VALUE");
+    throw this.error("must be a mapping: indent its keys below it, as KEY: VALUE");
   }
 }
 

@@ -81,7 +81,7 @@ export function checkKeys(
       continue;
     }
     const near = [...read, ...ignored].find((known) => isNear(key, known));
-    throw field.child(key)!.error(`there is no such key${near === undefined ? "" : `: write ${near}`}`);
+    throw field.child(key)!.error(`unknown key${near === undefined ? "" : `: did you mean ${near}?`}`);
   }
 }
 

@@ -25,11 +25,12 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
   for (const [key, field] of root.entries()) {
     const isKnown = ROOT.read.has(key) || ROOT.ignored.has(key) || key.startsWith("x-");
     if (isKnown || !field.isMapping || !field.child("image")) continue;
-    throw field.error("this is a service, which belongs below services: indent it there");
+    throw field.error("a service must be defined under services: indent it there");
   }
   checkKeys(root, ROOT, notes, "the file");
   const name = request.name ?? root.get("name")?.text();
-  if (name === undefined) throw new StackFileError(`${first}: the stack has no name: write name: NAME, or give one`);
+  if (name === undefined)
+    throw new StackFileError(`${first}: the stack has no name: add name: NAME, or pass it as an argument`);
   const names = new StackNames(name);
   const externalVolumes = new Set<string>();
   const context: StackContext = {
@@ -50,7 +51,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     .filter(([, service]) => isWanted(service, profiles))
     .map(([key, service]) => readService(key, service, context));
   if (services.length === 0)
-    throw new StackFileError(`${first}: there are no services: write services: with one below`);
+    throw new StackFileError(`${first}: no services are defined: add at least one under services:`);
   return {
     name,
     services: withKnownDependencies(services, notes),

@@ -47,7 +47,7 @@ const CONSISTENCIES = {
 const SHORT_OPTIONS = new Set(["", "ro", "rw", "nocopy", ...Object.keys(PROPAGATIONS), ...Object.keys(CONSISTENCIES)]);
 /** The options of a tmpfs that have no value. All but `ro` and `exec` are the engine's defaults. */
 const TMPFS_FLAGS = ["ro", "rw", "exec", "noexec", "nosuid", "nodev"];
-const SYNTAX_HINT = "write SOURCE:TARGET, such as ./data:/data, or only TARGET";
+const SYNTAX_HINT = "use SOURCE:TARGET, such as ./data:/data, or only TARGET";
 /** A drive of Windows, such as `C:\data` or `c:/data`. */
 const DRIVE = /^[a-zA-Z]:[\\/]/;
 
@@ -62,7 +62,7 @@ export function readMounts(volumes: Field | undefined, tmpfs: Field | undefined,
     const mount = readTmpfs(field);
     if (mounts.get(mount.target)?.type === Type.VOLUME) {
       context.notes.warn(
-        `service ${context.service} mounts a tmpfs at ${mount.target} in place of its volume, so that nothing is kept there`,
+        `service ${context.service} mounts a tmpfs at ${mount.target} instead of its volume, so data there is not persisted`,
       );
     }
     mounts.set(mount.target, mount);
@@ -73,13 +73,13 @@ export function readMounts(volumes: Field | undefined, tmpfs: Field | undefined,
 function readShort(field: Field, context: MountContext): Mount {
   const text = field.text().trim();
   if (DRIVE.test(text) && (text[2] === "\\" || text.split(":").length > 2)) {
-    throw field.wrong("is a path of Windows, which no node has: write the path on the nodes");
+    throw field.wrong("is a Windows path: use the path on the Linux nodes");
   }
   const [first = "", second, optionText, ...rest] = text.split(":");
   const target = second ?? first;
-  if (rest.length > 0 || !target.startsWith("/")) throw field.wrong(`is no mount: ${SYNTAX_HINT}`);
+  if (rest.length > 0 || !target.startsWith("/")) throw field.wrong(`is not a valid mount: ${SYNTAX_HINT}`);
   const source = second === undefined ? "" : first;
-  if (second !== undefined && source === "") throw field.wrong(`is no mount: ${SYNTAX_HINT}`);
+  if (second !== undefined && source === "") throw field.wrong(`is not a valid mount: ${SYNTAX_HINT}`);
   const options = (optionText ?? "").split(",");
   for (const option of options) {
     if (!SHORT_OPTIONS.has(option)) context.notes.ignore(`the mount option ${option}`, context.service);
@@ -108,7 +108,7 @@ function readLong(field: Field, context: MountContext): Mount {
   if (kind === "image") return readImage(field);
   const type = field.get("type")?.oneOf(TYPES) ?? Type.VOLUME;
   const target = field.get("target")?.text();
-  if (target === undefined) throw field.error("the mount has no target: write target: /data");
+  if (target === undefined) throw field.error("the mount has no target: add target: /data");
   const source = field.get("source")?.text() ?? "";
   const common = {
     target,
@@ -116,7 +116,7 @@ function readLong(field: Field, context: MountContext): Mount {
     consistency: field.get("consistency")?.oneOf(CONSISTENCIES) ?? Consistency.DEFAULT,
   };
   if (type === Type.TMPFS) {
-    if (source !== "") throw field.error("a tmpfs has no source: leave it out");
+    if (source !== "") throw field.error("a tmpfs mount takes no source: remove it");
     const options = field.get("tmpfs");
     if (options) checkKeys(options, TMPFS_OPTIONS, notes, service, "volumes.tmpfs.");
     const [size, mode] = [options?.get("size")?.bytes() ?? 0, options?.get("mode")];
@@ -127,7 +127,7 @@ function readLong(field: Field, context: MountContext): Mount {
     });
   }
   if (type === Type.BIND) {
-    if (source === "") throw field.error("the mount has no source: write source: /data");
+    if (source === "") throw field.error("the mount has no source: add source: /data");
     return MountCodec.fromPartial({
       ...common,
       type,
@@ -166,7 +166,7 @@ function readBind(field: Field | undefined, { notes, service }: MountContext): M
 /** Reads a mount of an image, for which SwarmKit has no type of its own. */
 function readImage(field: Field): Mount {
   const [source, target] = [field.get("source")?.text(), field.get("target")?.text()];
-  if (source === undefined || target === undefined) throw field.error("the mount of an image has source and target");
+  if (source === undefined || target === undefined) throw field.error("an image mount requires source and target");
   const subpath = field.get("image")?.get("subpath")?.text() ?? "";
   return MountCodec.fromPartial({
     type: Type.VOLUME,
@@ -179,17 +179,17 @@ function readImage(field: Field): Mount {
 /** Reads an entry of `tmpfs`: `/run` or `/run:size=64m,mode=1777`. */
 function readTmpfs(field: Field): Mount {
   const [target = "", optionText = ""] = field.text().split(":");
-  if (!target.startsWith("/")) throw field.wrong("is no tmpfs: write /run, or /run:size=64m");
+  if (!target.startsWith("/")) throw field.wrong("is not a valid tmpfs mount: use /run, or /run:size=64m");
   const options = optionText.split(",").filter((one) => one !== "");
   const size = options.find((one) => one.startsWith("size="))?.slice("size=".length);
   const mode = options.find((one) => one.startsWith("mode="))?.slice("mode=".length);
   const sizeBytes = size === undefined ? 0 : readSize(size);
   if (sizeBytes === undefined || (mode !== undefined && !/^[0-7]{3,4}$/.test(mode))) {
-    throw field.wrong("has no size or mode that can be read: write /run:size=64m,mode=1777");
+    throw field.wrong("has an invalid size or mode: use /run:size=64m,mode=1777");
   }
   const unknown = options.find((one) => !/^(?:size|mode)=/.test(one) && !TMPFS_FLAGS.includes(one));
   if (unknown !== undefined) {
-    throw field.wrong(`has the option ${unknown}: a cluster has size=, mode=, ${TMPFS_FLAGS.join(", ")}`);
+    throw field.wrong(`has the unsupported option ${unknown}: use size=, mode=, ${TMPFS_FLAGS.join(", ")}`);
   }
   // Of two opposite options the later one counts, as for mount(8).
   const isOn = (option: string, opposite: string) => options.lastIndexOf(option) > options.lastIndexOf(opposite);
@@ -228,7 +228,7 @@ function volumeMount(
   }
   const volume = volumes?.child(source);
   if (!volume) {
-    throw field.error(`there is no volume ${source}: write ${source}: below volumes:, or ./${source} for a folder`);
+    throw field.error(`undefined volume ${source}: add ${source}: under volumes:, or use ./${source} for a directory`);
   }
   checkKeys(volume, VOLUME, notes, source, "volumes.");
   const external = externalName(volume, source);
@@ -260,9 +260,9 @@ function isPath(source: string): boolean {
 
 /** Returns the path on the nodes. A relative one begins in the folder of the first file, on whichever host that was. */
 function pathOf(source: string, field: Field, { home }: MountContext): string {
-  if (DRIVE.test(source)) throw field.wrong("is a path of Windows, which no node has: write the path on the nodes");
+  if (DRIVE.test(source)) throw field.wrong("is a Windows path: use the path on the Linux nodes");
   if (source.startsWith("/")) return source;
   if (!/^~(?:\/|$)/.test(source)) return absolutePath(source, field.node.source.directory);
-  if (home === undefined) throw field.wrong("needs the home folder, and HOME is not set: write the whole path");
+  if (home === undefined) throw field.wrong("needs HOME, which is not set: use an absolute path");
   return posix.join(home, source.slice(1));
 }

@@ -30,7 +30,7 @@ export class StackNames {
     const whole = this.of(name);
     if (whole.length <= MAX_NAME_LENGTH && NAME.test(whole)) return whole;
     throw field.error(
-      `the service cannot be called ${whole}: use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at the end`,
+      `invalid service name ${whole}: use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at the end`,
     );
   }
 }

@@ -40,7 +40,7 @@ export class Networks {
       const aliases = options?.get("aliases")?.texts("orOne") ?? [];
       const isLocal = NODE_LOCAL_NETWORKS.includes(target);
       if (isLocal && aliases.length > 0) {
-        throw options!.get("aliases")!.error(`services on network ${target} have no names: leave the aliases out`);
+        throw options!.get("aliases")!.error(`services on network ${target} have no DNS names: remove the aliases`);
       }
       return {
         target,
@@ -69,9 +69,9 @@ export class Networks {
 
   #nameOfUsed(key: string, field: Field | undefined): string {
     const found = this.#section?.child(key);
-    if (key === "") throw field!.wrong("is no name of a network");
+    if (key === "") throw field!.wrong("is not a valid network name");
     if (!found && key !== DEFAULT) {
-      throw field!.error(`there is no network ${key}: write ${key}: below networks: at the end of the file`);
+      throw field!.error(`undefined network ${key}: add ${key}: under the top-level networks:`);
     }
     const external = found && externalName(found, key);
     if (external !== undefined) this.external.add(external);

@@ -33,18 +33,17 @@ const NULLS = ["", "~", "null", "Null", "NULL"];
 const STRING_TAG = "tag:yaml.org,2002:str";
 
 export const TOO_LARGE = `it is larger than ${MAX_FILE_BYTES >> 20} MiB, the limit for the files of a stack`;
-const TOO_DEEP = `more than ${MAX_DEPTH} levels are nested`;
-const SECOND_DOCUMENT = "a second document begins here, and is left out: write one document in each file";
-const NO_YAML = "this is no YAML: put the value in quotes, or compare the line with one that works";
+const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`;
+const SECOND_DOCUMENT = "a second YAML document starts here and is ignored: use one document per file";
+const NO_YAML = "invalid YAML: quote the value, or check the syntax of the line";
 /** The messages for parser errors. The parser's own messages quote the file, which may contain secrets. */
 const ADVICE: { readonly [code in ErrorCode]?: string } = {
-  TAB_AS_INDENT: "a tab indents this line: YAML takes spaces only",
-  BAD_INDENT:
-    "the indentation fits no line above: keys of one object, and entries of one list, begin in the same column",
-  MULTILINE_IMPLICIT_KEY: "a key has no colon, or a text continues where a key belongs: write KEY: VALUE",
-  BLOCK_AS_IMPLICIT_KEY: "two colons stand in one line: put the value in quotes",
-  BAD_SCALAR_START: "a value begins with a character that has a meaning in YAML: put the value in quotes",
-  BAD_DQ_ESCAPE: "a backslash in double quotes begins no known escape: write \\\\, or use single quotes",
+  TAB_AS_INDENT: "the line is indented with a tab: YAML allows only spaces",
+  BAD_INDENT: "bad indentation: the keys of a mapping and the entries of a list must start in the same column",
+  MULTILINE_IMPLICIT_KEY: "a key has no colon, or a value continues where a key is expected: use KEY: VALUE",
+  BLOCK_AS_IMPLICIT_KEY: "the line has two colons: quote the value",
+  BAD_SCALAR_START: "the value starts with a reserved YAML character: quote it",
+  BAD_DQ_ESCAPE: "unknown escape sequence in double quotes: use \\\\ or single quotes",
   MISSING_CHAR: "a colon, a comma, a bracket or a closing quote is missing, in this line or above",
   RESOURCE_EXHAUSTION: TOO_DEEP,
 };
@@ -104,9 +103,9 @@ function whyBroken(text: string, offset: number): string | undefined {
     .slice(0, end < 0 ? text.length : end)
     .split("\n")
     .slice(-2);
-  if (lines.some((line) => /^\s*(?:```|~~~)/.test(line))) return "a fence of Markdown stands here: leave the line out";
+  if (lines.some((line) => /^\s*(?:```|~~~)/.test(line))) return "the line is a Markdown code fence: remove it";
   if (!lines.some((line) => ODD_SPACES.test(line))) return undefined;
-  return "a no-break space stands here or in the line above, as web pages have them: write an ordinary one";
+  return "this line or the one above has a non-breaking space, as copied from web pages: use a normal space";
 }
 
 function lineStartsOf(text: string): number[] {
@@ -136,7 +135,7 @@ class Reader {
     const offset = node.range?.[0] ?? keyOffset;
     if (isAlias(node)) {
       const found = this.#anchors.get(node.source);
-      if (!found) throw this.#error(offset, `there is no anchor &${node.source} above`);
+      if (!found) throw this.#error(offset, `anchor &${node.source} is not defined above`);
       this.#count(found.characters, offset);
       return found.node;
     }
@@ -174,7 +173,7 @@ class Reader {
       });
       return { kind: "list", source, offset: keyOffset, items, ...marked };
     }
-    if (!isMap(node)) throw this.#error(offset, "this is neither a text, a list nor an object");
+    if (!isMap(node)) throw this.#error(offset, "must be a string, a list or a mapping");
     return { kind: "mapping", source, offset: keyOffset, entries: this.#readEntries(node), ...marked };
   }
 
@@ -190,7 +189,7 @@ class Reader {
         : { kind: "scalar", source: this.#source, offset, raw: undefined, isPlain: true };
       const isMerge = key === MERGE_KEY && isScalar(keyNode) && keyNode.type === "PLAIN";
       if (isMerge) merged.push(...this.#toMerge(node));
-      else if (entries.has(key)) throw this.#error(offset, "the key stands here a second time: leave one out");
+      else if (entries.has(key)) throw this.#error(offset, "duplicate key: remove one");
       else entries.set(key, node);
       this.#path.pop();
     }
@@ -203,7 +202,7 @@ class Reader {
   #readKey(node: YamlNode, offset: number): string {
     const alias = isAlias(node) ? this.read(node) : undefined;
     const key = isScalar(node) ? String(node.source ?? "") : alias?.kind === "scalar" ? alias.raw : undefined;
-    if (key === undefined) throw this.#error(offset, "a key is no text: write KEY: VALUE");
+    if (key === undefined) throw this.#error(offset, "a key must be a string: use KEY: VALUE");
     this.#count(key.length + 1, offset);
     return key;
   }
@@ -211,7 +210,7 @@ class Reader {
   #toMerge(node: Node): readonly Mapping[] {
     const nodes = node.kind === "list" ? node.items : [node];
     return nodes.map((one) => {
-      if (one.kind !== "mapping") throw errorAt(one, this.#pathText(), "only objects can be merged: write <<: *ANCHOR");
+      if (one.kind !== "mapping") throw errorAt(one, this.#pathText(), "only mappings can be merged: use <<: *ANCHOR");
       return one;
     });
   }
@@ -219,7 +218,7 @@ class Reader {
   #count(characters: number, offset: number): void {
     this.#characters += characters;
     if (this.#characters > MAX_CHARACTERS) {
-      throw this.#error(offset, `with its aliases filled in the file has more than ${MAX_CHARACTERS} characters`);
+      throw this.#error(offset, `after expanding aliases, the file has more than ${MAX_CHARACTERS} characters`);
     }
   }
 

@@ -46,9 +46,7 @@ export class Payloads {
       if (externalName(field, key) !== undefined) return [];
       const name = this.#nameOf(key, field);
       if (name.length > MAX_NAME || !/^[a-zA-Z0-9]+(?:[a-zA-Z0-9-_.]*[a-zA-Z0-9])?$/.test(name)) {
-        throw field.error(
-          `a ${this.#kind} cannot be called ${name}: use up to ${MAX_NAME} letters, digits, -, _ and .`,
-        );
+        throw field.error(`invalid ${this.#kind} name ${name}: use up to ${MAX_NAME} letters, digits, -, _ and .`);
       }
       const [templating, driver] = [field.get("template_driver")?.text(), field.get("driver")?.text()];
       return [
@@ -69,7 +67,7 @@ export class Payloads {
     for (const one of field?.list() ?? []) {
       if (one.isMapping) checkKeys(one, FILE_REFERENCE, this.#notes, service, `${this.#kind}s.`);
       const source = (one.isMapping ? one.get("source") : one)?.text();
-      if (source === undefined) throw one.error(`no ${this.#kind} is named: write source: NAME`);
+      if (source === undefined) throw one.error(`the ${this.#kind} has no source: add source: NAME`);
       const get = (key: string) => (one.isMapping ? one.get(key) : undefined);
       const file = {
         name: get("target")?.text() ?? source,
@@ -87,12 +85,10 @@ export class Payloads {
   /** Returns the name in the cluster of one that a service uses. */
   nameOfUsed(source: string, field: Field): string {
     const found = this.#section?.child(source);
-    if (source === "") throw field.wrong(`is no name of a ${this.#kind}`);
+    if (source === "") throw field.wrong(`is not a valid ${this.#kind} name`);
     if (!found) {
       const section = `${this.#kind}s:`;
-      throw field.error(
-        `there is no ${this.#kind} ${source}: write ${source}: below ${section} at the end of the file`,
-      );
+      throw field.error(`undefined ${this.#kind} ${source}: add ${source}: under the top-level ${section}`);
     }
     const external = externalName(found, source);
     if (external !== undefined) this.external.add(external);
@@ -108,7 +104,7 @@ export class Payloads {
     const { mode, isDoubtful } = field.fileMode();
     if (isDoubtful) {
       const octal = mode.toString(8).padStart(4, "0");
-      this.#notes.warn(`service ${service}: mode ${mode} is a decimal number, which is ${octal}: write 0${mode}`);
+      this.#notes.warn(`service ${service}: mode ${mode} is a decimal number, which is ${octal}: use 0${mode}`);
     }
     return mode;
   }
@@ -116,8 +112,9 @@ export class Payloads {
   #data(field: Field, reader: ProjectReader): Buffer {
     const data = this.#read(field, reader);
     const limit = LIMITS[this.#kind];
-    if (data.length > limit) throw field.error(`the ${this.#kind} has ${data.length} bytes, and ${limit} are allowed`);
-    if (data.length === 0) throw field.error(`the ${this.#kind} is empty, which the cluster does not allow`);
+    if (data.length > limit)
+      throw field.error(`the ${this.#kind} has ${data.length} bytes, more than the limit of ${limit}`);
+    if (data.length === 0) throw field.error(`the ${this.#kind} must not be empty`);
     return data;
   }
 
@@ -130,6 +127,6 @@ export class Payloads {
       return Buffer.from(value);
     }
     if (content) return Buffer.from(content.text());
-    throw field.error(`the ${this.#kind} has no content: write file: PATH, or external: true when it exists already`);
+    throw field.error(`the ${this.#kind} has no content: add file: PATH, or external: true if it already exists`);
   }
 }

@@ -25,7 +25,7 @@ export class PublishedPorts {
     const key = `${publishedPort}/${Protocol[protocol].toLowerCase()}`;
     const owner = this.#owners.get(key);
     const isShared = owner?.mode === PublishMode.HOST && mode === PublishMode.HOST && owner.service !== service;
-    if (owner && !isShared) throw field.error(`port ${key} is published by service ${owner.service} already`);
+    if (owner && !isShared) throw field.error(`port ${key} is already published by service ${owner.service}`);
     this.#owners.set(key, { service, mode });
   }
 }
@@ -48,9 +48,7 @@ export function readPorts(
       // A later file may name the same port again.
       if (ports.has(key)) continue;
       if (port.publishMode === PublishMode.INGRESS && !hasAddress) {
-        throw one.error(
-          "endpoint_mode: dnsrr has no address for the port: write it with target, published and mode: host",
-        );
+        throw one.error("endpoint_mode: dnsrr does not support ingress ports: use target, published and mode: host");
       }
       publishedPorts.claim(port, service, one);
       ports.set(key, port);
@@ -75,11 +73,11 @@ function readLong(field: Field, service: string, notes: ComposeWarnings): PortCo
   const problem = hostAddressProblem(address?.text() ?? "");
   if (problem !== undefined) throw address!.error(problem);
   const target = field.get("target");
-  if (!target) throw field.error("the port has no target: write target: 80");
+  if (!target) throw field.error("the port has no target: add target: 80");
   const published = field.get("published");
   const publishedPorts = published ? portRange(published.text().trim() || "0", 0) : [0];
-  if (!publishedPorts) throw published!.wrong("is no port: write published: 8080");
-  if (publishedPorts.length > 1) throw published!.wrong("is a range, and a cluster takes one port: write one");
+  if (!publishedPorts) throw published!.wrong("is not a port: use a number such as 8080");
+  if (publishedPorts.length > 1) throw published!.wrong("is a range: the long syntax takes a single port");
   return [
     {
       name: field.get("name")?.text() ?? "",

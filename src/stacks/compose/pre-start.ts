@@ -17,7 +17,7 @@ export function readPreStartLabel(service: Field, name: string, notes: ComposeWa
   const steps = field?.list().map((step) => readStep(step, name, notes)) ?? [];
   if (!field || steps.length === 0) return {};
   if (service.get("deploy")?.get("labels")?.pairs().has(PRE_START_LABEL)) {
-    throw field.error(`the label ${PRE_START_LABEL} names steps too: leave one out`);
+    throw field.error(`the label ${PRE_START_LABEL} also defines steps: remove one of the two`);
   }
   const text = writePreStart(steps);
   try {
@@ -29,7 +29,7 @@ export function readPreStartLabel(service: Field, name: string, notes: ComposeWa
 }
 
 function readStep(step: Field, service: string, notes: ComposeWarnings): PreStartStep {
-  if (!step.isMapping) throw step.error("the step is no object: write - command: COMMAND");
+  if (!step.isMapping) throw step.error("a step must be a mapping: use - command: COMMAND");
   checkKeys(step, STEP, notes, service, "pre_start.");
   const perReplica = step.get("per_replica");
   if (perReplica?.flag()) {

@@ -63,7 +63,7 @@ export class ProjectReader {
    * @throws StackFileError
    */
   readNamed(field: Field, path = field.text()): Uint8Array {
-    if (path === "") throw field.wrong("names no file");
+    if (path === "") throw field.wrong("is not a file name");
     try {
       return this.#readFile(absolutePath(path, field.node.source.directory));
     } catch (error) {
@@ -106,7 +106,7 @@ export class ProjectReader {
     const parse = (from: Origin) => parseYaml(bytes, from, (line) => this.#notes.warn(line));
     const root = parse(origin);
     if (root?.kind !== "mapping") {
-      throw new StackFileError(`${shown}: this is no Compose file: it has no services: at the beginning of a line`);
+      throw new StackFileError(`${shown}: not a Compose file: it has no top-level services:`);
     }
     const file = isBundle(root) ? composeOf(parse({ ...origin, variables: new LiteralVariables() }) as Mapping) : root;
     this.#parsed.set(key, file);
@@ -117,7 +117,7 @@ export class ProjectReader {
     if (depth >= MAX_CHAIN) throw include.error(`more than ${MAX_CHAIN} files include or extend each other`);
     const paths = (include.isMapping ? include.get("path") : include)?.texts("orOne") ?? [];
     const [first] = paths;
-    if (first === undefined) throw include.error("nothing is included: write - path: FILE");
+    if (first === undefined) throw include.error("path is required: add - path: FILE");
     const { directory: from, name: parent } = include.node.source;
     const given = include.isMapping ? include.get("project_directory")?.text() : undefined;
     const directory = given === undefined ? posix.dirname(absolutePath(first, from)) : absolutePath(given, from);
@@ -154,10 +154,10 @@ export class ProjectReader {
     if (depth >= MAX_CHAIN) throw how.error(`more than ${MAX_CHAIN} services extend each other`);
     const file = how.isMapping ? how.get("file") : undefined;
     const name = (how.isMapping ? how.get("service") : how)?.text();
-    if (name === undefined) throw how.error("no service is named: write service: NAME");
+    if (name === undefined) throw how.error("service is required: add service: NAME");
     const other = file ? this.#fileOf(file) : root;
     const base = new Field(other, "").get("services")?.get(name)?.node;
-    if (base?.kind !== "mapping") throw how.error(`there is no service ${name}${file ? ` in ${file.text()}` : ""}`);
+    if (base?.kind !== "mapping") throw how.error(`undefined service ${name}${file ? ` in ${file.text()}` : ""}`);
     const whole = this.#extend(base, `services.${name}`, other, depth + 1) as Mapping;
     const entries = new Map(service.entries);
     entries.delete("extends");
@@ -190,7 +190,11 @@ function addIncluded(own: Mapping, included: Mapping): Mapping {
       const before = all.get(name);
       // A file that is included twice describes the same object twice.
       if (before && (before.source.name !== node.source.name || before.offset !== node.offset)) {
-        throw errorAt(before, `${section}.${name}`, `${node.source.name}, which is included, has it too: rename one`);
+        throw errorAt(
+          before,
+          `${section}.${name}`,
+          `${node.source.name}, which is included, also defines it: rename one`,
+        );
       }
       all.set(name, node);
     }
@@ -204,9 +208,9 @@ function isAbsent(error: unknown): boolean {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such file",
-  EACCES: "you may not read it",
-  EISDIR: "it is a folder",
+  ENOENT: "no such file or directory",
+  EACCES: "permission denied",
+  EISDIR: "is a directory",
 };
 
 /** Says why a file cannot be read. */

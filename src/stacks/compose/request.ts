@@ -35,7 +35,7 @@ export interface StackFiles {
 export function readStackFiles(request: StackRequest, notes: ComposeWarnings): StackFiles {
   const { files, directory } = request;
   const [first] = files;
-  if (first === undefined) throw new StackFileError("no file is given: name a Compose file");
+  if (first === undefined) throw new StackFileError("a Compose file is required");
   const reader = new ProjectReader(request.readFile, notes);
   const folder = first === "-" ? directory : posix.dirname(absolutePath(first, directory));
   const variables = readVariables(request, folder, reader, notes);
@@ -55,7 +55,7 @@ function readVariables(
   const given = envFile === undefined ? undefined : [envFile].flat();
   for (const file of given ?? [".env"]) {
     const bytes = reader.readOptional(absolutePath(file, given ? directory : folder), file);
-    if (!bytes && given) throw new StackFileError(`cannot read ${file}: there is no such file`);
+    if (!bytes && given) throw new StackFileError(`cannot read ${file}: no such file or directory`);
     // A later file wins over an earlier one, and the process over both.
     if (bytes) found = { ...found, ...readDotenv(bytes, file, own.withDefaults(found)) };
   }

@@ -28,10 +28,10 @@ const PROCESS_KEY = "x-tswarm-process";
 
 export function readService(name: string, service: Field, context: StackContext): StackService {
   const { notes, names, networks } = context;
-  if (!service.isMapping) throw service.error("the service is empty: write image: NAME below it, indented");
+  if (!service.isMapping) throw service.error("the service is empty: add image: NAME under it, indented");
   for (const [key, field] of service.entries()) {
     if (DEPLOY.read.has(key) && !SERVICE.read.has(key))
-      throw field.error("the key belongs below deploy: indent it there");
+      throw field.error("the key belongs under deploy: indent it there");
   }
   checkKeys(service, SERVICE, notes, name);
   const deploy = service.get("deploy");
@@ -87,16 +87,14 @@ function warnOfProxyLabels(
   const isForProxy = (label: string) => label.startsWith("traefik.");
   if (!Object.keys(labels).some(isForProxy)) return;
   if (Object.keys(deploy?.get("labels")?.labels() ?? {}).some(isForProxy)) return;
-  notes.warn(
-    `service ${name}: Traefik does not see the labels of containers in a cluster: write them below deploy: labels:`,
-  );
+  notes.warn(`service ${name}: Traefik does not read container labels in swarm mode: move them under deploy: labels:`);
 }
 
 /** Reads the image. @returns the text in the file, and the reference with a tag */
 function readImage(service: Field): { readonly written: string; readonly reference: string } {
   const field = service.get("image");
   if (!field) {
-    const why = service.get("build") ? "a cluster does not build images: build and push it, then write" : "write";
+    const why = service.get("build") ? "stacks do not build images: build and push it, then add" : "add";
     throw service.error(`the service has no image: ${why} image: NAME`);
   }
   const written = field.text().trim();

@@ -34,7 +34,7 @@ export class Variables {
   /** Interpolates the variables in a text. @throws VariableError */
   fill(text: string, depth = 0): string {
     if (!text.includes("$")) return text;
-    if (depth > MAX_DEPTH) throw new VariableError(`has more than ${MAX_DEPTH} defaults within each other`);
+    if (depth > MAX_DEPTH) throw new VariableError(`has more than ${MAX_DEPTH} nested defaults`);
     let filled = "";
     let from = 0;
     for (let at = text.indexOf("$"); at >= 0; at = text.indexOf("$", from)) {
@@ -45,7 +45,7 @@ export class Variables {
         from = at + 2;
       } else if (next === "{") {
         const end = closingBrace(text, at + 2);
-        if (end < 0) throw new VariableError("has a dollar and a { without its }: write $$ for a dollar");
+        if (end < 0) throw new VariableError("has an unclosed variable reference: use $$ for a literal $");
         filled += this.#expand(text.slice(at + 2, end), depth);
         from = end + 1;
       } else {
@@ -64,7 +64,7 @@ export class Variables {
     const rest = inside.slice(name?.length ?? 0);
     const operator = OPERATORS.find((one) => rest.startsWith(one));
     if (name === undefined || (rest !== "" && operator === undefined)) {
-      throw new VariableError("has a dollar and { } without the name of a variable: write $$ for a dollar");
+      throw new VariableError("has a variable reference without a name: use $$ for a literal $");
     }
     if (operator === undefined) return this.#valueOf(name);
     const value = this.get(name);

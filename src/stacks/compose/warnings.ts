@@ -25,7 +25,9 @@ export class ComposeWarnings {
     const unset = [...this.unset];
     const ignored = [...this.#ignored].map(([key, owners]) => `${key} (${shortList([...new Set(owners)])})`);
     return [
-      ...(unset.length === 0 ? [] : [`these variables are not set, and empty: ${shortList(unset)}`]),
+      ...(unset.length === 0
+        ? []
+        : [`these variables are not set and default to an empty string: ${shortList(unset)}`]),
       ...(ignored.length === 0 ? [] : [`these keys have no effect in a cluster: ${ignored.join(", ")}`]),
       ...this.#lines,
     ];

@@ -38,6 +38,6 @@ export function checkSpec(name: string, expected: ServiceSpec, present: ServiceS
   if (!replacesTasks(changes)) return;
   const fields = changes.map(({ field }) => field).join(", ");
   throw new ConcurrentChangeError(
-    `the service ${name} was changed by somebody else meanwhile (${fields}), as by another deployment of the stack: deploy again when that is over`,
+    `the service ${name} was changed concurrently (${fields}), possibly by another deployment: deploy again when that has finished`,
   );
 }

@@ -108,9 +108,7 @@ export async function untilRemovedTasksStop(
       left = (await readStackView(connection, stack)).leftOver.length;
       if (left === 0) return true;
       if (!isReported)
-        options.tell(
-          `waiting until ${left === 1 ? "a task" : `${left} tasks`} of removed services of ${stack} stopped`,
-        );
+        options.tell(`waiting for ${left === 1 ? "a task" : `${left} tasks`} of removed services of ${stack} to stop`);
       isReported = true;
       return undefined;
     },

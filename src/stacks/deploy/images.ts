@@ -175,9 +175,9 @@ function rebuildsOf(spec: ServiceSpec, { changes }: ImageReport): readonly Field
 function ownWarnings({ spec, kept, problem }: Draft): readonly string[] {
   if (problem === undefined) return [];
   const effect = kept?.image.includes("@")
-    ? "its services keep the digest that they have"
-    : "each node uses what it has or finds under this name";
-  return [`image ${containerOf(spec.task)?.image} cannot be looked up, so ${effect}: ${problem}`];
+    ? "its services keep their current digest"
+    : "each node resolves the name itself";
+  return [`image ${containerOf(spec.task)?.image} cannot be resolved, so ${effect}: ${problem}`];
 }
 
 /** Returns the image that a service runs, if the file names the same image as at the last deployment. */
@@ -259,7 +259,7 @@ class ImageLookUps {
     const { env, withAuth, warn } = this.#options;
     try {
       const credentials = await credentialsFor(domain, env);
-      if (!credentials && withAuth) warn(`no credentials for ${domain} to pass on: log in with docker login ${domain}`);
+      if (!credentials && withAuth) warn(`no credentials for ${domain} to send to nodes: run docker login ${domain}`);
       return credentials;
     } catch (error) {
       if (withAuth) throw new ClientError(`credentials for ${domain} cannot be read: ${(error as Error).message}`);

@@ -28,7 +28,7 @@ export function asOneShot({ name, spec }: StackService, services: readonly Stack
   if (!awaiting || !task || isJob(spec)) return spec;
   if (task.restart?.condition === Restart.ANY) {
     throw new ClientError(
-      `${awaiting.name} waits for ${name} to complete, which never happens: its restart condition is any, so write none or on-failure`,
+      `${awaiting.name} waits for ${name} to complete, which never happens: its restart condition is any, so use none or on-failure`,
     );
   }
   const restart = task.restart ?? { ...DEFAULT_RESTART, condition: Restart.NONE };

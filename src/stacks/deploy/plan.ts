@@ -145,7 +145,7 @@ export function inStartOrder(services: readonly StackService[]): readonly StackS
     const at = path.indexOf(service.name);
     if (at >= 0) {
       const cycle = [...path.slice(at), service.name].join(" → ");
-      throw new ClientError(`depends_on leads in a circle, so that none of these services can start first: ${cycle}`);
+      throw new ClientError(`depends_on has a dependency cycle: ${cycle}`);
     }
     for (const { service: name } of service.dependsOn) {
       const first = byName.get(name);

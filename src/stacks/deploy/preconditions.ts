@@ -15,7 +15,7 @@ function* missing({ external }: Stack, live: LiveObjects): Iterable<string> {
   for (const kind of ["network", "secret", "config"] as const) {
     const present = new Set(live[`${kind}s`].map(nameOf));
     for (const name of external[`${kind}s`]) {
-      if (!present.has(name)) yield `the external ${kind} ${name} does not exist: make it with ${MAKE[kind]} ${name}`;
+      if (!present.has(name)) yield `the external ${kind} ${name} does not exist: create it with ${MAKE[kind]} ${name}`;
     }
   }
 }
@@ -37,7 +37,7 @@ function* nameConflicts(stack: Stack, live: LiveObjects): Iterable<string> {
         stackOf(other) === undefined ? "does not belong to a stack" : `belongs to the stack ${stackOf(other)}`;
       const remedy =
         kind === "service" ? "give the stack another name" : "declare it external, or give it another name";
-      yield `the ${kind} ${name} exists already and ${owner}: ${remedy}`;
+      yield `the ${kind} ${name} already exists and ${owner}: ${remedy}`;
     }
   }
 }

@@ -58,6 +58,6 @@ async function untilAsBefore(
       });
       return awaited.length === 0 || undefined;
     },
-    (time) => `the services of ${stack} have their earlier specifications again, and do not run within ${time}`,
+    (time) => `the services of ${stack} were rolled back, but did not start within ${time}`,
   );
 }

@@ -144,7 +144,7 @@ export class Rollout {
       const id = this.#applied.get(plan.wanted.name);
       if (id === undefined) continue;
       const service = view.services.get(id);
-      if (!service) throw new ClientError(`the service ${plan.name} was removed while it was waited for`);
+      if (!service) throw new ClientError(`the service ${plan.name} was removed while waiting for it`);
       const applied = this.#appliedSpecs.get(plan.wanted.name);
       const version = service.service.meta?.version?.index;
       if (applied && (version === undefined || this.#checkedVersions.get(id) !== version)) {
@@ -173,7 +173,7 @@ export class Rollout {
     );
     for (const one of counted) if (one.progress.failure !== undefined) this.#giveUp(one, one.progress.failure);
     const loop = this.#crashLoops.find(counted.filter(({ plan }) => !this.#givenUp.has(plan.wanted.name)));
-    if (loop) this.#giveUp(loop.service, `service ${loop.service.plan.name} does not come to run: ${loop.reason}`);
+    if (loop) this.#giveUp(loop.service, `service ${loop.service.plan.name} failed to start: ${loop.reason}`);
   }
 
   /**
@@ -239,7 +239,7 @@ export class Rollout {
 
   async #create(key: string, name: string, spec: ServiceSpec, images: ServicePlan["images"]): Promise<string> {
     const { service } = await writeNewService(this.#connection, spec, images);
-    if (!service) throw new ClientError(`the manager accepted the service ${name} and did not say its id`);
+    if (!service) throw new ClientError(`the manager accepted the service ${name} but returned no ID`);
     this.#appliedSpecs.set(key, service.spec ?? spec);
     this.#options.changed({ id: service.id, name }, "created");
     return service.id;

@@ -71,7 +71,7 @@ test("the environment takes precedence over the file; parse errors do not quote 
   const env = { DOCKER_AUTH_CONFIG: JSON.stringify({ auths: { "ghcr.io": { auth } } }) };
   t.deepEqual(await found("ghcr.io", { credsStore: "missing" }, {}, env), ann("ghcr.io"));
   const error = await t.throwsAsync(found("ghcr.io", `{"auths": "${auth}`));
-  t.regex(error!.message, /config\.json is no JSON object$/);
+  t.regex(error!.message, /config\.json is not a JSON object$/);
 });
 
 test("credentials for nodes are encoded as padded URL-safe base64, as Docker Engine expects", (t) => {

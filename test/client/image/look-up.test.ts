@@ -44,9 +44,9 @@ for (const listener of ["password", "token"] satisfies RegistryAuthMode[]) {
     t.teardown(() => bed.stop());
     const digest = await bed.push("app", "1", [AMD64]);
     t.deepEqual(await lookUp(`${bed.address}/app:1`, ANN), { digest, platforms: [AMD64] });
-    await t.throwsAsync(lookUp(`${bed.address}/app:1`), { message: /authentication required|gives out no token/ });
+    await t.throwsAsync(lookUp(`${bed.address}/app:1`), { message: /authentication required|returned no token/ });
     await t.throwsAsync(lookUp(`${bed.address}/app:1`, { ...ANN, password: "x" }), {
-      message: /authentication required|gives out no token/,
+      message: /authentication required|returned no token/,
     });
   });
 }

@@ -7,7 +7,7 @@ const REFUSED: readonly (readonly [query: Readonly<Record<string, string>>, mess
   [{}, "Bad parameters: you must choose at least one stream"],
   [{ stdout: "0", stderr: "false" }, "Bad parameters: you must choose at least one stream"],
   [{ stdout: "1", tail: "-1" }, 'tail value must be a positive integer or "all"'],
-  [{ stdout: "1", since: "yesterday" }, 'invalid value for since: "yesterday" is no time in seconds since 1970'],
+  [{ stdout: "1", since: "yesterday" }, 'invalid value for since: "yesterday" is not a Unix timestamp'],
 ];
 
 test("a request that cannot be answered is refused before the stream begins", async (t) => {

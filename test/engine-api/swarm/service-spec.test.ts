@@ -104,20 +104,15 @@ test("options of a tmpfs that are no JSON do not spoil the answer", (t) => {
 const REFUSED: readonly (readonly [string, unknown, number, string])[] = [
   ["two modes", { ...task(), Mode: { Global: {}, Replicated: {} } }, 400, "must specify only one service mode"],
   ["no container", { Name: "web" }, 400, "mismatched Runtime and *Spec fields"],
-  [
-    "a plugin",
-    task({ Runtime: "plugin" }),
-    501,
-    'runtime type "plugin" is not supported: nodes of tswarm run no plugins',
-  ],
+  ["a plugin", task({ Runtime: "plugin" }), 501, 'runtime type "plugin" is not supported: tswarm does not run plugins'],
   ["an unknown mount", task({}, { Mounts: [{ Type: "floppy" }] }), 400, 'invalid MountType: "floppy"'],
   ["an unknown condition", task({ RestartPolicy: { Condition: "x" } }), 400, 'invalid RestartCondition: "x"'],
-  ["a number for a text", { ...task(), Name: 3 }, 400, "invalid JSON: Name is not a text"],
+  ["a number for a text", { ...task(), Name: 3 }, 400, "invalid JSON: Name is not a string"],
   [
     "half a replica",
     { ...task(), Mode: { Replicated: { Replicas: 0.5 } } },
     400,
-    "invalid JSON: Mode.Replicated.Replicas is not a whole number from 0 to 18446744073709551615",
+    "invalid JSON: Mode.Replicated.Replicas is not an integer from 0 to 18446744073709551615",
   ],
   [
     "a port on one address",

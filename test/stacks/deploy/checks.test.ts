@@ -127,7 +127,7 @@ test("stack config warns of variables that are not set, wherever they stand", as
   const file = fileWith(t, "x-note: $NOTE\nservices: { web: { image: a, environment: [A=$A] } }");
   const { status, stdout, stderr } = await execute(["stack", "config", "-c", file]);
   t.is(status, 0);
-  t.is(stderr, "tsctl: warning: these variables are not set, and empty: A, NOTE\n");
+  t.is(stderr, "tsctl: warning: these variables are not set and default to an empty string: A, NOTE\n");
   t.regex(stdout, /- A=$/m);
 });
 

@@ -112,7 +112,7 @@ services:
     );
     t.is(failed.status, 1);
     t.regex(failed.stderr, /^the last lines of task shop_api.1 on host1:\n {2}no database$/m);
-    t.regex(failed.stderr, /^tsctl: .*shop_api.*exit \(3\).*; the stack is what it was before\n$/m);
+    t.regex(failed.stderr, /^tsctl: .*shop_api.*exit \(3\).*; the stack was rolled back\n$/m);
     t.regex((await stack(cluster, ["diff", ...file, "shop"], env)).stderr, /nothing to change/);
 
     // Of two concurrent deployments the second wins, and the first reports that.

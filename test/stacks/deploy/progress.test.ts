@@ -95,7 +95,7 @@ test("an update fails at once for a privilege that no node allows, and waits for
   };
   t.is(
     failureWith("no node allows privileged containers"),
-    "the update of service web cannot go on: no node allows privileged containers",
+    "the update of service web cannot continue: no node allows privileged containers",
   );
   t.is(failureWith("no node runs containers: the engine does not answer"), undefined);
 });

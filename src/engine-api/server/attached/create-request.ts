@@ -56,10 +56,10 @@ export function createWarnings(body: unknown, ofEngine: readonly string[] = []):
   const ignored: readonly Fields[] = ofEngine.length === 0 ? [general, ...ofCluster] : ofCluster;
   return [
     ...(ignored.some(({ macaddress }) => macaddress)
-      ? ["MAC addresses on networks of the cluster follow from IP addresses: the one given is not used"]
+      ? ["MAC addresses on swarm networks are derived from IP addresses: the given one is ignored"]
       : []),
     ...(ignored.some(({ links }) => Array.isArray(links) && links.length > 0)
-      ? ["Links have no effect on networks of the cluster: containers reach each other by their names and aliases"]
+      ? ["Links have no effect on swarm networks: containers reach each other by their names and aliases"]
       : []),
   ];
 }
@@ -75,7 +75,7 @@ export function createForRuntime(body: unknown, ofEngine: readonly string[] = []
   if (wanted !== "" && wanted !== "runc" && wanted !== OCI_RUNTIME) {
     throw new ApiError(
       400,
-      `networks of the cluster need the OCI runtime ${OCI_RUNTIME}, which runs the engine's default runtime: leave out --runtime ${wanted}`,
+      `swarm networks need the OCI runtime ${OCI_RUNTIME}, which runs the engine's default runtime: remove --runtime ${wanted}`,
     );
   }
   if (ofEngine.length === 0) {

@@ -26,13 +26,14 @@ export function replyOf(response: EngineResponse): Pick<EngineResponse, "status"
   const { status, body } = response;
   if (status < 400) return { status, body };
   if (lacksRuntime(response)) {
-    throw new ApiError(status, 'the Docker Engine does not know the runtime tswarm: run "tswarmd engine-setup"');
+    throw new ApiError(
+      status,
+      'the runtime tswarm is not registered with the Docker Engine: run "tswarmd engine-setup"',
+    );
   }
   throw new ApiError(status, REASON.exec(messageOf(response))?.[1] ?? messageOf(response));
 }
 
 function messageOf({ status, body }: EngineResponse): string {
-  return (
-    (body as { readonly message?: string } | undefined)?.message || `the Docker Engine answers with status ${status}`
-  );
+  return (body as { readonly message?: string } | undefined)?.message || `the Docker Engine returned status ${status}`;
 }

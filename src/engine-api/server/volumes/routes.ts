@@ -149,7 +149,7 @@ class GuardedVolumes {
       return new Map(Object.entries((await this.node().call(LocalVolumeNeedsService.listNeeded, { names })).reasons));
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      throw new ApiError(503, `${refusal}: it is unknown which volumes services need, because ${error.message}`);
+      throw new ApiError(503, `${refusal}: cannot determine which volumes services need: ${error.message}`);
     }
   }
 
@@ -160,7 +160,7 @@ class GuardedVolumes {
       await this.node().call(LocalVolumeNeedsService.forgetCopies, { names });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      this.log(`Engine API: the cluster was not told that volumes were removed: ${error.message}`);
+      this.log(`Engine API: failed to report removed volumes to the cluster: ${error.message}`);
     }
   }
 

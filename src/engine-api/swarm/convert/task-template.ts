@@ -136,8 +136,7 @@ export const taskTemplate: Codec<TaskSpec> = {
     const at = (key: string) => [valueAt(given, key), pathOf(where, key)] as const;
     const [runtime, runtimePath] = at("Runtime");
     const word = text.decode(runtime ?? "", version, runtimePath);
-    if (word === PLUGIN)
-      throw new ApiError(501, 'runtime type "plugin" is not supported: nodes of tswarm run no plugins');
+    if (word === PLUGIN) throw new ApiError(501, 'runtime type "plugin" is not supported: tswarm does not run plugins');
     if (word !== "" && word !== CONTAINER) throw new ApiError(400, "unsupported runtime");
     const [container, containerPath] = at("ContainerSpec");
     if (container === undefined) throw new ApiError(400, "mismatched Runtime and *Spec fields");

@@ -8,7 +8,7 @@ import { clamped, folded } from "./wide-integers.js";
 /** The codec of a string, which is omitted when it is empty. */
 export const text: Codec<string> = {
   encode: (value) => value,
-  decode: (json, _version, where) => (typeof json === "string" ? json : throwWrongType(where, "a text")),
+  decode: (json, _version, where) => (typeof json === "string" ? json : throwWrongType(where, "a string")),
   isNone: (value) => value === "",
 };
 
@@ -22,7 +22,7 @@ export const bool: Codec<boolean> = {
 function wholeNumber(json: unknown, min: bigint, max: bigint, where: string, unit = ""): bigint {
   const value = typeof json === "number" && Number.isInteger(json) ? BigInt(json) : json;
   if (typeof value === "bigint" && value >= min && value <= max) return value;
-  return throwWrongType(where, `a whole number${unit} from ${min} to ${max}`);
+  return throwWrongType(where, `an integer${unit} from ${min} to ${max}`);
 }
 
 function integer(min: bigint, max: bigint, narrowed = clamped): Codec<number> {
@@ -56,7 +56,7 @@ export const textMap: Codec<TextMap> = {
   encode: (value) => value,
   decode(json, _version, where) {
     const entries = Object.entries(asObject(json, where)).map(([key, value]) => {
-      if (value !== null && typeof value !== "string") return throwWrongType(`${where}.${key}`, "a text");
+      if (value !== null && typeof value !== "string") return throwWrongType(`${where}.${key}`, "a string");
       return [key, value ?? ""] as const;
     });
     return Object.fromEntries(entries);
