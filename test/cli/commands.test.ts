@@ -455,7 +455,7 @@ test("objects are found by id, name and prefix", async (t) => {
   t.is(ambiguous.status, 1);
   t.is(
     ambiguous.stderr,
-    `tsctl: service s is ambiguous, it fits 2: ${id("sweb")} (web), ${id("sapi")} (api); give more of the id\n`,
+    `tsctl: service s is ambiguous (2 matches): ${id("sweb")} (web), ${id("sapi")} (api); use a longer ID\n`,
   );
 });
 

@@ -48,7 +48,7 @@ for (const [line, output] of WORKS) {
 
 const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ["ps", /unknown command ps: use "tsctl task ls"/],
-  ["stack deploy", /^tsctl: --compose-file: name the Compose file: -c compose.yaml$/m],
+  ["stack deploy", /^tsctl: --compose-file: a Compose file is required: -c compose.yaml$/m],
   ["swarm", /"tsctl init"/],
   ["compose up -d", /"tsctl stack deploy -c compose.yaml NAME"/],
   ["run nginx", /"tsctl service create --name NAME --image IMAGE/],

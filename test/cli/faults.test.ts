@@ -145,7 +145,7 @@ test("something else serves the socket", async (t) => {
   try {
     const outcome = await tsctl(undefined, "node", "ls", "-s", socket);
     t.is(outcome.status, 1);
-    t.regex(outcome.stderr, /^tsctl: \S+ is served, but not by tswarmd: [^\n]*\n$/);
+    t.regex(outcome.stderr, /^tsctl: the server at \S+ is not tswarmd: [^\n]*\n$/);
   } finally {
     server.close();
   }
@@ -204,7 +204,7 @@ test("an update gives up after repeated version conflicts", async (t) => {
   });
   const outcome = await tsctl(t.context.peer, "service", "scale", "web=5");
   t.is(outcome.status, 1);
-  t.is(outcome.stderr, "tsctl: service web is changed by others all the time: gave up after 10 tries\n");
+  t.is(outcome.stderr, "tsctl: service web keeps being changed by other clients: gave up after 10 attempts\n");
 });
 
 test("the reason why tasks do not start is shown, and Ctrl-C keeps the service", async (t) => {

@@ -98,7 +98,7 @@ const vain: readonly (readonly [string, readonly Task[], RegExp | undefined])[] 
         },
       }),
     ],
-    /^service web does not come to run: task web\.1\S* ended \(exit status 1\) and is not restarted: its restart condition is none$/,
+    /^service web failed to start: task web\.1\S* ended \(exit status 1\) and is not restarted: its restart condition is none$/,
   ],
   ["its program ends by itself", [ended({}, TaskState.COMPLETE)], /come to its end.*mode replicated-job/],
   ["refused once", [refused(1), taskOf(web, 1, TaskState.READY)], undefined],

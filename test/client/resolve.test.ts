@@ -27,7 +27,7 @@ for (const [argument, candidates, expected] of rows) {
 
 test("an ambiguous argument is rejected with a list of its matches", (t) => {
   const error = t.throws(() => pickOne("service", "ab", [web, api]), { instanceOf: ClientError });
-  t.is(error?.message, "service ab is ambiguous, it fits 2: abc111 (web), abd222 (api); give more of the id");
+  t.is(error?.message, "service ab is ambiguous (2 matches): abc111 (web), abd222 (api); use a longer ID");
   t.throws(
     () =>
       pickOne("node", "host", [
@@ -35,7 +35,7 @@ test("an ambiguous argument is rejected with a list of its matches", (t) => {
         { id: "b", name: "host" },
       ]),
     {
-      message: /ambiguous, it fits 2: a \(host\), b \(host\)/,
+      message: /ambiguous \(2 matches\): a \(host\), b \(host\)/,
     },
   );
 });

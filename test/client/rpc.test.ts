@@ -86,7 +86,7 @@ const FAILURES: readonly (readonly [string, (stream: ServerHttp2Stream) => void,
     "an answer that is cut",
     answerWith(writeMessage(Buffer.alloc(9)).subarray(0, 7), { "grpc-status": "0" }),
     Status.INTERNAL,
-    /no whole message/,
+    /response is incomplete/,
   ],
   [
     "no status at all",

@@ -69,7 +69,7 @@ test.serial("a stack's step reaches the service it depends on, and a second depl
   t.is(failed.status, 1);
   t.regex(failed.stderr, /the last lines of task site_web-pre-start.*\n.*404 Not Found/);
   t.is(tasksOf("site_web"), "");
-  t.regex(cluster.outcome(["stack", "diff", "-c", file, "site"]).stdout, /its pre-start step is tried again/);
+  t.regex(cluster.outcome(["stack", "diff", "-c", file, "site"]).stdout, /its pre-start step is retried/);
 
   inTask("site_db", "touch", "/www/ready");
   cluster.control(["stack", "deploy", "-c", file, "site"]);

@@ -100,15 +100,15 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["ports: ['::1:80:80']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
   ["ports: [{target: 80, host_ip: 127.0.0.1}]", `ports[0].host_ip: a port cannot be published on "127.0.0.1" ${ALONE}`],
   ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is not a device: use /dev/fuse'],
-  ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device has no target or permissions"],
-  ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the driver cdi takes names and no count"],
+  ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device takes no target or permissions"],
+  ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the cdi driver takes device names"],
   ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is no device'],
   ["devices: [{target: /dev/a}]", "devices[0]: the device has no source"],
   ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": a cluster knows no AppArmor profiles'],
   ["security_opt: [systempaths=unconfined]", 'security_opt[0]: "systempaths=unconfined" is no such option'],
   ["security_opt: [seccomp=no.json]", "security_opt[0]: cannot read no.json: no such file or directory"],
   ["tmpfs: ['/a:uid=1000']", 'tmpfs[0]: "/a:uid=1000" has the unsupported option uid=1000: use size=, mode=, ro'],
-  ["pre_start: migrate", "pre_start: this is no list"],
+  ["pre_start: migrate", "pre_start: must be a list"],
   ["pre_start: [migrate]", "pre_start[0]: a step must be a mapping: use - command: COMMAND"],
   ["pre_start: [{comand: a}]", "pre_start[0].comand: unknown key: did you mean command?"],
   ["pre_start: [{command: a, per_replica: true}]", "pre_start[0].per_replica: a step runs once for the service"],
@@ -116,7 +116,7 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has upper-case letters'],
   [
     "pre_start: [{command: a}]\ndeploy: {labels: [tswarm.pre-start=b]}",
-    "pre_start: the label tswarm.pre-start names steps too",
+    "pre_start: the label tswarm.pre-start also defines steps",
   ],
 ];
 

@@ -418,7 +418,7 @@ services:
 `);
   t.deepEqual(stack.warnings, [
     'these keys have no effect in a cluster: build (web, db), container_name (web), expose (web), network_mode (web), restart: "no", ' +
-      "for which a cluster has deploy.restart_policy.condition: none (web), ipc (db), networks.ipv4_address (db)",
+      "for which swarm mode uses deploy.restart_policy.condition: none (web), ipc (db), networks.ipv4_address (db)",
   ]);
 });
 

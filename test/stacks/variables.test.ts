@@ -25,8 +25,8 @@ const CASES: readonly (readonly [text: string, expected: string | RegExp])[] = [
   ["cost: 5$ or $5 ($)", "cost: 5$ or $5 ($)"],
   ["^/(sys|proc)($$|/)", "^/(sys|proc)($|/)"],
   ["${U:-$2y$05$oZcj/$A}", "$2y$05$oZcj/value"],
-  ["${}", /without the name of a variable/],
-  ["${A.B}", /without the name of a variable/],
+  ["${}", /reference without a name/],
+  ["${A.B}", /reference without a name/],
   ["${A", /without its }/],
   ["{{.Task.Slot}} {1...4}", "{{.Task.Slot}} {1...4}"],
 ];
@@ -109,5 +109,5 @@ for (const [line, expected] of LINES) {
 test("an error in .env names the line, and nothing of its value", (t) => {
   const read = (text: string) => () => readDotenv(Buffer.from(text), ".env", new Variables({}, new Set()));
   t.throws(read("A=1\npass word=s3cret"), { message: ".env:2: the line is not NAME=VALUE" });
-  t.throws(read("A=s3cret${"), { message: /^\.env:1: A has a dollar and a \{ without its \}/ });
+  t.throws(read("A=s3cret${"), { message: /^\.env:1: A has an unclosed variable reference/ });
 });

@@ -170,7 +170,7 @@ test("a broken stream is an error, but with --follow it resumes where it stopped
   t.is(followed.stdout, "a\nb\nlate\nc\n");
   t.regex(
     followed.stderr,
-    /^tsctl: warning: the log stream broke off and is taken up again: another manager leads now.*\n$/,
+    /^tsctl: warning: the log stream was interrupted, reconnecting: another manager leads now.*\n$/,
   );
   t.like(manager.subscribed[0], { options: { tail: -2 } });
   t.like(manager.subscribed[2], { options: { tail: 0, since: { seconds: 96, nanos: 5 } } });

@@ -186,7 +186,7 @@ export function portRows(setting: Setting): readonly Row[] {
         ports: [mode === "host" ? { published: 80, target: 80, mode, host_ip: "127.0.0.1" } : "127.0.0.1:80:80"],
       },
       api: ports({ PublishedPort: 80, TargetPort: 80, PublishMode: mode, HostIp: "127.0.0.1" }),
-      refused: /127\.0\.0\.1.*(?:names an address|alone \(host_ip\))/,
+      refused: /127\.0\.0\.1.*\(host_ip\)/,
     })),
   ];
 }

@@ -76,7 +76,7 @@ test("an engine's socket that leads back to the server is noticed", async (t) =>
   const { ask } = await serve(t, []);
   const { status, text } = await ask("GET", "/containers/json", undefined, { via: "1.1 tswarm" });
   t.is(status, 508);
-  t.regex(text, /leads back to tswarm/);
+  t.regex(text, /points back to tswarm/);
 });
 
 test("repeated headers stay apart in both directions, as BuildKit's sessions need", async (t) => {

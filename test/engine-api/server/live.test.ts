@@ -387,15 +387,15 @@ check(
     t.is(remote(anna, "run", "--rm", IMAGE, "echo", "hello"), "hello");
 
     t.regex(remote(eve, "service", "ls"), /^ID +NAME/);
-    t.regex(remote(eve, "run", "--rm", IMAGE), /good for looking only/);
-    t.regex(remote(eve, "swarm", "join-token", "worker"), /good for looking only/);
+    t.regex(remote(eve, "run", "--rm", IMAGE), /is read-only/);
+    t.regex(remote(eve, "swarm", "join-token", "worker"), /is read-only/);
 
     const node = join(folder, "node.pem");
     const ofNode = ["swarm-node.key", "swarm-node.crt"].map((name) =>
       readFileSync(join(stateDir, "certificates", name)),
     );
     writeFileSync(node, Buffer.concat(ofNode));
-    t.regex(remote(node, "ps"), /no certificate of a client/);
+    t.regex(remote(node, "ps"), /not a client certificate/);
     const bare = ["curl", "--silent", "--show-error", "--insecure", `https://${address}:${PORT}/info`];
     const [program, ...rest] = inNamespaceCommand(namespace, bare);
     const { stdout, status } = spawnSync(program!, rest, { encoding: "utf8" });

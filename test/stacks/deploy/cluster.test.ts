@@ -125,7 +125,7 @@ services:
     t.is(told.status, 1);
     t.regex(
       told.stderr,
-      /service shop_web was changed by somebody else meanwhile \(env LEVEL\), as by another deployment/,
+      /service shop_web was changed concurrently \(env LEVEL\), possibly by another deployment/,
     );
 
     // Removing the stack removes all its objects, and it can be deployed again at once.

@@ -183,7 +183,7 @@ test("services start after those that they depend on, and a circle is refused", 
     );
   const after = (name: string, first: string) => `${name}: { image: a, depends_on: [${first}] }`;
   t.deepEqual(order(after("a", "b"), after("b", "c"), "c: { image: a }"), ["c", "b", "a"]);
-  t.throws(() => order(after("a", "b"), after("b", "a")), { message: /in a circle.*: a → b → a$/ });
+  t.throws(() => order(after("a", "b"), after("b", "a")), { message: /dependency cycle: a → b → a$/ });
 });
 
 test("a service that others wait to complete is not restarted", (t) => {
