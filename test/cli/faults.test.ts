@@ -160,7 +160,7 @@ test("a daemon that never answers", async (t) => {
     t.is(outcome.status, 1);
     t.is(
       outcome.stderr,
-      `tsctl: tswarmd at ${socket} has not answered within less than a second (use --timeout to change the limit)\n`,
+      `tsctl: tswarmd at ${socket} did not respond within less than a second (use --timeout to change the limit)\n`,
     );
   } finally {
     for (const client of clients) client.destroy();
@@ -184,7 +184,7 @@ test("the server's refusal is shown in its own words, on one line", async (t) =>
   });
   t.is(
     (await tsctl(peer, "node", "ls")).stderr,
-    `tsctl: tswarmd at ${peer.socket} does not know docker.swarmkit.v1.Control/ListNodes: unknown method\n`,
+    `tsctl: tswarmd at ${peer.socket} does not support docker.swarmkit.v1.Control/ListNodes: unknown method\n`,
   );
   peer.overrides.set("listNodes", () => {
     throw new Refusal(status.UNIMPLEMENTED, "cluster volumes are not available");

@@ -42,7 +42,7 @@ test("an ambiguous argument is rejected with a list of its matches", (t) => {
 
 test("a long list of candidates is cut", (t) => {
   const many = Array.from({ length: 9 }, (_, at) => ({ id: `x${at}`, name: "" }));
-  t.throws(() => pickOne("task", "x", many), { message: /it fits 9: x0, x1, x2, x3, x4, 4 more/ });
+  t.throws(() => pickOne("task", "x", many), { message: /\(9 matches\): x0, x1, x2, x3, x4, 4 more/ });
 });
 
 test("an argument without a match is reported as not found", (t) => {

@@ -7,14 +7,14 @@ const QUICK = ["--restart-delay", "50ms", "--verify", "1m", "--timeout", "1m"];
 
 const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
   ["once", ["--restart-condition", "none", "--", "false"], /is not restarted: its restart condition is none\n$/],
-  ["done", ["--restart-condition", "on-failure", "--", "true"], /has completed and is not restarted: use mode replicated-job .*\n$/],
-  ["gone", ["--restart-delay", "100ms", "--", "no-such-program"], /refused 3 times: .*no-such-program/],
   [
-    "crash",
-    [...QUICK, "--", "false"],
-    /service crash failed to start: task crash\.1 failed \d times: .*exit \(1\)/,
+    "done",
+    ["--restart-condition", "on-failure", "--", "true"],
+    /has completed and is not restarted: use mode replicated-job .*\n$/,
   ],
-  ["ends", [...QUICK, "--", "true"], /task ends\.1 ended \d times with status 0: .*mode replicated-job/],
+  ["gone", ["--restart-delay", "100ms", "--", "no-such-program"], /refused 3 times: .*no-such-program/],
+  ["crash", [...QUICK, "--", "false"], /service crash failed to start: task crash\.1 failed \d times: .*exit \(1\)/],
+  ["ends", [...QUICK, "--", "true"], /task ends\.1 exited \d times with status 0: .*mode replicated-job/],
   [
     "retried",
     [...QUICK, "--mode", "replicated-job", "--", "false"],

@@ -61,12 +61,15 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ["tty: maybe", 'web.yaml:4: services.web.tty: "maybe" is not true or false'],
   [
     "networks: [back]",
-    "web.yaml:4: services.web.networks[0]: undefined network back: add back: under the top-level networks:",
+    "web.yaml:4: services.web.networks[0]: network back is not defined: add back: under the top-level networks:",
   ],
-  ["secrets: [pw]", "web.yaml:4: services.web.secrets[0]: undefined secret pw: add pw: under the top-level secrets:"],
+  [
+    "secrets: [pw]",
+    "web.yaml:4: services.web.secrets[0]: secret pw is not defined: add pw: under the top-level secrets:",
+  ],
   [
     "volumes: [data:/data]",
-    "web.yaml:4: services.web.volumes[0]: undefined volume data: add data: under volumes:, or use ./data for a directory",
+    "web.yaml:4: services.web.volumes[0]: volume data is not defined: add data: under volumes:, or use ./data for a directory",
   ],
   [
     "volumes: [data:data]",
@@ -85,7 +88,7 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ["image: Nginx", "web.yaml:4: services.web.image: duplicate key: remove one"],
   ["env_file: x.env", "web.yaml:4: services.web.env_file: cannot read x.env: no such file or directory"],
   ["hostname: [a]", "web.yaml:4: services.web.hostname: must be a string, not a list"],
-  ["extends: api", "web.yaml:4: services.web.extends: undefined service api"],
+  ["extends: api", "web.yaml:4: services.web.extends: service api is not defined"],
   ["extends: web", "web.yaml:4: services.web.extends: more than 20 services extend each other"],
   [
     "working_dir: ${DIR:?say where}",
@@ -162,7 +165,7 @@ const FILES: readonly (readonly [text: string, message: string])[] = [
   ],
   [
     "services: {web: {image: nginx, networks: [pay]}}\nnetworks: {pay: {driver_opts: {encrypted: maybe}}}",
-    'web.yaml:2: networks.pay.driver_opts: option encrypted: "maybe" is not true or false',
+    'web.yaml:2: networks.pay.driver_opts: option encrypted: "maybe" is neither true nor false',
   ],
 ];
 

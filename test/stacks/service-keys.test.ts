@@ -102,7 +102,7 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is not a device: use /dev/fuse'],
   ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device takes no target or permissions"],
   ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the cdi driver takes device names"],
-  ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is no device'],
+  ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is not a device'],
   ["devices: [{target: /dev/a}]", "devices[0]: the device has no source"],
   ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": a cluster knows no AppArmor profiles'],
   ["security_opt: [systempaths=unconfined]", 'security_opt[0]: "systempaths=unconfined" is no such option'],

@@ -203,7 +203,7 @@ test("an error in a file of another folder names it as seen from here", (t) => {
     "conf/web.yaml": "include: [db/db.yaml]\nservices: {web: {image: nginx}}",
     "conf/db/db.yaml": "services:\n  db: {image: postgres, tty: 1}",
   };
-  t.throws(() => loadFiles(files), { message: /^conf\/db\/db\.yaml:2: services\.db\.tty: "1" is neither/ });
+  t.throws(() => loadFiles(files), { message: /^conf\/db\/db\.yaml:2: services\.db\.tty: "1" is not true/ });
 });
 
 test("merged ports of two protocols both stay", (t) => {

@@ -27,7 +27,7 @@ const CASES: readonly (readonly [text: string, expected: string | RegExp])[] = [
   ["${U:-$2y$05$oZcj/$A}", "$2y$05$oZcj/value"],
   ["${}", /reference without a name/],
   ["${A.B}", /reference without a name/],
-  ["${A", /without its }/],
+  ["${A", /unclosed variable reference/],
   ["{{.Task.Slot}} {1...4}", "{{.Task.Slot}} {1...4}"],
 ];
 

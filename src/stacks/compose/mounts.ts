@@ -228,7 +228,9 @@ function volumeMount(
   }
   const volume = volumes?.child(source);
   if (!volume) {
-    throw field.error(`undefined volume ${source}: add ${source}: under volumes:, or use ./${source} for a directory`);
+    throw field.error(
+      `volume ${source} is not defined: add ${source}: under volumes:, or use ./${source} for a directory`,
+    );
   }
   checkKeys(volume, VOLUME, notes, source, "volumes.");
   const external = externalName(volume, source);

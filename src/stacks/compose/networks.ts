@@ -71,7 +71,7 @@ export class Networks {
     const found = this.#section?.child(key);
     if (key === "") throw field!.wrong("is not a valid network name");
     if (!found && key !== DEFAULT) {
-      throw field!.error(`undefined network ${key}: add ${key}: under the top-level networks:`);
+      throw field!.error(`network ${key} is not defined: add ${key}: under the top-level networks:`);
     }
     const external = found && externalName(found, key);
     if (external !== undefined) this.external.add(external);

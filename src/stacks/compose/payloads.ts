@@ -88,7 +88,7 @@ export class Payloads {
     if (source === "") throw field.wrong(`is not a valid ${this.#kind} name`);
     if (!found) {
       const section = `${this.#kind}s:`;
-      throw field.error(`undefined ${this.#kind} ${source}: add ${source}: under the top-level ${section}`);
+      throw field.error(`${this.#kind} ${source} is not defined: add ${source}: under the top-level ${section}`);
     }
     const external = externalName(found, source);
     if (external !== undefined) this.external.add(external);

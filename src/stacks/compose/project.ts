@@ -157,7 +157,7 @@ export class ProjectReader {
     if (name === undefined) throw how.error("service is required: add service: NAME");
     const other = file ? this.#fileOf(file) : root;
     const base = new Field(other, "").get("services")?.get(name)?.node;
-    if (base?.kind !== "mapping") throw how.error(`undefined service ${name}${file ? ` in ${file.text()}` : ""}`);
+    if (base?.kind !== "mapping") throw how.error(`service ${name} is not defined${file ? ` in ${file.text()}` : ""}`);
     const whole = this.#extend(base, `services.${name}`, other, depth + 1) as Mapping;
     const entries = new Map(service.entries);
     entries.delete("extends");

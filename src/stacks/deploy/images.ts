@@ -177,7 +177,7 @@ function ownWarnings({ spec, kept, problem }: Draft): readonly string[] {
   const effect = kept?.image.includes("@")
     ? "its services keep their current digest"
     : "each node resolves the name itself";
-  return [`image ${containerOf(spec.task)?.image} cannot be resolved, so ${effect}: ${problem}`];
+  return [`image ${containerOf(spec.task)?.image} cannot be looked up, so ${effect}: ${problem}`];
 }
 
 /** Returns the image that a service runs, if the file names the same image as at the last deployment. */

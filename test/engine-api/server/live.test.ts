@@ -404,7 +404,7 @@ check(
 
     cluster.control(["cluster", "client-certificate", "--revoke", "anna"]);
     await wait(1000);
-    t.regex(remote(anna, "ps"), /was taken back/);
+    t.regex(remote(anna, "ps"), /was revoked/);
   },
 );
 

@@ -200,7 +200,7 @@ test("docker's encryption options are applied to networks, and invalid values ar
   t.like((await user.ask("GET /networks/pay")).body, { Options: { encrypted: "" } });
   const refused = await create("bad", { encrypted: "maybe" });
   t.is(refused.status, 400);
-  t.regex(String(refused.body), /option encrypted: "maybe" is not true or false$/);
+  t.regex(String(refused.body), /option encrypted: "maybe" is neither true nor false$/);
 });
 
 test("network names are unique, and node-local networks are not treated as the cluster's", async (t) => {

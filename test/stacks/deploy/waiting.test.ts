@@ -59,7 +59,7 @@ const rows: readonly (readonly [string, readonly (readonly Task[])[], RegExp | u
   ["three that differ in an id", [count(3).map((at) => failed(at, `cannot mount /run/${id(`f${at}`)}`))], /3 times/],
   ["five different errors", [count(5).map((at) => failed(at, `status ${at}`))], undefined],
   ["six different errors", [count(6).map((at) => failed(at, `status ${at}`))], /failed 6 times: status 5/],
-  ["a program that ends with 0", [count(3).map(completed)], /ended 3 times with status 0/],
+  ["a program that ends with 0", [count(3).map(completed)], /exited 3 times with status 0/],
   ["the fourth task runs", [[], [...count(3).map((at) => failed(at)), running]], undefined],
   ["each task runs for a moment", [[], ...count(6).map((at) => [failed(at), running])], /failed 6 times/],
   ["a slot that had recovered", [[...count(3).map((at) => failed(at)), running], [failed(3)]], undefined],
