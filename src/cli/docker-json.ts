@@ -2,12 +2,12 @@
  * Presents the Engine API's JSON to the templates of `inspect --format` as docker's Go structs would: a field that the JSON omits has its zero value,
  * and durations print with units.
  */
-import type { Cluster, Config, Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Cluster, Network, Node, Secret, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NEWEST_VERSION } from "../engine-api/server/router.js";
 import { EVERY_FIELD } from "../engine-api/swarm/convert/codec.js";
 import { networkToJson } from "../engine-api/swarm/convert/network.js";
 import { nodeToJson } from "../engine-api/swarm/convert/node.js";
-import { configToJson } from "../engine-api/swarm/convert/payload.js";
+import { configToJson, secretToJson } from "../engine-api/swarm/convert/payload.js";
 import { serviceToJson } from "../engine-api/swarm/convert/service.js";
 import { clusterToJson } from "../engine-api/swarm/convert/swarm.js";
 import { taskToJson } from "../engine-api/swarm/convert/task.js";
@@ -103,9 +103,10 @@ export function clusterShape(cluster: Cluster): Struct {
   return shape(META, (version) => clusterToJson(cluster, version));
 }
 
-/** Converts a secret or config; managers never return a secret's data. */
+/** Converts a secret or config. */
 export function payloadShape(payload: Payload): Struct {
-  return shape(META, (version) => configToJson(payload as Config, version));
+  const isSecret = payload.spec !== undefined && "driver" in payload.spec;
+  return shape(META, (version) => (isSecret ? secretToJson : configToJson)(payload as Secret, version));
 }
 
 function shape(table: Json, convert: (version: number) => object): Struct {
