@@ -197,8 +197,8 @@ test("debug snapshot takes a snapshot, and debug transfer moves leadership", asy
     bytes: 3 * 1024 * 1024,
     took: "0.012s",
   });
-  t.is(await output(t, "debug", "transfer"), "host1 leads.\n");
-  t.is(await output(t, "debug", "transfer", "host2"), "host2 leads.\n");
+  t.is(await output(t, "debug", "transfer"), "host1 is now the leader.\n");
+  t.is(await output(t, "debug", "transfer", "host2"), "host2 is now the leader.\n");
 });
 
 test("debug raft shows the manager and its peers", async (t) => {

@@ -406,7 +406,7 @@ export class ClusterNode {
   #moveDataPath(dataPathPort: number): void {
     const { settings } = this.#membership;
     this.#saveMembership({ ...this.#membership, settings: { ...settings, dataPathPort } });
-    this.#context.log(`the cluster's data path port is UDP ${dataPathPort}`);
+    this.#context.log(`the cluster's data path uses UDP port ${dataPathPort}`);
     this.#serialize(async () => {
       await this.#agent?.stop();
       if (!this.#isStopping) await this.#startAgent();
