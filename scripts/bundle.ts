@@ -1,7 +1,7 @@
 /** Bundles each program and worker thread into one file of build/bundles, with a source map. See docs/design/startup.md. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { build } from "esbuild";
+import { build, type Plugin } from "esbuild";
 import { BUILD, BUNDLES, type BundleName, DAEMON_NODE_OPTIONS } from "../src/host/installation.js";
 
 const PROJECT = resolve(BUILD, "..");
@@ -16,6 +16,15 @@ const STARTERS: readonly (readonly [path: string, name: BundleName, options?: re
   ["src/daemon/remove.js", "remove"],
   ["src/manager/main.js", "manager"],
 ];
+
+/** gRPC's package.json does not say that it has no side effects. Without this, the data plane's thread would load it for the wire types. */
+const unusedGrpc: Plugin = {
+  name: "unused-grpc",
+  setup({ onResolve }) {
+    const path = join(PROJECT, "node_modules/@grpc/grpc-js/build/src/index.js");
+    onResolve({ filter: /^@grpc\/grpc-js$/ }, () => ({ path, sideEffects: false }));
+  },
+};
 
 await build({
   absWorkingDir: PROJECT,
@@ -33,6 +42,7 @@ await build({
   logOverride: { "empty-import-meta": "error" },
   // koffi loads a native library from its own directory.
   external: ["koffi"],
+  plugins: [unusedGrpc],
   // The paths in the source maps must not depend on where node_modules really is.
   preserveSymlinks: true,
   // Names are kept for stack traces. Lines are short because Node prints the line of an uncaught error.

@@ -64,6 +64,12 @@ function importTypesAsTypes(file) {
   if (changed !== text) writeFileSync(file, changed);
 }
 
+/** Lets the bundler leave out a client class that a program does not use, and gRPC with it. */
+function markClientsPure(file) {
+  const call = "makeGenericClientConstructor(";
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll(`= ${call}`, `= /* @__PURE__ */ ${call}`));
+}
+
 /** Makes encoders treat an absent field as its default, since programs of an earlier release do not set the fields that were added later. */
 function tolerateAbsentFields(file) {
   const tolerant = (encoder) =>
@@ -94,6 +100,7 @@ if (!isFresh()) {
     // Only tswarm's own messages gain fields.
     if (name.startsWith("tswarm/")) tolerateAbsentFields(join(out, name));
   }
+  for (const file of WITH_CLIENTS) markClientsPure(join(out, file.replace(/proto$/, "ts")));
   run("build", "proto", "-o", join(out, "descriptors.binpb"));
   const image = join(out, "image.json");
   run("build", "proto", "-o", image);

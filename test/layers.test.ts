@@ -134,6 +134,7 @@ const LAYERS: readonly Layer[] = [
       ...KERNEL,
       ...BASE,
       "src/model",
+      "src/security",
       "src/store",
       "src/agent",
       "src/manager",

@@ -27,7 +27,9 @@ test("the packed project holds the programs alone; installed, they run a service
     { readonly filename: string; readonly files: readonly { readonly path: string }[] },
   ];
   t.deepEqual(
-    packed.files.map(({ path }) => path).filter((path) => /\.(ts|map)$|\btest\b/.test(path) && !path.endsWith(".d.ts")),
+    packed.files
+      .map(({ path }) => path)
+      .filter((path) => /\.(ts|js\.map)$|\btest\b/.test(path) && !path.endsWith(".d.ts")),
     [],
   );
   npm(["install", "--global", `--prefix=${work}`, join(work, packed.filename)]);
