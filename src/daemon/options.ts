@@ -35,6 +35,8 @@ export interface ContainerSettings {
   readonly engineSocket: string | undefined;
   /** The privileges that containers may have beyond Docker's defaults. */
   readonly allowed: readonly Privilege[];
+  /** Whether the node refuses tasks that have access to its host. */
+  readonly noHostAccess?: boolean;
   /** When unused images are removed; by default {@link DEFAULT_IMAGE_THRESHOLDS}. */
   readonly imageThresholds?: ImageThresholds;
   /** The sockets of the Docker Engine API for containers; undefined on a node that does not serve it. */
@@ -173,6 +175,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       `Privileges that containers may request beyond Docker's defaults: ${PRIVILEGES.join(", ")}`,
       privileges,
     )
+    .option("--no-host-access", "Refuse processes, bind mounts and other task settings that give access to this host")
     .option(
       "--image-gc-high-threshold <percent>",
       "Disk usage at which unused images pulled by tswarm are removed; 100 disables removal",
@@ -209,6 +212,10 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
         program.error(
           `error: --image-gc-low-threshold (${lowPercent}) must not exceed --image-gc-high-threshold (${highPercent})`,
         );
+      }
+      const opening = flags.allow ? "--allow" : flags.dockerApiAddr && "--docker-api-addr";
+      if (flags.hostAccess === false && opening) {
+        program.error(`error: --no-host-access conflicts with ${opening}, which gives access to the host: remove one`);
       }
       accept({ kind: "run", flags: readRunFlags(flags) });
     });
@@ -288,6 +295,7 @@ function readRunFlags(flags: Flags): RunFlags {
     containers: {
       engineSocket: flags.engineSocket === "off" ? undefined : resolve(String(flags.engineSocket)),
       allowed: (flags.allow as readonly Privilege[] | undefined) ?? [],
+      noHostAccess: flags.hostAccess === false,
       imageThresholds: imageThresholds(flags),
     },
     metrics: flags.metricsAddr as RunFlags["metrics"],

@@ -33,6 +33,8 @@ const wrong: readonly (readonly [readonly string[], RegExp])[] = [
   [["--listen-addr", "a b"], /--listen-addr .*Must be ADDRESS\[:PORT\] or INTERFACE\[:PORT\]/],
   [["--advertise-addr", "eth0:99999"], /--advertise-addr .*Must be ADDRESS\[:PORT\] or INTERFACE\[:PORT\]/],
   [["--data-path-port", "80"], /--data-path-port .*integer between 1024 and 49151/],
+  [["--no-host-access", "--allow", "gpus"], /--no-host-access conflicts with --allow,/],
+  [["--no-host-access", "--docker-api-addr", "127.0.0.1:2376"], /--no-host-access conflicts with --docker-api-addr/],
 ];
 
 for (const [args, message] of wrong) {

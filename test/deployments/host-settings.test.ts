@@ -90,3 +90,40 @@ test.serial("doctor reports a host that an earlier release left routing, and its
     t.is(await inTask("cat", ...paths.slice(0, 2)), "hushloud");
   },
 );
+
+test.serial("with --no-host-access the node stops, rejects and is spared tasks that reach its host", async (t) => {
+  const create = (name: string, ...flags: readonly string[]) =>
+    cluster.outcome(["service", "create", "--name", name, "--restart-delay", "100ms", ...flags]);
+  const image = ["--pull", "never", "--image", "web:1"];
+  const bind = ["--opt", "type=none", "--opt", "o=bind", "--opt", `device=${cluster.directory}`];
+  cluster.control(["volume", "create", ...bind, "bound"]);
+  const refused = {
+    process: [["--", "sleep", "1000"], "processes"],
+    bind: [[...image, "--mount", `type=bind,src=${cluster.directory},dst=/host`], "bind mounts"],
+    volume: [
+      [...image, "--mount", "src=bound,dst=/host"],
+      "volume driver options, which the existing volume bound has",
+    ],
+  } as const;
+  for (const [name, [flags]] of Object.entries(refused)) t.like(create(name, ...flags), { status: 0 }, name);
+  t.like(create("plain", ...image, "--mount", "src=plain,dst=/data"), { status: 0 });
+  const plain = cluster.control(["service", "ps", "--quiet", "plain"]);
+
+  await cluster.stopDaemon(HOST);
+  await cluster.startDaemon(HOST, "--no-host-access");
+  await cluster.untilReady();
+  for (const [name, [, what]] of Object.entries(refused)) {
+    const tasks = () => cluster.control(["service", "ps", name, "--no-trunc"]);
+    await cluster.until(`${name} is stopped`, () => tasks().includes(`this node does not allow ${what}: `));
+    t.is(cluster.runningTasks(name), 0);
+  }
+  t.deepEqual(cluster.taskProcesses(HOST), []);
+  t.is(cluster.control(["service", "ps", "--quiet", "plain"]), plain);
+  t.is(cluster.control(["exec", "plain", "--", "cat", "/www/index.html"]).trim(), "one");
+
+  t.like(create("new", ...image, "--mount", "src=new,dst=/data"), { status: 0 });
+  t.regex(create("admin", ...image, "--cap-add", "SYS_ADMIN").stderr, /no node allows the capability CAP_SYS_ADMIN/);
+  t.regex(cluster.outcome(["volume", "create", ...bind, "other"]).stderr, /does not allow volume driver options/);
+  t.regex(cluster.control(["node", "inspect", HOST]), /Host access: +disabled/);
+  t.regex(doctor(), /NOTE +host access: disabled/);
+});

@@ -2,7 +2,8 @@
 import { status } from "@grpc/grpc-js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../api/time.js";
-import { StatusError } from "../../rpc/status-error.js";
+import { hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js";
+import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import type { NodeVolumes } from "./node-volumes.js";
@@ -18,12 +19,15 @@ const CODES: Readonly<Record<VolumeProblem, status>> = {
   away: status.UNAVAILABLE,
 };
 
-export function volumeAccess(volumes: NodeVolumes): readonly CallHandler[] {
+/** @param noHostAccess whether only plain volumes may be created */
+export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readonly CallHandler[] {
   const { create, list, remove } = VolumeAccessService;
   return [
-    unaryHandler(create, async ({ name, driver, options, labels }) => ({
-      volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))),
-    })),
+    unaryHandler(create, async ({ name, driver, options, labels }) => {
+      const access = noHostAccess ? volumeHostAccess(driver, options) : undefined;
+      if (access !== undefined) throw failedPrecondition(hostAccessRefusal(access));
+      return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };
+    }),
     unaryHandler(list, async ({ name, withUsage }) => {
       const { volumes: found, problem = "" } = await withStatusErrors(volumes.list(name || undefined));
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;

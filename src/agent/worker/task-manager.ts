@@ -37,6 +37,8 @@ export interface TaskDependencies {
   readonly controllerFor: (task: Task) => TaskController;
   /** Kills and removes what is left of a task that has no controller. @throws Error when this node cannot, or lacks the task's runtime */
   readonly purge?: (task: Task) => Promise<void>;
+  /** Returns why the node's policy forbids a task; absent on a node without one. @throws Error when that cannot be decided yet */
+  readonly refusal?: ((task: Task) => Promise<string | undefined>) | undefined;
   readonly network: TaskNetwork;
   /** Limits how many tasks are started at once. */
   readonly starts: Semaphore;
@@ -56,6 +58,8 @@ export class TaskManager {
   readonly #health: TaskHealth;
   #task: Task;
   #controller: TaskController | undefined;
+  /** Asks the node's policy about the task as its controller has read it; undefined once the task is admitted. */
+  #refusal: (() => Promise<string | undefined>) | undefined;
   #facts: TaskRuntimeStatus | undefined;
   /** Cancels a long step towards running, when the task is to end and for no other change. */
   #cancellation: AbortController | undefined;
@@ -98,9 +102,9 @@ export class TaskManager {
     return this.#task;
   }
 
-  /** The task's controller; undefined when nothing on this node can run the task. */
+  /** The task's controller; undefined when nothing on this node can or may run the task. */
   get controller(): TaskController | undefined {
-    return this.#controller;
+    return this.#refusal ? undefined : this.#controller;
   }
 
   /**
@@ -118,7 +122,9 @@ export class TaskManager {
   update(task: Task): void {
     this.#isAssigned = true;
     this.#isOverForManagers = (task.status?.state ?? TaskState.NEW) >= TaskState.COMPLETE;
-    this.#task = { ...task, status: this.#task.status };
+    const { status, spec, networks, endpoint } = this.#task;
+    // What the policy has checked cannot be replaced afterwards.
+    this.#task = { ...task, status, ...(this.#deps.refusal && { spec, networks, endpoint }) };
     this.#deps.changed(this.#task, false);
     this.#wake();
   }
@@ -227,6 +233,7 @@ export class TaskManager {
 
   /** Looks for the task's controller. @returns the status that follows from that */
   #resolve(): StepStatus {
+    this.#refusal = this.#deps.refusal?.bind(undefined, this.#task);
     let reason: string | undefined;
     try {
       this.#controller = this.#deps.controllerFor(this.#task);
@@ -240,6 +247,7 @@ export class TaskManager {
     // Without a controller the status is final and no call is ever due.
     const controller = this.#controller!;
     try {
+      if (this.#refusal && call !== "shutdown") await this.#admit(controller, await this.#refusal());
       switch (call) {
         case "prepare":
           return await this.#prepare(controller);
@@ -265,6 +273,17 @@ export class TaskManager {
         this.#deps.log(`task ${this.#task.id}: ${call} failed: ${message}`, "warning");
       return { kind: error instanceof TaskError && error.fatal ? "fatal" : "temporary", error: message };
     }
+  }
+
+  /** Applies the policy's decision. A refused task that an earlier agent has started is stopped. @throws TaskError */
+  async #admit(controller: TaskController, refusal: string | undefined): Promise<void> {
+    if (refusal === undefined) {
+      this.#refusal = undefined;
+      return;
+    }
+    if (this.#state >= TaskState.STARTING) this.#sandbox.ended();
+    if (this.#mayHaveStarted) await controller.shutdown();
+    throw new TaskError(`${this.#label}: ${refusal}`, true);
   }
 
   /** Prepares what the task needs. That may take long. */

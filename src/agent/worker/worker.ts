@@ -27,6 +27,8 @@ export interface WorkerOptions {
   /** Where the tasks are recorded; by default in files in the state folder. */
   readonly records?: TaskRecords;
   readonly executors: readonly Executor[];
+  /** The node's policy, which gets tasks with their templates expanded. See {@link TaskDependencies.refusal}. */
+  readonly refusal?: TaskDependencies["refusal"];
   readonly network: TaskNetwork;
   /** Called when a task's status changed, so that managers hear of it. */
   readonly report: (taskId: string, status: TaskStatus) => void;
@@ -43,6 +45,8 @@ export interface WorkerOptions {
 
 /** The limit on attempts to remove an orphaned task. With the backoff they span about a minute or more, enough for an engine to restart. */
 const PURGE_ATTEMPTS = 20;
+/** Task ids become file names. */
+const TASK_ID = /^\w[\w.-]*$/;
 
 export class Worker {
   readonly #options: WorkerOptions;
@@ -62,12 +66,14 @@ export class Worker {
   #stopped = false;
 
   constructor(options: WorkerOptions) {
+    const { refusal } = options;
     this.#options = options;
     this.#node = options.node ?? { id: "", hostname: "", architecture: "", os: "" };
     this.#store = options.records ?? new TaskStore(options.stateDir, options.log);
     this.#deps = {
       controllerFor: (task) => this.#controllerFor(task),
       purge: (task) => this.#executorOf(task).purge(task.id),
+      refusal: refusal && ((task) => refusal(expandTask(task, this.#node))),
       network: options.network,
       starts: new Semaphore(options.startsAtOnce ?? 16),
       clock: options.clock ?? systemClock,
@@ -167,7 +173,8 @@ export class Worker {
       debug?.(`assignment received: task ${task.id} (${taskLabel(task)}), desired ${TaskState[task.desiredState]}`);
       const manager = this.#managers.get(task.id);
       if (manager) manager.update(task);
-      else this.#accept(task);
+      else if (TASK_ID.test(task.id)) this.#accept(task);
+      else this.#deps.log(`ignoring task with invalid ID ${JSON.stringify(task.id)}`, "warning");
     }
   }
 

@@ -43,6 +43,7 @@ export const doctor: Action = async (invocation) => {
       host,
       checks,
       daemon,
+      noHostAccess: info?.noHostAccess ?? false,
       usable,
       verdict: text,
       firewall,
@@ -113,6 +114,7 @@ function hostFindings(host: Host, daemon: Daemon | undefined, info: NodeInfoResp
     user === 0 ? finding("user", "pass", "root") : finding("user", "note", `${user}: most checks need root`),
     finding("conntrack table", full?.state ?? "pass", usage, full?.remedy),
     ...(answer ? [finding("tswarmd", daemon.error === "" ? "pass" : "warn", answer)] : []),
+    ...(info?.noHostAccess ? [finding("host access", "note", "disabled for tasks by --no-host-access")] : []),
     ...(info?.networkProblems ?? []).map((problem) => finding("addresses", "warn", problem)),
   ];
 }

@@ -2,6 +2,7 @@ import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/type
 import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manager.js";
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findNode, listClusters, listNetworks, listTasks, nodeName, readManagerStatus } from "../../client/objects.js";
+import { deniesHostAccess } from "../../model/host-access.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nodeShape } from "../docker-json.js";
 import { addPretty, inspectEach } from "../inspect.js";
@@ -82,6 +83,7 @@ function describe(
     ["Certificate expires", certificateExpires],
     ["Version", description?.engine?.engineVersion ?? ""],
     ["Containers", containersText(engineOf(node))],
+    ["Host access", deniesHostAccess(description) ? "disabled (--no-host-access)" : ""],
     ["Encrypted networks", encryptionText(node)],
     ["Disk", diskProblem(node) ?? ""],
     ["Network problems", problems],

@@ -6,6 +6,7 @@ import { ipv6Support } from "../../agent/network/wanted/ipv6-support.js";
 import type { Executor } from "../../agent/runtime/contract.js";
 import { describeNode } from "../../agent/session/node-description.js";
 import type { NodeDescription, NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NO_HOST_ACCESS } from "../../model/host-access.js";
 import {
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
@@ -34,6 +35,7 @@ export interface AgentFacts {
   readonly listeners: string;
   /** The value of {@link DISK_PRESSURE_LABEL}; undefined while the disk has room. */
   readonly diskPressure: string | undefined;
+  readonly noHostAccess?: boolean | undefined;
 }
 
 export function describeAgent(agent: AgentFacts): NodeDescription {
@@ -60,7 +62,11 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
       ...Object.assign({}, ...runtimes.map(({ labels }) => labels)),
     },
     runtimes: runtimes.flatMap(({ name, problem }) => (problem === undefined ? [name] : [])),
-    plugins: [{ type: "Network", name: "overlay" }, ...runtimes.flatMap(({ plugins }) => plugins)],
+    plugins: [
+      { type: "Network", name: "overlay" },
+      ...(agent.noHostAccess ? [NO_HOST_ACCESS] : []),
+      ...runtimes.flatMap(({ plugins }) => plugins),
+    ],
     generic: runtimes.flatMap(({ generic }) => generic ?? []),
     tlsInfo,
   });

@@ -49,6 +49,7 @@ import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.
 import { VolumeTransfers } from "../../agent/volumes/transfer/volume-transfers.js";
 import { volumeAccess } from "../../agent/volumes/volume-calls.js";
 import { systemClock } from "../../agent/worker/clock.js";
+import { checkHostAccess } from "../../agent/worker/host-access-check.js";
 import { Worker } from "../../agent/worker/worker.js";
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription, NodeTLSInfo, WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -214,6 +215,7 @@ export class Agent {
     const { stateDir, containers } = settings;
     this.#disk = new DiskPressure(stateDir);
     const { runDir } = options;
+    const { noHostAccess = false } = containers;
     this.#volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: containers.engineSocket });
     const volumes = this.#volumes;
     this.#processes = new ProcessExecutor({ stateDir, runDir, nodeId, volumes, log });
@@ -233,6 +235,7 @@ export class Agent {
     this.#worker = new Worker({
       stateDir: settings.stateDir,
       executors: [...this.#executors, ...(this.attachments ? [this.attachments.executor] : [])],
+      refusal: noHostAccess ? (task) => checkHostAccess(task, volumes) : undefined,
       node: templateNode,
       network: withoutAttachments(this.#network),
       report: (taskId, status) => {
@@ -252,7 +255,7 @@ export class Agent {
     });
     let ingress: PeerNetwork["ingress"];
     this.#transfers = new VolumeTransfers({
-      ...{ nodeId, stateDir, runDir, volumes, log, identity: options.identity, isUnit: isUnitProcess() },
+      ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, identity: options.identity, isUnit: isUnitProcess() },
       network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#ports.published }),
       tasks: () => this.#worker.tasks(),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
@@ -284,7 +287,7 @@ export class Agent {
     this.#calls = new CallServer(
       [
         ...tasks,
-        ...volumeAccess(volumes),
+        ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
         ...probeAccess(nodeId),
@@ -433,6 +436,7 @@ export class Agent {
     return describeAgent({
       ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
       ...{ executors: this.#executors, listeners: this.#ports.hostListeners, diskPressure: this.#disk.check() },
+      noHostAccess: settings.containers.noHostAccess,
     });
   }
 

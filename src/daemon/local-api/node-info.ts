@@ -28,6 +28,7 @@ export async function nodeInfo(
     stateDir: state.path,
     managerUser: managerUser?.name ?? "root",
     engineSocket: flags.containers.engineSocket ?? "off",
+    noHostAccess: flags.containers.noHostAccess,
   };
   if (!node) {
     const inactive = known.state === LocalNodeState.NODE_PENDING ? known.state : LocalNodeState.NODE_INACTIVE;

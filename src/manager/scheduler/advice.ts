@@ -1,11 +1,12 @@
 /** Suggests what to do when no node of a cluster has what a task needs. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { deniesHostAccess } from "../../model/host-access.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { encryptionAdvice } from "../../model/node-encryption.js";
 import type { ClusterState } from "./cluster-state.js";
-import { ENCRYPTION, PLUGINS } from "./filters.js";
+import { ENCRYPTION, HOST_ACCESS, PLUGINS } from "./filters.js";
 import { hasPlugin, type NeededPlugin } from "./plugins.js";
 import type { Requirements } from "./requirements.js";
 
@@ -18,16 +19,19 @@ interface CachedAdvice {
 const cache = new WeakMap<ClusterState, CachedAdvice>();
 
 /**
- * Returns advice for a task that was refused because of its plugins, or because its networks are encrypted.
+ * Returns advice for a task that was refused because of its plugins or its access to the host, or because its networks are encrypted.
  * @param refusals how many nodes each filter refused
  * @returns undefined when some node has what is needed, as that node refuses the task for another reason
  */
 export function adviceFor(
   refusals: ArrayLike<number>,
-  { plugins, encryptions }: Pick<Requirements, "plugins" | "encryptions">,
+  { hostAccess, plugins, encryptions }: Pick<Requirements, "hostAccess" | "plugins" | "encryptions">,
   state: ClusterState,
 ): string | undefined {
   const lookups: (readonly [key: string, ask: (nodes: readonly Node[]) => string | undefined])[] = [
+    ...(refusals[HOST_ACCESS] && hostAccess ? [hostAccess] : []).map(
+      (what) => [what, (nodes: readonly Node[]) => hostAccessAdvice(what, nodes)] as const,
+    ),
     ...(refusals[PLUGINS] ? plugins : []).map(
       (plugin) => [`${plugin.type} ${plugin.name}`, (nodes: readonly Node[]) => pluginAdvice(plugin, nodes)] as const,
     ),
@@ -79,6 +83,11 @@ function runtimeAdvice(descriptions: readonly NodeDescription[]): string {
   if (!first) return 'no node runs containers: install docker.io on one, then run "tswarmd engine-setup" there';
   const isCommon = problems.every(({ problem }) => problem === first.problem);
   return `no node runs containers: ${isCommon ? "" : `on ${first.hostname} `}${first.problem}`;
+}
+
+function hostAccessAdvice(what: string, nodes: readonly Node[]): string | undefined {
+  if (!nodes.every(({ description }) => deniesHostAccess(description))) return undefined;
+  return `no node allows ${what}: change the service, or start tswarmd without --no-host-access on a node`;
 }
 
 function privilegeAdvice(name: string): string {

@@ -3,6 +3,7 @@
  * accept it. Volumes of the cluster will be another filter, before the last one.
  */
 
+import { deniesHostAccess } from "../../model/host-access.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import { fitsPlatform, nodeMatches } from "./constraint.js";
 import type { NodeEntry } from "./node-entry.js";
@@ -50,6 +51,13 @@ export const FILTERS: readonly Filter[] = [
     accepts: (entry, { demand, generic }) =>
       entry.hasRoomFor(demand) && (generic.size === 0 || entry.chooseGeneric(generic) !== undefined),
     explain: (count) => `insufficient resources on ${nodes(count)}`,
+  },
+  {
+    name: "host access",
+    looksAt: "facts",
+    concerns: ({ hostAccess }) => hostAccess !== undefined,
+    accepts: ({ node }) => !deniesHostAccess(node!.description),
+    explain: (count) => `host access disabled on ${nodes(count)}`,
   },
   {
     name: "plugins",
@@ -102,6 +110,9 @@ export const FILTERS: readonly Filter[] = [
     explain: (count) => `max replicas per node limit exceed on ${nodes(count)}`,
   },
 ];
+
+/** The number of the filter that checks for `--no-host-access`. */
+export const HOST_ACCESS = FILTERS.findIndex(({ name }) => name === "host access");
 
 /** The number of the filter that checks the plugins of a node's engine. */
 export const PLUGINS = FILTERS.findIndex(({ name }) => name === "plugins");

@@ -1,6 +1,7 @@
 /** Reads what a task requires of its node, once for all tasks that require the same. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hostAccessOf } from "../../model/host-access.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { type Constraint, ConstraintError, parseConstraints } from "./constraint.js";
 import { type Demand, demandOf } from "./demand.js";
@@ -18,6 +19,8 @@ export interface Requirements {
   readonly constraints: readonly Constraint[] | undefined;
   readonly platforms: readonly Platform[];
   readonly plugins: readonly NeededPlugin[];
+  /** The first setting that gives the task access to its host; undefined when it has none. */
+  readonly hostAccess?: string | undefined;
   /** Whether the task has IPv6 addresses. */
   readonly needsIpv6: boolean;
   /** What the task's networks are encrypted with; empty when none is encrypted. */
@@ -42,6 +45,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
   const constraints = readConstraints(placement?.constraints ?? []);
   const platforms = placement?.platforms ?? [];
   const plugins = neededPlugins(task);
+  const hostAccess = hostAccessOf(task);
   const isIpv6 = needsIpv6(task);
   const encryptions = neededEncryptions(task);
   const spread = spreadLabels(placement?.preferences ?? []);
@@ -53,7 +57,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     !constraints ||
     isIpv6;
   if (!asksForMore && constraints.length + platforms.length + spread.length === 0) {
-    const key = plugins.length === 0 ? strategy : `${strategy} ${JSON.stringify(plugins)}`;
+    const key = JSON.stringify([strategy, plugins, hostAccess]);
     return (
       plain.get(key) ??
       remember({
@@ -63,6 +67,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
         constraints,
         platforms,
         plugins,
+        hostAccess,
         needsIpv6: false,
         encryptions,
         spread,
@@ -77,12 +82,25 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     constraints ?? null,
     platforms,
     plugins,
+    hostAccess,
     isIpv6,
     encryptions,
     spread,
     strategy,
   ]);
-  return { key, demand, generic, constraints, platforms, plugins, needsIpv6: isIpv6, encryptions, spread, strategy };
+  return {
+    key,
+    demand,
+    generic,
+    constraints,
+    platforms,
+    plugins,
+    hostAccess,
+    needsIpv6: isIpv6,
+    encryptions,
+    spread,
+    strategy,
+  };
 }
 
 function remember(requirements: Requirements): Requirements {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import { TaskError } from "../../../src/agent/runtime/contract.js";
-import { Worker } from "../../../src/agent/worker/worker.js";
+import { Worker, type WorkerOptions } from "../../../src/agent/worker/worker.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EXCLUSIVE_LABEL } from "../../../src/model/labels/task-label.js";
@@ -21,6 +21,8 @@ import {
   stateName,
 } from "./fakes.js";
 
+type Refusal = WorkerOptions["refusal"];
+
 interface Bed {
   readonly worker: Worker;
   readonly journal: Journal;
@@ -30,10 +32,16 @@ interface Bed {
   readonly stateDir: string;
   readonly statuses: Map<string, TaskStatus>;
   /** Restarts the agent with the same disk and the same executor. */
-  again(networkFaults?: Faults): Promise<Bed>;
+  again(networkFaults?: Faults, refusal?: Refusal): Promise<Bed>;
 }
 
-async function makeBed(t: ExecutionContext, before?: Bed, startsAtOnce?: number, faults: Faults = {}): Promise<Bed> {
+async function makeBed(
+  t: ExecutionContext,
+  before?: Bed,
+  startsAtOnce?: number,
+  faults: Faults = {},
+  refusal?: Refusal,
+): Promise<Bed> {
   const stateDir = before?.stateDir ?? mkdtempSync(join(tmpdir(), "tswarm-worker-"));
   const journal = new Journal();
   const network = new FakeNetwork(journal, faults);
@@ -51,6 +59,7 @@ async function makeBed(t: ExecutionContext, before?: Bed, startsAtOnce?: number,
     clock,
     random: () => 0.5,
     startsAtOnce,
+    refusal,
     report: (taskId, status) => {
       statuses.set(taskId, status);
       journal.write(`${stateName(status)} ${taskId}`);
@@ -70,9 +79,9 @@ async function makeBed(t: ExecutionContext, before?: Bed, startsAtOnce?: number,
     clock,
     stateDir,
     statuses,
-    async again(networkFaults) {
+    async again(networkFaults, refusal) {
       await worker.stop();
-      return await makeBed(t, bed, undefined, networkFaults);
+      return await makeBed(t, bed, undefined, networkFaults, refusal);
     },
   };
   return bed;
@@ -290,6 +299,33 @@ test("a task of a runtime that this node has not is rejected by name", async (t)
   await journal.seen("REJECTED one");
   t.is(statuses.get("one")!.err, "web.1: this node cannot run tasks of runtime container (it has: process)");
   t.is(statuses.get("one")!.message, "resolving controller failed");
+});
+
+test("a policy rejects new tasks, stops running ones, and is not bypassed by a later update", async (t) => {
+  const first = await makeBed(t);
+  const good = assignedTask("good");
+  first.worker.apply(complete([assignedTask("old"), good]));
+  await Promise.all(["old", "good"].map((id) => first.journal.seen(`RUNNING ${id}`)));
+  const { worker, journal, executor, statuses } = await first.again({}, async ({ id }) =>
+    id === "good" ? undefined : "no",
+  );
+  const changed = { ...good, endpoint: { spec: undefined, ports: [], virtualIps: [{ networkId: "n", addr: "" }] } };
+  worker.apply(complete([assignedTask("old"), changed, assignedTask("new"), assignedTask("../path")]));
+  await Promise.all(["FAILED old", "REJECTED new", "activate good"].map((line) => journal.seen(line)));
+  t.is(statuses.get("new")!.err, "web.1: no");
+  t.deepEqual([...executor.running.keys()], ["good"]);
+  t.deepEqual(
+    worker
+      .tasks()
+      .map(({ id }) => [id, worker.controller(id) !== undefined])
+      .sort(),
+    [
+      ["good", true],
+      ["new", false],
+      ["old", false],
+    ],
+  );
+  t.deepEqual(worker.tasks().find(({ id }) => id === "good")!.endpoint, good.endpoint);
 });
 
 test("the agent goes on after a restart with no manager in reach: what runs is adopted and left alone", async (t) => {

@@ -282,6 +282,12 @@ test("an unschedulable container gets advice from the node that is closest to ru
     `${missing("1 node")}no node allows privileged containers: start tswarmd with --allow privileged on one that may`,
   );
   t.is(reasonOf(container({ "com.tswarm.gpus": "all" }), ready("a", runs)), undefined);
+  const restricted = ready("a", engine({}, ["Runtime", "container"], ["Restriction", "no-host-access"]));
+  const gpus = container({ "com.tswarm.gpus": "all" });
+  t.is(reasonOf(container(), restricted), undefined);
+  t.deepEqual(place(t, tasks(2, gpus), [restricted, ready("b", runs)]).counts, { b: 2 });
+  t.regex(reasonOf(gpus, restricted)!, /\(host access disabled on 1 node\): no node allows host gpus: /);
+  t.notRegex(reasonOf(gpus, restricted, closed)!, /no node allows/);
   const named = container({ "com.tswarm.devices": "nvidia.com/gpu=all" });
   const devices = [
     ["Runtime", "container"],

@@ -21,6 +21,8 @@ export interface TransferNode {
   readonly runDir: string;
   /** Whether the agent is a systemd unit. */
   readonly isUnit: boolean;
+  /** Whether moves are refused, because rsync runs as root and talks to a peer that the leader chooses. */
+  readonly noHostAccess?: boolean;
   readonly identity: TlsIdentity;
   readonly volumes: NodeVolumes;
   readonly network: () => PeerNetwork;

@@ -6,6 +6,7 @@ import {
   VolumeTransferService,
 } from "../../../api/generated/tswarm/v1/volume_transfer.js";
 import { Timeout } from "../../../async/timeout.js";
+import { hostAccessRefusal } from "../../../model/host-access.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
@@ -58,8 +59,9 @@ export class VolumeTransfers {
     const problem =
       volumeNameProblem(volume) ?? (step.$case === "retire" ? volumeNameProblem(step.value.oldCopyName) : undefined);
     if (problem !== undefined || moveId === "") throw invalidArgument(problem ?? "the move has no id");
-    const transfer = this.#transferFor({ moveId, volume }, step);
     const isEnding = ENDINGS.includes(step.$case);
+    if (this.#node.noHostAccess && !isEnding) throw failedPrecondition(hostAccessRefusal("volume moves"));
+    const transfer = this.#transferFor({ moveId, volume }, step);
     const timeout = new Timeout(WAIT_MS);
     try {
       const result = await Promise.race([transfer.start(step), timeout.expired]);

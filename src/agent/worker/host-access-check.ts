@@ -1,0 +1,25 @@
+/** Enforces `--no-host-access` for tasks, whatever a manager has assigned. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { hostAccessOf, hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js";
+import { readWorkload } from "../../model/workload.js";
+import { isVolume } from "../volumes/mounted-volume.js";
+import type { NodeVolumes } from "../volumes/node-volumes.js";
+
+/**
+ * Checks a task, and the volumes that exist under the names that it mounts: the engine ignores a mount's options for those.
+ * @param task with its templates expanded
+ * @returns why the task must not run here; undefined when it may
+ * @throws Error when the volumes cannot be looked up at present
+ */
+export async function checkHostAccess(task: Task, volumes: Pick<NodeVolumes, "list">): Promise<string | undefined> {
+  const asked = hostAccessOf(task);
+  if (asked !== undefined) return hostAccessRefusal(asked);
+  for (const { source } of readWorkload(task.spec).settings.mounts.filter(isVolume)) {
+    if (source === "") continue;
+    const { volumes: found, problem } = await volumes.list(source);
+    if (problem !== undefined) throw new Error(problem);
+    const existing = found[0] && volumeHostAccess(found[0].driver, found[0].options);
+    if (existing !== undefined) return hostAccessRefusal(`${existing}, which the existing volume ${source} has`);
+  }
+  return undefined;
+}
