@@ -41,6 +41,11 @@ function calls(name: string, expected: unknown, call: (exported: any) => unknown
     t.deepEqual(await call((await released(module))[exported]), expected));
 }
 
+calls("agent/attachments/container-attachments#ContainerAttachments", [8080], (Attachments) => {
+  const records = new Map([["c", { ports: [8080] }]]);
+  const task = Task.fromPartial({ spec: { runtime: { $case: "attachment", value: { containerId: "c" } } } });
+  return new Attachments({ records, runDir: stateDir }).portsOf(task);
+});
 calls("cli/values/bytes#readBytes", "UsageError", (read) =>
   read(join(PROJECT, "LICENSE"), "--x", 9).catch((e: Error) => e.name),
 );

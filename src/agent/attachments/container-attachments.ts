@@ -7,18 +7,15 @@ import { isDeepStrictEqual } from "node:util";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { EngineError, isStatus } from "../engine/engine-error.js";
-import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
-import { TaskError } from "../runtime/contract.js";
+import type { ContainerNamespace } from "../network/local-task.js";
 import { backOffMs } from "../worker/clock.js";
 import {
   type AttachedContainer,
   AttachmentRequestError,
   attachedContainer,
   type CreatedDetails,
-  containerOfAttachment,
   namespaceOf,
   type RequestedNetworks,
-  taskOfContainer,
   withKnown,
 } from "./attached-container.js";
 import type { AttachmentExecutor } from "./attachment-executor.js";
@@ -129,20 +126,6 @@ export class ContainerAttachments {
         throw error;
       }
     });
-  }
-
-  /** Returns an attachment's task with the names of its container. @throws TaskError */
-  described(task: Task): Task {
-    const id = containerOfAttachment(task);
-    if (id === undefined) return task;
-    const container = this.#options.records.get(id);
-    if (!container) throw new TaskError(`container ${id.slice(0, 12)} is not on this node any more`, true);
-    return taskOfContainer(task, container);
-  }
-
-  /** Returns the node's ports of an attachment's container; undefined for other tasks. */
-  portsOf(task: Task): readonly PublishedPort[] | undefined {
-    return this.#options.records.get(containerOfAttachment(task) ?? "")?.ports;
   }
 
   list(): readonly ListedContainer[] {

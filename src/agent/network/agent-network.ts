@@ -23,7 +23,7 @@ import { ENCRYPTION } from "./encryption/encrypted-networks.js";
 import type { NetworkKey } from "./encryption/network-key-ring.js";
 import { savedGatewayAddress } from "./gateway-addresses.js";
 import { JoinedNetworks } from "./joined-networks.js";
-import { type LocalAttachment, type LocalTask, type PublishedPort, readTask } from "./local-task.js";
+import { type LocalAttachment, type LocalTask, readTask } from "./local-task.js";
 import { NetworkCheckpoint } from "./network-checkpoint.js";
 import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-facts.js";
 import type { LocalNetworkState, StoredTask } from "./network-state-file.js";
@@ -56,8 +56,6 @@ export interface AgentNetworkOptions extends SandboxSockets {
   readonly namespacePath: (sandboxId: string) => string;
   /** Fills in the placeholders of a task. @throws TaskError */
   readonly expand: (task: Task) => Task;
-  /** Returns the node's ports of a container that a user started with `docker run`; undefined for other tasks, whose ports the cluster knows. */
-  readonly containerPorts?: (task: Task) => readonly PublishedPort[] | undefined;
   /** Returns the wall-clock time in milliseconds since 1970. */
   readonly now: () => number;
   readonly log: Log;
@@ -71,6 +69,7 @@ const ACTIVATE_DEADLINE_MS = 1000;
 const DRAIN_DEADLINE_MS = 5000;
 
 export class AgentNetwork implements TaskNetwork {
+  protected readonly readTask = readTask;
   readonly #options: AgentNetworkOptions;
   readonly #rows: RowPublisher;
   readonly #networks: JoinedNetworks;
@@ -142,9 +141,7 @@ export class AgentNetwork implements TaskNetwork {
   async connect(assigned: Task, hostname = this.#tasks.get(assigned.id)?.task.hostname): Promise<TaskSandbox> {
     const { namespacePath, expand } = this.#options;
     const task = expand(assigned);
-    const { task: read, networks } = readTask(task, hostname);
-    const hostPorts = this.#options.containerPorts?.(assigned) ?? read.hostPorts;
-    const local = { ...read, hostPorts };
+    const { task: local, networks } = this.readTask(task, hostname);
     const known = this.#tasks.get(local.id);
     await this.#build(local, networks);
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
