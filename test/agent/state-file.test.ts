@@ -35,7 +35,7 @@ test("a state file that was damaged since the last boot is an error, because tas
     await replaceStateFile(join(directory, "local.json"), "{");
     t.deepEqual(readdirSync(directory), ["local.json"]);
     t.throws(() => new NetworkStateFile(directory).readLocal(), {
-      message: /local\.json is damaged .*: remove it when/,
+      message: /local\.json is corrupt .*: remove it when/,
     });
   } finally {
     rmSync(directory, { recursive: true });

@@ -47,8 +47,8 @@ control groups: version 2, driver systemd
 });
 
 test("doctor tells what the daemon has found out about the engine, and knows Podman without it", (t) => {
-  const node = { engine: "docker 20.10.24", engineProblem: "a test container does not start: check runc" };
-  t.regex(page(SOCKET, { facts: GOOD }, node), /^tasks: a test container does not start: check runc$/m);
+  const node = { engine: "docker 20.10.24", engineProblem: "a test container failed to start: check runc" };
+  t.regex(page(SOCKET, { facts: GOOD }, node), /^tasks: a test container failed to start: check runc$/m);
   t.false(assessEngine(SOCKET, { facts: GOOD }, node).usable);
   t.true(assessEngine(SOCKET, { facts: GOOD }, { ...node, engineProblem: "" }).usable);
   t.regex(page(SOCKET, { facts: { ...GOOD, BuildahVersion: "1.28.2" } }), /^engine: Podman at /);

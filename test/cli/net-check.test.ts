@@ -34,7 +34,7 @@ const BY_WIREGUARD: ProbeSubject = { kind: "tunnel", network: "back", encryption
 const hostsAnswer = { followUp: { shortPasses: false, hostAnswers: true } };
 
 function shut(nodeId: string, key: string): NodeObservation {
-  const found = `shut by nft inet filter: policy of chain input, for ${key}`;
+  const found = `blocked by nft inet filter: policy of chain input, for ${key}`;
   const item = { kind: "firewall", place: "host", key, found, state: ItemState.ITEM_DIFFERENT, remedy: "nft insert …" };
   return { nodeId, hostname: nodeId, error: "", result: ObserveResult.fromPartial({ items: [item] }) };
 }

@@ -65,7 +65,7 @@ test.serial(
       const failed = tasks(cluster, "web").filter(({ currentState }) => currentState === "failed");
       t.true(failed.length >= 1);
       for (const { error } of failed) {
-        t.is(error, "task: unhealthy: 2 checks in a row failed, the last ended with 1: this is bad");
+        t.is(error, "task: unhealthy: 2 checks in a row failed, the last exited with status 1: this is bad");
       }
       for (const { id } of failed) t.false(seen.has(`${id} running`), "it never counted as running");
       t.is(running(cluster, "web").length, 2);

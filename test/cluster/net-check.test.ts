@@ -80,9 +80,9 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     };
     shut("forward", "oifname tswarm0 drop");
     t.deepEqual(await found(cluster, PORT), [
-      "beside host2 to host2: shut by nft ip user: rule 1 of chain forward",
-      "host1 to host2: shut by nft ip user: rule 1 of chain forward",
-      "host3 to host2: shut by nft ip user: rule 1 of chain forward",
+      "beside host2 to host2: blocked by nft ip user: rule 1 of chain forward",
+      "host1 to host2: blocked by nft ip user: rule 1 of chain forward",
+      "host3 to host2: blocked by nft ip user: rule 1 of chain forward",
     ]);
 
     shut("input", "udp dport 4789 drop");
@@ -90,7 +90,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     for (const network of ["network ingress", "network shop"]) {
       t.deepEqual(
         await found(cluster, network),
-        reached.map((way) => `${way}: shut by nft ip user: rule 1 of chain input`),
+        reached.map((way) => `${way}: blocked by nft ip user: rule 1 of chain input`),
       );
     }
     t.regex((await check(cluster)).text, /\nWhat to do:\n {2}nft insert rule ip user input udp dport 4789 accept\n\n/);

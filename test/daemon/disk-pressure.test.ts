@@ -10,7 +10,7 @@ const ROWS: readonly (readonly [FreeSpace, string | undefined])[] = [
   [{ ...MUCH, bytes: 63 * MIB }, "less than 64 MiB free"],
   [{ ...MUCH, bytes: 100 * MIB }, "less than 64 MiB free"],
   [{ ...MUCH, bytes: 200 * MIB }, undefined],
-  [{ ...MUCH, files: 10 }, "fewer than 1000 files left"],
+  [{ ...MUCH, files: 10 }, "fewer than 1000 inodes free"],
   [{ ...MUCH, files: Number.POSITIVE_INFINITY }, undefined],
 ];
 

@@ -41,7 +41,7 @@ function setUpEngine(stateDir: string): void {
 }
 
 test.serial("a runtime of another state folder is named by node ls, doctor and the task that waits", async (t) => {
-  const cause = /runtime tswarm is .*other\/runtime\/tswarm, which belongs to another state folder/;
+  const cause = /runtime tswarm is .*other\/runtime\/tswarm, which belongs to another state directory/;
   t.regex(cluster.control(["node", "ls"]), /docker \d/);
   setUpEngine(join(cluster.directory, "other"));
   await cluster.until("node ls has the cause", () => cause.test(cluster.outcome(["node", "ls"]).stderr));

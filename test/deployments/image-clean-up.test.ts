@@ -161,7 +161,9 @@ test.serial("a node that cannot ask the managers removes nothing", async (t) => 
   t.regex(stderr, /^tsctl: node host2 /);
   cluster.cut(WORKER);
   await cluster.startDaemon(WORKER, "--image-gc-high-threshold", "1");
-  await cluster.until("the worker tries", () => /cannot be cleaned up: the managers cannot be asked/.test(workerLog()));
+  await cluster.until("the worker tries", () =>
+    /image cleanup failed: cannot get the images of services/.test(workerLog()),
+  );
   t.is(count(), before);
   cluster.heal(WORKER);
   await cluster.untilReady();

@@ -108,9 +108,9 @@ test.serial("a task with neither a port nor a health check is not waited for", a
   create("worker", [], IDLE);
   await stopped("worker", await replaced("worker"));
   create("mute", [], IDLE, "exposed:1");
-  const warning = /mute\.1\.\w+: does not listen on any port after [\d.]+ s; it gets traffic all the same/;
+  const warning = /mute\.1\.\w+: is not listening on any port after [\d.]+ s; sending it traffic anyway/;
   await cluster.until("a wait in vain is logged", () => warning.test(cluster.logs()));
-  t.notRegex(cluster.logs(), /worker\.1\.\w+: does not listen/);
+  t.notRegex(cluster.logs(), /worker\.1\.\w+: is not listening/);
 });
 
 test.serial("an old task waits for its last connection, through a restart of its agent", async (t) => {

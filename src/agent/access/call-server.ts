@@ -82,9 +82,10 @@ export class CallServer {
 
   /** Returns the handler of a method. @throws StatusError */
   #handlerOf(method: string): CallHandler {
-    if (this.#running.size >= MAX_CALLS) throw resourceExhausted(`the node serves ${MAX_CALLS} calls already`);
+    if (this.#running.size >= MAX_CALLS)
+      throw resourceExhausted(`too many concurrent requests to this node (limit: ${MAX_CALLS})`);
     const handler = this.#handlers.get(method);
-    if (!handler) throw unimplemented(`the node's tswarm does not know ${method.slice(1)}: upgrade it`);
+    if (!handler) throw unimplemented(`the node's tswarm does not support ${method.slice(1)}: upgrade it`);
     return handler;
   }
 }

@@ -13,10 +13,10 @@ export async function serveExec(
   const inputs = requests[Symbol.asyncIterator]();
   const first: IteratorResult<ExecInput, unknown> = await inputs.next();
   const begin = first.done || first.value.part?.$case !== "begin" ? undefined : first.value.part.value;
-  if (!begin) throw invalidArgument("the first message does not say what is to be run");
+  if (!begin) throw invalidArgument("the first message must specify the command");
   const { taskId, terminal, ...spec } = begin;
   const task = taskOf(taskId);
-  if (!task.exec) throw unimplemented("commands cannot be run in tasks of this runtime");
+  if (!task.exec) throw unimplemented("this runtime does not support exec");
   const session = await task.exec({ ...spec, ...(terminal ? { terminal } : {}) });
   // When the command is cancelled, its exit status may never be awaited.
   session.exit.catch(() => undefined);

@@ -29,7 +29,7 @@ export function taskAccess(find: (taskId: string) => TaskController | undefined)
 async function usageOf(taskId: string, taskOf: (taskId: string) => TaskController): Promise<TaskUsageRow> {
   try {
     const task = taskOf(taskId);
-    if (!task.usage) throw unimplemented("what tasks of this runtime use is not known");
+    if (!task.usage) throw unimplemented("this runtime does not report resource usage");
     const { cpuNanos, ...usage } = await task.usage();
     return { taskId, error: "", cpuMicros: Math.round(cpuNanos / 1000), ...usage };
   } catch (error) {
@@ -39,7 +39,7 @@ async function usageOf(taskId: string, taskOf: (taskId: string) => TaskControlle
 }
 
 async function processesOf(task: TaskController): Promise<TaskProcessesResponse> {
-  if (!task.processes) throw unimplemented("the processes of tasks of this runtime are not known");
+  if (!task.processes) throw unimplemented("this runtime does not support listing processes");
   const { titles, rows } = await task.processes();
   return { titles, rows: rows.map((cells) => ({ cells })) };
 }

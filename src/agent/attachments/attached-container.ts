@@ -127,7 +127,7 @@ function publishedPorts(
       if (!ANY_ADDRESS.has(address) && !IPV4.test(address)) {
         if (isOnEngineNetwork) return [];
         throw new AttachmentRequestError(
-          `port ${port} cannot be published at ${address}: name an IPv4 address of this node, or none`,
+          `port ${port} cannot be published at ${address}: specify an IPv4 address of this node, or none`,
         );
       }
       const [first = 0, last = first] = wanted.split("-").map(Number);

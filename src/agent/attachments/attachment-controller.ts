@@ -130,7 +130,7 @@ export class AttachmentController implements TaskController {
   }
 
   async terminate(): Promise<void> {
-    throw new TaskError("this container was started by hand: stop it with docker", true);
+    throw new TaskError("this is a standalone container: stop it with docker", true);
   }
 
   async remove(): Promise<void> {

@@ -70,7 +70,7 @@ export class AttachmentExecutor implements Executor {
   #admit(containerId: string): void {
     const { records, onHeld, isAwaited = (id) => records.isAwaited(id) } = this.#options;
     if (!isAwaited(containerId)) {
-      throw new TaskError(`container ${containerId.slice(0, 12)} does not wait for its networks any more`, true);
+      throw new TaskError(`container ${containerId.slice(0, 12)} is no longer waiting for its networks`, true);
     }
     onHeld(containerId);
   }

@@ -157,7 +157,7 @@ export class AttachmentRequests {
         await calls.detach(attachmentId);
         break;
       } catch (error) {
-        if (attempt === 0) log(`an address is given back later: ${(error as Error).message}`, "notice");
+        if (attempt === 0) log(`failed to release an address, will retry: ${(error as Error).message}`, "notice");
         await clock.pause(backOffMs(attempt, random()), signal);
       }
     }
@@ -170,5 +170,5 @@ function isTerminal({ status }: Task): boolean {
 
 function timeoutMessage({ target, addresses }: RequestedNetwork): string {
   const about = addresses.length > 0 ? `, perhaps because ${addresses.join(" and ")} is in use` : "";
-  return `Could not attach to network ${target}: the cluster has given it no address in time${about}`;
+  return `Could not attach to network ${target}: timed out waiting for an address${about}`;
 }

@@ -224,7 +224,7 @@ export class ContainerAttachments {
     containers.until(id, condition, signal).catch((error: Error) => {
       if (isStatus(error, 404)) this.removed(id);
       else if (!signal.aborted)
-        log(`container ${id.slice(0, 12)} is not watched any more: ${error.message}`, "warning");
+        log(`container ${id.slice(0, 12)} is no longer being watched: ${error.message}`, "warning");
     });
     return followed;
   }
@@ -274,7 +274,9 @@ export class ContainerAttachments {
       );
     this.#changes
       .run(id, answer)
-      .catch((error: Error) => log(`container ${id.slice(0, 12)} gets no answer: ${error.message}`, "warning"))
+      .catch((error: Error) =>
+        log(`failed to answer the network request of container ${id.slice(0, 12)}: ${error.message}`, "warning"),
+      )
       .finally(() => this.#starting.delete(id));
   }
 
@@ -283,9 +285,9 @@ export class ContainerAttachments {
     const { namespace, folder, taskId } = records.request(id);
     const path = mountOfNamespace(namespace);
     if (path === undefined)
-      throw new AttachmentRequestError("tswarmd does not see the network namespace of this container among its mounts");
+      throw new AttachmentRequestError("tswarmd cannot find this container's network namespace in its mounts");
     if (taskId !== "") return network.moveSandbox(taskId, path);
-    if (!records.get(id)) throw new AttachmentRequestError("the networks of this container are not known any more");
+    if (!records.get(id)) throw new AttachmentRequestError("this container's network settings are missing");
     const followed = this.#follow(id);
     followed.running = { path, folder, sinceMs: clock.now() };
     const keep = () => Promise.all(this.executor.holding(id).map((controller) => controller.join()));

@@ -20,12 +20,12 @@ const RECORD_FIXED_BYTES = 10;
 
 /** Parses a whole message. @throws DnsFormatError */
 export function parseMessage(bytes: Buffer): DnsMessage {
-  if (bytes.length < HEADER_BYTES) throw new DnsFormatError("short", bytes.length, "no whole header");
+  if (bytes.length < HEADER_BYTES) throw new DnsFormatError("short", bytes.length, "the header is truncated");
   let at = HEADER_BYTES;
   const questions: Question[] = [];
   for (let count = bytes.readUInt16BE(4); count > 0; count--) {
     const { name, end } = readName(bytes, at);
-    if (end + 4 > bytes.length) throw new DnsFormatError("short", end, "the question is cut off");
+    if (end + 4 > bytes.length) throw new DnsFormatError("short", end, "the question is truncated");
     questions.push({ name, type: bytes.readUInt16BE(end), class: bytes.readUInt16BE(end + 2) });
     at = end + 4;
   }
@@ -34,11 +34,11 @@ export function parseMessage(bytes: Buffer): DnsMessage {
     const records: ResourceRecord[] = [];
     for (; count > 0; count--) {
       const { name, end } = readName(bytes, at);
-      if (end + RECORD_FIXED_BYTES > bytes.length) throw new DnsFormatError("short", end, "the record is cut off");
+      if (end + RECORD_FIXED_BYTES > bytes.length) throw new DnsFormatError("short", end, "the record is truncated");
       const type = bytes.readUInt16BE(end);
       const start = end + RECORD_FIXED_BYTES;
       const next = start + bytes.readUInt16BE(end + 8);
-      if (next > bytes.length) throw new DnsFormatError("short", start, "the record's data is cut off");
+      if (next > bytes.length) throw new DnsFormatError("short", start, "the record's data is truncated");
       if (type === TYPE.OPT) {
         if (opt || name !== "") throw new DnsFormatError("opt", at, "a second OPT record, or one with a name");
         opt = readOpt(bytes, end, start, next);
@@ -59,8 +59,7 @@ export function parseMessage(bytes: Buffer): DnsMessage {
   const authorities = section(bytes.readUInt16BE(8));
   if (opt) throw new DnsFormatError("opt", at, "an OPT record outside the additional section");
   const additionals = section(bytes.readUInt16BE(10));
-  if (at !== bytes.length)
-    throw new DnsFormatError("trailing", at, `${bytes.length - at} bytes behind the last record`);
+  if (at !== bytes.length) throw new DnsFormatError("trailing", at, `${bytes.length - at} bytes after the last record`);
   const found = opt as ReadOpt | undefined;
   const flags = bytes.readUInt16BE(2);
   return {
@@ -92,7 +91,7 @@ interface ReadOpt {
 function readOpt(bytes: Buffer, fixed: number, start: number, end: number): ReadOpt {
   const options: EdnsOption[] = [];
   for (let at = start; at < end; ) {
-    if (at + 4 > end) throw new DnsFormatError("data-length", at, "an EDNS option is cut off");
+    if (at + 4 > end) throw new DnsFormatError("data-length", at, "an EDNS option is truncated");
     const next = at + 4 + bytes.readUInt16BE(at + 2);
     if (next > end) throw new DnsFormatError("data-length", at, "an EDNS option is longer than its record");
     options.push({ code: bytes.readUInt16BE(at), data: bytes.subarray(at + 4, next) });

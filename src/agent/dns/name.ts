@@ -30,14 +30,14 @@ export function readName(message: Buffer, start: number): ReadName {
   let lowest = start;
   for (let pointers = 0; ; ) {
     const length = message[at];
-    if (length === undefined) throw new DnsFormatError("short", at, "the name is cut off");
+    if (length === undefined) throw new DnsFormatError("short", at, "the name is truncated");
     if (length === 0) return { name, end: end < 0 ? at + 1 : end };
     if ((length & 0xc0) === 0xc0) {
       const low = message[at + 1];
-      if (low === undefined) throw new DnsFormatError("short", at, "the pointer is cut off");
+      if (low === undefined) throw new DnsFormatError("short", at, "the pointer is truncated");
       const target = ((length & 0x3f) << 8) | low;
       if (target >= lowest || ++pointers > MAX_POINTERS) {
-        throw new DnsFormatError("pointer", at, `a pointer to byte ${target} does not lead backwards`);
+        throw new DnsFormatError("pointer", at, `a pointer to byte ${target} does not point backwards`);
       }
       if (end < 0) end = at + 2;
       at = target;
@@ -45,7 +45,7 @@ export function readName(message: Buffer, start: number): ReadName {
       continue;
     }
     if ((length & 0xc0) !== 0) throw new DnsFormatError("label-type", at, `label type 0x${length.toString(16)}`);
-    if (at + 1 + length > message.length) throw new DnsFormatError("short", at, "the label is cut off");
+    if (at + 1 + length > message.length) throw new DnsFormatError("short", at, "the label is truncated");
     wireBytes += length + 1;
     if (wireBytes > MAX_NAME_BYTES) throw new DnsFormatError("name-length", at, "the name has more than 255 bytes");
     const label = labelText(message, at + 1, length);
@@ -58,10 +58,10 @@ export function readName(message: Buffer, start: number): ReadName {
 export function skipName(message: Buffer, start: number): number {
   for (let at = start; ; ) {
     const length = message[at];
-    if (length === undefined) throw new DnsFormatError("short", at, "the name is cut off");
+    if (length === undefined) throw new DnsFormatError("short", at, "the name is truncated");
     if (length === 0) return at + 1;
     if ((length & 0xc0) === 0xc0) {
-      if (at + 2 > message.length) throw new DnsFormatError("short", at, "the pointer is cut off");
+      if (at + 2 > message.length) throw new DnsFormatError("short", at, "the pointer is truncated");
       return at + 2;
     }
     if ((length & 0xc0) !== 0) throw new DnsFormatError("label-type", at, `label type 0x${length.toString(16)}`);
@@ -96,7 +96,7 @@ export function encodeName(name: string): Buffer {
       put(escaped.byte);
       index += escaped.length - 1;
     } else if (code <= 0x20 || code >= 0x7f) {
-      throw new DnsFormatError("escape", at, `"${name}" holds a character that must be escaped`);
+      throw new DnsFormatError("escape", at, `"${name}" contains a character that must be escaped`);
     } else {
       put(code);
     }

@@ -80,7 +80,7 @@ function readQuestion(bytes: Buffer, flags: number): Query | BadQuery {
     nameEnd = name.end;
   }
   const questionEnd = nameEnd + 4;
-  if (questionEnd > bytes.length) throw new DnsFormatError("short", bytes.length, "the question is cut off");
+  if (questionEnd > bytes.length) throw new DnsFormatError("short", bytes.length, "the question is truncated");
   const opt = extraRecords === 0 ? undefined : findOpt(bytes, questionEnd, extraRecords);
   if (opt !== undefined && bytes[opt + 6] !== 0) return { bytes, rcode: RCODE.BADVERS, questionEnd, edns: true };
   return {
@@ -122,9 +122,9 @@ function findOpt(bytes: Buffer, start: number, records: number): number | undefi
   let opt: number | undefined;
   for (let at = start; records > 0; records--) {
     const fixed = skipName(bytes, at);
-    if (fixed + 10 > bytes.length) throw new DnsFormatError("short", fixed, "the record is cut off");
+    if (fixed + 10 > bytes.length) throw new DnsFormatError("short", fixed, "the record is truncated");
     const next = fixed + 10 + bytes.readUInt16BE(fixed + 8);
-    if (next > bytes.length) throw new DnsFormatError("short", fixed, "the record's data is cut off");
+    if (next > bytes.length) throw new DnsFormatError("short", fixed, "the record's data is truncated");
     if (bytes.readUInt16BE(fixed) === TYPE.OPT) {
       if (opt !== undefined || fixed !== at + 1)
         throw new DnsFormatError("opt", at, "a second OPT record, or one with a name");

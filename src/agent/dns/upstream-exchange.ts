@@ -94,12 +94,12 @@ function overTcp(message: Buffer, server: Upstream, timeoutMs: number, accept: A
     };
     const timer = setTimeout(() => end(timedOut(server, timeoutMs)), timeoutMs);
     socket.on("error", (error) => end(unreachable(server, error)));
-    socket.on("close", () => end(unreachable(server, new Error("the connection was closed before an answer came"))));
+    socket.on("close", () => end(unreachable(server, new Error("connection closed before a response arrived"))));
     socket.on("connect", () => socket.write(frame(message)));
     socket.on("data", (chunk) => {
       const [first] = reader.push(chunk);
       if (!first) return;
-      end(accept(first) ?? unreachable(server, new Error("the answer does not fit the question")));
+      end(accept(first) ?? unreachable(server, new Error("the response does not match the query")));
     });
   });
 }
@@ -108,7 +108,7 @@ function overTcp(message: Buffer, server: Upstream, timeoutMs: number, accept: A
 function ignoreAfterEnd(): void {}
 
 function timedOut(server: Upstream, timeoutMs: number): NoAnswer {
-  return { failure: "timeout", detail: `${server.address}: no answer within ${timeoutMs} ms` };
+  return { failure: "timeout", detail: `${server.address}: no response within ${timeoutMs} ms` };
 }
 
 function unreachable(server: Upstream, error: Error): NoAnswer {

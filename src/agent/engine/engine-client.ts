@@ -126,7 +126,7 @@ export class EngineClient {
     const newest = typeof offered === "string" ? offered : OLDEST_VERSION;
     if (isOlder(newest, OLDEST_VERSION)) {
       throw new EngineError(
-        `the engine is too old: its API is ${newest}, ${OLDEST_VERSION} (Docker 20.10) is needed`,
+        `the engine is too old: its API version is ${newest}, but ${OLDEST_VERSION} (Docker 20.10) is required`,
         400,
       );
     }
@@ -203,13 +203,13 @@ export class EngineClient {
     if (code === "ECONNREFUSED" || code === "ENOENT") {
       return `the Docker Engine at ${this.socketPath} does not run: start it`;
     }
-    if (code === "EACCES") return `the Docker Engine's socket ${this.socketPath} may not be opened`;
+    if (code === "EACCES") return `permission denied for the Docker Engine's socket ${this.socketPath}`;
     return `the Docker Engine at ${this.socketPath} does not answer: ${message}`;
   }
 }
 
 function timeoutError(timeoutMs: number): EngineError {
-  return new EngineError(`the Docker Engine has not answered for ${timeoutMs / 1000} seconds`, NO_ANSWER);
+  return new EngineError(`the Docker Engine has not responded for ${timeoutMs / 1000} seconds`, NO_ANSWER);
 }
 
 async function failure(answer: IncomingMessage, isReadOnly: boolean): Promise<EngineError> {
@@ -222,7 +222,7 @@ function parse<Answer>(text: string, path: string): Answer {
   try {
     return JSON.parse(text) as Answer;
   } catch (error) {
-    throw new EngineError(`the engine's answer to ${path} is no JSON: ${(error as Error).message}`, NO_ANSWER);
+    throw new EngineError(`the engine's response to ${path} is not valid JSON: ${(error as Error).message}`, NO_ANSWER);
   }
 }
 
@@ -247,12 +247,12 @@ async function readAll(answer: IncomingMessage, timeoutMs = TIMEOUT_MS): Promise
     }
   } catch (error) {
     if (error instanceof EngineError) throw error;
-    throw new EngineError(`the engine's answer broke off: ${(error as Error).message}`, NO_ANSWER);
+    throw new EngineError(`the engine's response was interrupted: ${(error as Error).message}`, NO_ANSWER);
   } finally {
     clearTimeout(timer);
   }
   if (bytes > MAX_RESPONSE_BYTES) {
-    throw new EngineError(`the engine's answer is longer than ${MAX_RESPONSE_BYTES} bytes`, NO_ANSWER);
+    throw new EngineError(`the engine's response is longer than ${MAX_RESPONSE_BYTES} bytes`, NO_ANSWER);
   }
   return Buffer.concat(parts).toString("utf8");
 }

@@ -107,7 +107,7 @@ export class EngineContainers {
     try {
       for (;;) {
         signal.throwIfAborted();
-        if (this.#watch.isStopped) throw new EngineError("the engine is not watched any more", NO_ANSWER);
+        if (this.#watch.isStopped) throw new EngineError("the engine is no longer being watched", NO_ANSWER);
         hasChanged = false;
         const found = await this.#inspectIfPossible(id);
         const answer = found ? condition(found) : RETRY_DELAY_MS;
@@ -169,7 +169,7 @@ export class EngineContainers {
       return { id, taskId: config.Labels?.[TASK_LABEL] };
     } catch (error) {
       if (!isStatus(error, 404)) throw error;
-      throw new EngineError(`a container named ${name} is being made at this moment`, NO_ANSWER);
+      throw new EngineError(`a container named ${name} is already being created`, NO_ANSWER);
     }
   }
 

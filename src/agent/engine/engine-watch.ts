@@ -53,7 +53,7 @@ const MAX_BACKOFF_MS = 5000;
 /** A connection that lasted this long counts as stable, and resets the backoff. An engine that crashes on start-up ends it sooner. */
 const STABLE_MS = 5000;
 
-const NOT_ASKED: EngineState = { kind: "away", reason: "the Docker Engine has not been asked yet" };
+const NOT_ASKED: EngineState = { kind: "away", reason: "the Docker Engine has not been contacted yet" };
 
 export class EngineWatch {
   readonly #options: EngineWatchOptions;
@@ -254,7 +254,7 @@ export class EngineWatch {
     const { log, onChange } = this.#options;
     if (state.kind === "away") {
       log(`containers: ${state.reason}`, state.isAbsent ? "notice" : "warning");
-    } else if (before.kind === "away") log(`containers: Docker Engine ${state.info.ServerVersion} is there`);
+    } else if (before.kind === "away") log(`containers: Docker Engine ${state.info.ServerVersion} is available`);
     onChange();
   }
 

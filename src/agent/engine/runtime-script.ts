@@ -77,10 +77,10 @@ ask() { # the id of the task, if it is one
       rm "$attached/$id.refused"
       fail "$reason"
     fi
-    [ -e "$agent/" ] || [ $polls -lt ${AGENT_TIMEOUT_SECONDS * POLLS_PER_SECOND} ] || fail "no tswarmd of a cluster runs here: it starts this container when it does"
+    [ -e "$agent/" ] || [ $polls -lt ${AGENT_TIMEOUT_SECONDS * POLLS_PER_SECOND} ] || fail "tswarmd is not running or not in a cluster: it will start this container once it is"
     if [ $polls -ge ${NETWORK_TIMEOUT_SECONDS * POLLS_PER_SECOND} ]; then
       rm -f "$attached/$id.wanted"
-      fail "tswarmd has not prepared the network of this container in time"
+      fail "timed out waiting for tswarmd to set up this container's network"
     fi
     polls=$((polls + 1))
     sleep ${1 / POLLS_PER_SECOND}
@@ -99,7 +99,7 @@ elif [ -r "$sandboxes/$id" ]; then
   files=\${files%/*}
   read -r namespace <"$sandboxes/$id"
   rm "$sandboxes/$id"
-  [ -e "$namespace" ] || fail "the network of this container is gone"
+  [ -e "$namespace" ] || fail "this container's network no longer exists"
   if grep -qF '{"type":"user"' "$config"; then
     case $namespace in ${NAMESPACE_FOLDER}/*) echo "\${files##*/}" >"$bundle/tswarm-task" ;; esac
   else
@@ -109,7 +109,7 @@ elif [ -r "$sandboxes/$id" ]; then
 else
   # The containers of tasks have files from the folder beside that of the sandboxes.
   if tasks=$(readlink "$sandboxes") && grep -qF "\\"\${tasks%/*}/containers/" "$config"; then
-    fail "this container belongs to a task: tswarm alone starts it, once"
+    fail "this container belongs to a task and can only be started once, by tswarm"
   fi
   find_engine_folder
   [ -z "$files" ] || ln -sfn "\${files%/*}" ${quote(join(folder, ENGINE_CONTAINERS))} || :

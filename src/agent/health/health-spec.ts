@@ -49,13 +49,13 @@ export function readHealthSpec(
     startPeriodMs: orDefault(config.startPeriod, DEFAULTS.startPeriodMs),
     startIntervalMs: orDefault(config.startInterval, DEFAULTS.startIntervalMs),
   };
-  if (Object.values(times).some((value) => value < 0)) fail("a number of the health check is negative");
-  if (words.some((word) => word.includes("\0"))) fail("a NUL character in the health check");
+  if (Object.values(times).some((value) => value < 0)) fail("health check durations and retries must not be negative");
+  if (words.some((word) => word.includes("\0"))) fail("the health check contains a NUL character");
   const [program, ...args] = words;
   if (!program) return fail("the health check has no command");
   if (kind === "CMD") return { command: [program, ...args], times };
-  if (kind !== "CMD-SHELL") return fail(`a health check begins with CMD, CMD-SHELL or NONE, not ${kind}`);
-  if (args.length > 0) fail("a health check of kind CMD-SHELL is one line for the shell");
+  if (kind !== "CMD-SHELL") return fail(`a health check must begin with CMD, CMD-SHELL or NONE, not ${kind}`);
+  if (args.length > 0) fail("a CMD-SHELL health check takes exactly one command string");
   return { command: ["/bin/sh", "-c", program], times };
 }
 

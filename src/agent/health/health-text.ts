@@ -23,7 +23,7 @@ export function notYetText(last: CheckResult, timeoutMs: number): string {
 }
 
 function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
-  const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `ended with ${status}`;
+  const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `exited with status ${status}`;
   const line = oneLine(output);
   return line ? `${how}: ${line}` : how;
 }

@@ -110,7 +110,7 @@ export class ImageStore {
     if (policy === "never") {
       if (spare) return spare;
       throw new EngineError(
-        `image ${image} is not on this node, and is never pulled: "docker load" it there, or update the service with --pull missing`,
+        `image ${image} is not on this node, and the pull policy is never: run "docker load" there, or update the service with --pull missing`,
         404,
       );
     }
@@ -119,7 +119,7 @@ export class ImageStore {
       return image;
     } catch (error) {
       if (!spare || signal.aborted) throw error;
-      this.#log(`${(error as Error).message}: ${pinned ?? "what this node has of it"} is used`, "warning");
+      this.#log(`${(error as Error).message}: using ${pinned ?? "the local image"}`, "warning");
       return spare;
     }
   }
@@ -150,7 +150,7 @@ export class ImageStore {
       signal.removeEventListener("abort", leave);
       pull.listeners.delete(progress);
       if (pull.listeners.size === 0) {
-        pull.over.abort(new EngineError(`the pull of ${request.image} is not wanted any more`, NO_ANSWER));
+        pull.over.abort(new EngineError(`the pull of ${request.image} was canceled`, NO_ANSWER));
         if (this.#pulls.get(key) === pull) this.#pulls.delete(key);
       }
     }
@@ -211,7 +211,7 @@ export class ImageStore {
       const error = stalled.signal.aborted ? stalled.signal.reason : thrown;
       if (isStatus(error, NO_ANSWER)) throw error;
       if (error instanceof EngineError) throw new EngineError(pullFailure(image, error.message), PULL_FAILED);
-      throw new EngineError(`pulling ${image} broke off: ${(error as Error).message}`, NO_ANSWER);
+      throw new EngineError(`pulling ${image} was interrupted: ${(error as Error).message}`, NO_ANSWER);
     } finally {
       watched.end();
     }
@@ -219,7 +219,7 @@ export class ImageStore {
 }
 
 function howFar({ phase, doneBytes, totalBytes }: PullProgress): string {
-  if (phase === "queued") return ": waits behind the layers of other images";
+  if (phase === "queued") return ": queued behind other pulls";
   return totalBytes > 0 ? `: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : "";
 }
 

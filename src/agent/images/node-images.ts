@@ -90,7 +90,7 @@ export class NodeImages {
     } catch (error) {
       if (!(error instanceof EngineError && DISK_FULL.test(error.message)) || !this.#isEnabled) throw error;
       progress(`removing unused images to make room for ${request.image}`);
-      await abortable(this.#cleanUp(`a pull of ${request.image} found the disk full`), signal);
+      await abortable(this.#cleanUp(`the disk was full while pulling ${request.image}`), signal);
       return this.#ensureAndRecord(request, signal, progress);
     }
   }
@@ -103,7 +103,7 @@ export class NodeImages {
     const pulled = new Map(this.#pulled.all);
     const keys = new Set([...keysById({ images, pulled }).values()].flat());
     const named = await this.#options.listNamed([...keys]).catch((error: Error) => {
-      problem = `the managers cannot be asked which images the services name: ${error.message}`;
+      problem = `cannot get the images of services from the managers: ${error.message}`;
       return undefined;
     });
     const facts = { images, uses: [...uses, ...this.#taskUses()], pulled, named };
@@ -154,7 +154,7 @@ export class NodeImages {
     if (!mayPull) return store.ensure(request, signal, progress);
     // A pull may only give another name to an image that is there, and that image does not become ours.
     const known = await engine.list().catch((error: Error) => {
-      this.#warn(`the pull of ${request.image} is not recorded, so its image will be kept: ${error.message}`);
+      this.#warn(`cannot record the pull of ${request.image}, so the image will not be cleaned up: ${error.message}`);
     });
     if (!known) return store.ensure(request, signal, progress);
     try {
@@ -214,7 +214,7 @@ export class NodeImages {
       if (this.#stop.signal.aborted) return;
       this.#wake = new AbortController();
       await this.#check(checks % CHECKS_PER_UPKEEP === 0).catch((error: Error) =>
-        this.#warn(`images cannot be cleaned up: ${error.message}`),
+        this.#warn(`image cleanup failed: ${error.message}`),
       );
     }
   }
@@ -239,7 +239,7 @@ export class NodeImages {
     const problem = await this.#cleanUp(`the disk of ${folder} was ${Math.floor(used)} % full`, isEnough);
     if (problem || (await usedPercent(folder)) < highPercent) return;
     this.#warn(
-      `the disk of ${folder} is more than ${highPercent} % full, and no image can be removed: "tsctl image ls" shows what keeps them`,
+      `the disk of ${folder} is more than ${highPercent} % full, and no image can be removed: "tsctl image ls" shows why`,
     );
   }
 
@@ -247,7 +247,7 @@ export class NodeImages {
   async #cleanUp(reason: string, isEnough?: () => Promise<boolean>): Promise<boolean> {
     const { removed, problems } = await this.prune(false, isEnough);
     if (removed.length > 0) this.#options.log(`${reason}: removed ${removed.map(nameOf).join(", ")}`);
-    if (problems.length > 0) this.#warn(`images cannot be cleaned up: ${problems[0]}`);
+    if (problems.length > 0) this.#warn(`image cleanup failed: ${problems[0]}`);
     return problems.length > 0;
   }
 

@@ -34,7 +34,7 @@ export class PinnedImages {
     try {
       if (this.#path !== undefined) replaceStateFileSync(this.#path, `${this.#references.join("\n")}\n`);
     } catch (error) {
-      this.#log(`${this.#path} cannot be written: ${(error as Error).message}`, "warning");
+      this.#log(`cannot write ${this.#path}: ${(error as Error).message}`, "warning");
     }
   }
 
@@ -59,7 +59,7 @@ export class PinnedImages {
       return lines.filter((line) => parseImage(line)?.digest !== undefined);
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      if (code !== "ENOENT") this.#log(`${this.#path} cannot be read: ${message}`, "warning");
+      if (code !== "ENOENT") this.#log(`cannot read ${this.#path}: ${message}`, "warning");
       return [];
     }
   }

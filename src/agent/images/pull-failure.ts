@@ -1,6 +1,6 @@
 /** Explains why an image cannot be pulled, in one line that names the image and says what to do. This module is pure. */
 
-const LOG_IN = `"docker login", then "tsctl service update --with-registry-auth" lets nodes in`;
+const LOG_IN = `run "docker login", then "tsctl service update --with-registry-auth"`;
 
 /**
  * Patterns that find the cause in the messages of engines and registries, with the text to show for each. The first match counts. The classic image store
@@ -9,21 +9,18 @@ const LOG_IN = `"docker login", then "tsctl service update --with-registry-auth"
 const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => string])[] = [
   [
     /(?<=no matching manifest for )\S+/,
-    (platform) => `it was built for other platforms, and not for this node's, ${platform}: build it for that one too`,
+    (platform) => `it is not available for this node's platform ${platform}: build it for that platform`,
   ],
-  [
-    /no match for platform/,
-    () => "it was built for other platforms, and not for this node's: build it for that one too",
-  ],
+  [/no match for platform/, () => "it is not available for this node's platform: build it for that platform"],
   [
     /\btoomanyrequests: .*|429 Too Many Requests|pull rate limit/i,
-    (cause) => `${cause}: its registry limits the rate of pulls: wait, or log in and use --with-registry-auth`,
+    (cause) => `${cause}: registry rate limit reached: wait, or log in and use --with-registry-auth`,
   ],
   // Docker Hub answers so for a repository that does not exist, too.
-  [/pull access denied for [^,]*/, (cause) => `the registry refuses: ${cause}: ${LOG_IN}, unless its name is wrong`],
+  [/pull access denied for [^,]*/, (cause) => `registry access denied: ${cause}: ${LOG_IN}, or check the image name`],
   [
     /no basic auth credentials|(?:^|(?<=: ))(?:unauthorized|denied)(?=$|:? ).*|401 Unauthorized|403 Forbidden|authentication required|requested access to the resource is denied|insufficient_scope/i,
-    (cause) => `the registry refuses: ${cause}: ${LOG_IN}`,
+    (cause) => `registry access denied: ${cause}: ${LOG_IN}`,
   ],
   [
     /manifest unknown|repository name not known|not found/i,
@@ -31,16 +28,15 @@ const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => s
   ],
   [
     /server gave HTTP response to HTTPS client/,
-    () =>
-      `its registry speaks no TLS: only those that "insecure-registries" in the engine's daemon.json names may do so`,
+    () => `its registry does not use TLS: add it to "insecure-registries" in the engine's daemon.json`,
   ],
   [
     /x509: .*/,
     (cause) =>
-      `the engine does not trust its registry: ${cause}: check the certificate, and put that of its CA in /etc/docker/certs.d/REGISTRY/ca.crt on the node`,
+      `the engine does not trust its registry: ${cause}: check the certificate, and put its CA certificate in /etc/docker/certs.d/REGISTRY/ca.crt on the node`,
   ],
   [/no space left on device/, (cause) => `${cause}: "docker image prune --all" on the node removes unused images`],
-  [/(?<=: )5\d\d [A-Z][\w ]+/, (status) => `its registry has a fault: ${status}`],
+  [/(?<=: )5\d\d [A-Z][\w ]+/, (status) => `its registry returned an error: ${status}`],
   [
     /(?:dial |lookup |net\/http: |context deadline exceeded|EOF$|i\/o timeout|connection reset by peer).*/,
     (cause) => `its registry cannot be reached from this node: ${cause}`,

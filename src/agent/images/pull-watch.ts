@@ -62,7 +62,7 @@ export class PullWatch {
 
 function stallText(phase: PullPhase, limitMs: number): string {
   const time = `${limitMs / 1000} seconds`;
-  if (phase === "queued") return `the engine has not begun to download it for ${time}: other pulls keep it busy`;
+  if (phase === "queued") return `the download has not started after ${time}: the engine is busy with other pulls`;
   if (phase === "unpacking") return `the engine has not unpacked it in ${time}: check the node's disk`;
-  return `nothing came for ${time}`;
+  return `no data received for ${time}`;
 }

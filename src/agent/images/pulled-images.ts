@@ -67,12 +67,12 @@ export class PulledImages {
   #read(): Map<string, PulledImage> {
     try {
       const entries = Object.entries(JSON.parse(readFileSync(this.#path, "utf8")) as Record<string, PulledImage>);
-      if (!entries.every(([, image]) => isRecord(image))) throw new Error("it is damaged");
+      if (!entries.every(([, image]) => isRecord(image))) throw new Error("the file is corrupt");
       return new Map(entries);
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       if (code !== "ENOENT") {
-        this.#log(`cannot read ${this.#path}: ${message}: images that were pulled so far are kept`, "warning");
+        this.#log(`cannot read ${this.#path}: ${message}: images pulled so far will not be cleaned up`, "warning");
       }
       return new Map();
     }

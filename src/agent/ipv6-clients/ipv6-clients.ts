@@ -76,12 +76,12 @@ export class Ipv6Clients {
     worker.on("message", (taken: readonly string[]) => {
       const text = taken.join(", ");
       if (text !== "" && text !== this.#taken) {
-        log(`clients of IPv6 are answered by other programs of this host at ${text}`, "warning");
+        log(`IPv6 clients reach other programs on this host at ${text}`, "warning");
       }
       this.#taken = text;
     });
     worker.on("error", (error) => {
-      log(`clients of IPv6 are not answered for a moment: ${stackOf(error)}`, "warning");
+      log(`published ports are temporarily unavailable over IPv6: ${stackOf(error)}`, "warning");
       this.#worker = undefined;
       this.#ports = NONE;
     });

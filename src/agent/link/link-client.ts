@@ -78,7 +78,7 @@ export class LinkClient {
 
   /** Gives up a link to this manager at once, because the manager does not answer any more. */
   leave(address: string): void {
-    if (this.#current?.link.address === address) this.#current.end("nothing is heard of the manager", "silent");
+    if (this.#current?.link.address === address) this.#current.end("no response from the manager", "silent");
   }
 
   #dial(): void {
@@ -87,7 +87,7 @@ export class LinkClient {
     try {
       link = open();
     } catch (error) {
-      log(`no link to a manager: ${(error as Error).message}`, "warning");
+      log(`cannot connect to a manager: ${(error as Error).message}`, "warning");
       this.#redial();
       return;
     }
@@ -104,7 +104,7 @@ export class LinkClient {
       if (this.#stopped) return;
       // An unreachable manager is tried again and again, so only the end of an established link is logged.
       if (answered) {
-        log(`the link to the manager at ${link.address} broke: ${reason}`, "warning");
+        log(`lost the connection to the manager at ${link.address}: ${reason}`, "warning");
         this.#disconnectedAtMs = performance.now();
       }
       this.#current = undefined;

@@ -86,7 +86,7 @@ export class LogListener {
       const isUnimplemented = (failure as Partial<ServiceError>).code === status.UNIMPLEMENTED;
       attempt = clock.steady() - begunMs > STABLE_MS ? 0 : attempt + 1;
       if (attempt === WARN_AFTER_FAILURES)
-        log(`logs of this node cannot be asked for at present: ${failure.message}`, "warning");
+        log(`this node's task logs are temporarily unavailable: ${failure.message}`, "warning");
       // After a move the next attempt follows at once; otherwise it waits for a random time.
       const pauseMs = isUnimplemented ? UNIMPLEMENTED_RETRY_MS : backOffMs(attempt, random()) + random() * JITTER_MS;
       if (!this.#move.signal.aborted) await clock.pause(pauseMs, this.#move.signal);
@@ -111,7 +111,7 @@ export class LogListener {
         release();
         resolve(reason);
       };
-      const leave = () => end(new Error("the session moved"));
+      const leave = () => end(new Error("the session moved to another manager"));
       moved.addEventListener("abort", leave, { once: true });
       stream.on("data", (message: SubscriptionMessage) => {
         if (!isOver) this.#received(message, client);

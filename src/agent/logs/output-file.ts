@@ -123,7 +123,7 @@ export class OutputFile {
   #warnOnce({ message }: Error): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    this.#log(`${this.path}: when it was written cannot be kept: ${message}`, "warning");
+    this.#log(`${this.path}: cannot save timestamps: ${message}`, "warning");
   }
 
   /** Loads the marks that an earlier agent wrote; only the end of their file is read. */

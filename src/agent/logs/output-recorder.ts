@@ -151,7 +151,7 @@ export class OutputRecorder {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     this.#options.log(
-      `the kernel does not tell of what tasks write, so times in logs are coarse: ${message}`,
+      `cannot watch task output with inotify, so log timestamps are less precise: ${message}`,
       "warning",
     );
   }

@@ -185,13 +185,13 @@ export class AgentNetwork implements TaskNetwork {
       throw new TaskError(`this node has no working packet filter: ${facts.packetFilterReasons.join("; ")}`, true);
     }
     if (facts.loadBalancer === "none" && local.attachments.length > 0) {
-      throw new TaskError(`this node cannot balance load: ${facts.loadBalancerReasons.join("; ")}`, true);
+      throw new TaskError(`this node has no working load balancer: ${facts.loadBalancerReasons.join("; ")}`, true);
     }
     for (const network of networks) {
       const blocker = network.subnet6 && ipv6Blocker(network, facts);
-      if (blocker) throw new TaskError(`this node cannot carry the IPv6 of network ${network.name}: ${blocker}`, true);
+      if (blocker) throw new TaskError(`this node does not support IPv6 on network ${network.name}: ${blocker}`, true);
       const problem = encryptionBlocker(network, facts);
-      if (problem) throw new TaskError(`this node cannot encrypt network ${network.name} by ${problem}`, true);
+      if (problem) throw new TaskError(`this node cannot encrypt network ${network.name} with ${problem}`, true);
     }
     this.#networks.learn(networks);
     const known = this.#tasks.get(local.id);
@@ -210,7 +210,7 @@ export class AgentNetwork implements TaskNetwork {
     );
     if (problems.length > 0) {
       throw new TaskError(
-        `the sandbox of ${local.name} could not be made: ${problems.map((one) => one.text).join("; ")}`,
+        `cannot create the sandbox of ${local.name}: ${problems.map((one) => one.text).join("; ")}`,
         false,
       );
     }
@@ -233,7 +233,7 @@ export class AgentNetwork implements TaskNetwork {
     if (state !== EndpointState.ENDPOINT_ACTIVE && state !== EndpointState.ENDPOINT_DRAINING) return;
     const context = { ...this.#waitContext(id), ...options };
     const isConfirmed = await this.#publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
-    if (!isConfirmed) context.onLimit?.("not every node has confirmed in time that it sends no new connections");
+    if (!isConfirmed) context.onLimit?.("timed out waiting for all nodes to stop sending new connections");
     // The managers confirm only for the other nodes. This one balances too, for its own tasks and published ports.
     await this.#options.dataPlane.flushed();
     // Requests that arrived before every node had applied the row are answered first.
@@ -324,7 +324,7 @@ export class AgentNetwork implements TaskNetwork {
       }
     } catch (error) {
       // Somebody may have removed a sandbox, which the data plane repairs.
-      this.#options.log(`the ports of a task are not known: ${(error as Error).message}`, "warning");
+      this.#options.log(`cannot read the listening ports of a task: ${(error as Error).message}`, "warning");
     }
   }
 

@@ -85,7 +85,7 @@ export function readTask(
   const networks: NetworkFacts[] = [];
   const attachments: LocalAttachment[] = [];
   for (const attachment of task.networks) {
-    if (!attachment.network) throw new TaskError(`task ${task.id}: an attachment names no network`, true);
+    if (!attachment.network) throw new TaskError(`task ${task.id}: a network attachment has no network`, true);
     if (nodeLocalDriver(attachment.network) !== undefined) continue;
     const facts = readNetwork(attachment.network);
     const four = attachment.addresses.find((candidate) => !isIpv6(candidate));

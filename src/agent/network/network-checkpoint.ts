@@ -45,7 +45,7 @@ export class NetworkCheckpoint {
     try {
       await this.#writes.request();
     } catch (error) {
-      this.#log(`the state of the node's networks cannot be written: ${(error as Error).message}`, "warning");
+      this.#log(`cannot save the node's network state: ${(error as Error).message}`, "warning");
     }
   }
 

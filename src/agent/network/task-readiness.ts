@@ -66,7 +66,7 @@ export async function untilListening(
     if (waitedMs < SLOW_START_DEADLINE_MS && mayStartSlowly && peers(local).isAnotherServing && isSilent())
       return false;
     const names = [...new Set(missing.map(({ targetPort, protocol }) => `${targetPort}/${protocol}`))].join(", ");
-    onLimit?.(`does not listen on ${names || "any port"} after ${seconds(waitedMs)}; it gets traffic all the same`);
+    onLimit?.(`is not listening on ${names || "any port"} after ${seconds(waitedMs)}; sending it traffic anyway`);
     return true;
   });
 }
@@ -88,7 +88,7 @@ export function untilServed(
     if (isRemoved) return true;
     if (isBrief || !isAnotherServing) return waitedMs >= BRIEF_DRAIN_MS;
     if (waitedMs < drainTimeoutMs) return false;
-    onLimit?.(`still has connections after the drain timeout of ${seconds(drainTimeoutMs)}; it is stopped now`);
+    onLimit?.(`still has connections after the drain timeout of ${seconds(drainTimeoutMs)}; stopping it`);
     return true;
   });
 }

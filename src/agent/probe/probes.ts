@@ -41,7 +41,7 @@ export const OUTSIDE_HOST = "stranger";
 export function probeAccess(nodeId: string): readonly CallHandler[] {
   return [
     unaryHandler(NetworkProbeService.run, async ({ probes }) => {
-      if (probes.length > MAX_PROBES) throw invalidArgument(`${probes.length} probes: ${MAX_PROBES} at most`);
+      if (probes.length > MAX_PROBES) throw invalidArgument(`too many probes: ${probes.length} (limit: ${MAX_PROBES})`);
       return { results: await runProbes(probes, (sandboxId) => sandboxNamespace(nodeId, sandboxId)) };
     }),
   ];

@@ -250,7 +250,7 @@ export function payloadData(
     const data = payloads[kind](id);
     if (data) return data;
     const isComplete = payloads.isComplete();
-    const reason = isComplete ? "was not given to this node" : "is not on this node until a manager has been reached";
+    const reason = isComplete ? "was not sent to this node" : "is unavailable until this node reaches a manager";
     throw new TaskError(`${taskLabel}: ${kind} ${name} ${reason}`, isComplete);
   });
 }

@@ -49,7 +49,7 @@ export interface DispatcherSessionOptions {
 }
 
 /** A single shared error, because creating one each time would cost more than setting the timer. */
-const TIMER_RESET = new Error("the alarm is set to another time");
+const TIMER_RESET = new Error("the timer was rescheduled");
 const UNKNOWN_FAILURE = { sessionInvalid: false, silent: false };
 /** The interval for checking whether the node's description (labels, memory, drivers) has changed. SwarmKit's agent uses the same. */
 const DESCRIBE_INTERVAL_MS = 20_000;
@@ -224,7 +224,7 @@ export class DispatcherSession {
     try {
       const refused = await open.transport.updateTaskStatus(sessionId, batch, RPC_TIMEOUT_MS);
       for (const { taskId, reason } of refused) {
-        this.#options.log(`the dispatcher refuses the status of task ${taskId}: ${reason}`, "warning");
+        this.#options.log(`the dispatcher rejected the status of task ${taskId}: ${reason}`, "warning");
       }
       this.#step({ kind: "statusesTaken", epoch });
     } catch (error) {

@@ -180,7 +180,7 @@ export class SessionMachine {
     const deliver: SessionCommand = { kind: "deliver", message };
     if (this.#phase.kind === "registered") return [deliver];
     if (this.#phase.kind !== "opening") return [];
-    if (message.sessionId === "") return this.#broken(nowMs, "the dispatcher gave no session id");
+    if (message.sessionId === "") return this.#broken(nowMs, "the dispatcher sent no session ID");
     this.#sessionId = message.sessionId;
     this.#phase = {
       kind: "registered",
@@ -215,7 +215,7 @@ export class SessionMachine {
     const pauseMs = backOffMs(this.#failures++, this.#random(), maxBackoffMs);
     const commands = this.#close({ silent });
     this.#phase = { kind: "pausing", untilMs: nowMs + pauseMs };
-    const line = `session with the dispatcher ended: ${reason}; next try in ${Math.round(pauseMs)} ms`;
+    const line = `session with the dispatcher ended: ${reason}; retrying in ${Math.round(pauseMs)} ms`;
     return [...commands, { kind: "log", line }];
   }
 
@@ -237,11 +237,11 @@ export class SessionMachine {
     if (this.#phase.kind !== "registered") return [];
     const { resyncedAtMs } = this.#phase;
     if (resyncedAtMs !== undefined && nowMs - resyncedAtMs < MIN_RESYNC_INTERVAL_MS) {
-      return this.#broken(nowMs, "assignments were lost again and again");
+      return this.#broken(nowMs, "assignments were lost repeatedly");
     }
     this.#phase = { ...this.#phase, resyncedAtMs: nowMs };
     return [
-      { kind: "log", line: "an assignment was lost: all are asked for anew" },
+      { kind: "log", line: "missed an assignment: requesting a full resync" },
       { kind: "assignments", epoch: this.#epoch, sessionId: this.#sessionId },
     ];
   }
@@ -253,9 +253,7 @@ export class SessionMachine {
       case "pausing":
         return nowMs >= this.#phase.untilMs ? this.#open(nowMs) : [];
       case "opening":
-        return nowMs >= this.#phase.deadlineMs
-          ? this.#broken(nowMs, "the dispatcher did not answer in time", true)
-          : [];
+        return nowMs >= this.#phase.deadlineMs ? this.#broken(nowMs, "timed out waiting for the dispatcher", true) : [];
       case "registered":
         if (nowMs >= (this.#phase.describeAtMs ?? Number.POSITIVE_INFINITY)) return this.#descriptionChanged(nowMs);
         return [...this.#heartbeat(nowMs), ...this.#send(nowMs)];

@@ -93,7 +93,7 @@ class StreamTransport implements DispatcherTransport {
     stream.write({ report: { $case: "begin", value: { sessionId, description, instance: INSTANCE } } });
     return {
       cancel: () => {
-        this.#end(new DispatcherError("the session was ended here", false, false));
+        this.#end(new DispatcherError("the session was closed by this node", false, false));
         stream.cancel();
         fallbackStream?.cancel();
       },
@@ -135,7 +135,7 @@ class StreamTransport implements DispatcherTransport {
   }
 
   close(failure?: SessionFailure): void {
-    this.#end(new DispatcherError("the session was ended here", false, false));
+    this.#end(new DispatcherError("the session was closed by this node", false, false));
     this.#fallback.close(failure);
   }
 
@@ -187,7 +187,7 @@ class StreamTransport implements DispatcherTransport {
 function callWithTimeout<T>(what: string, timeoutMs: number, ask: (waiting: PendingCall<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      reject(new DispatcherError(`${what}: no answer within ${timeoutMs} ms`, false, false, true));
+      reject(new DispatcherError(`${what}: no response within ${timeoutMs} ms`, false, false, true));
     }, timeoutMs);
     ask({
       resolve: (answer) => {

@@ -25,14 +25,14 @@ export function chooseVolumeStore(
   if (name !== "" && isInFolder(name)) {
     if (isLocal) return "folder";
     throw new VolumeError(
-      `create ${name}: the node has a volume of this name with the driver ${LOCAL_DRIVER} already`,
+      `create ${name}: the node already has a volume of this name with the driver ${LOCAL_DRIVER}`,
       "refused",
     );
   }
   const isPlain = isLocal && Object.keys(options).length === 0;
   if (isPlain && ((name === "" && isForTask) || !hasEngine)) return "folder";
   if (hasEngine) return "engine";
-  const what = isLocal ? `options of volumes (${Object.keys(options).join(", ")})` : `the volume driver ${driver}`;
+  const what = isLocal ? `volume options (${Object.keys(options).join(", ")})` : `the volume driver ${driver}`;
   throw new VolumeError(
     `create ${name || "volume"}: ${what} need${isLocal ? "" : "s"} a Docker Engine, and this node has none`,
     "refused",

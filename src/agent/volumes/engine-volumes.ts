@@ -133,7 +133,7 @@ export class EngineVolumes implements VolumeStore {
     const request = { method: "POST", path: "/volumes/create", body } as const;
     const target = await withVolumeErrors(this.#client.json<EngineVolume>(request));
     if (!isDeepStrictEqual(target.Labels ?? {}, { ...labels })) {
-      throw new VolumeError(`volume ${to} exists on this node already`, "refused");
+      throw new VolumeError(`volume ${to} already exists on this node`, "refused");
     }
     if (existsSync(source.Mountpoint) && (hasEntries(source.Mountpoint) || !hasEntries(target.Mountpoint))) {
       await moveFolder(source.Mountpoint, target.Mountpoint);

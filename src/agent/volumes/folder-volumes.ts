@@ -116,7 +116,7 @@ export class FolderVolumes implements VolumeStore {
   /** Renames a volume atomically and durably, after it has got new labels. @throws VolumeError */
   async rename(from: string, to: string, labels: Volume["labels"]): Promise<void> {
     if (!this.has(from)) throw noSuchVolume(from);
-    if (this.has(to)) throw new VolumeError(`volume ${to} exists on this node already`, "refused");
+    if (this.has(to)) throw new VolumeError(`volume ${to} already exists on this node`, "refused");
     const facts: VolumeFacts = { createdMs: this.#read(from, new Map()).createdMs, labels };
     replaceFileSync(join(this.#folder, from, FACTS), JSON.stringify(facts));
     renameSync(join(this.#folder, from), join(this.#folder, to));

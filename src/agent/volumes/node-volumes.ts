@@ -200,7 +200,7 @@ export class NodeVolumes {
       return await request(this.#engine!);
     } catch (error) {
       if (!(error instanceof VolumeError) || error.problem !== "away") throw error;
-      const advice = "where there is none any more, start tswarmd with --engine-socket off";
+      const advice = "if the engine was uninstalled, start tswarmd with --engine-socket off";
       throw new VolumeError(`the volume may be in the node's engine: ${error.message}; ${advice}`, "away");
     }
   }

@@ -38,7 +38,7 @@ export async function holdVolumes(
   return drafts.map((draft, at) => {
     const source = mounts.find(({ Destination }) => Destination === targetOf(at))?.Source;
     if (source) return source;
-    throw new EngineError(`the driver of volume ${draft.name} does not say where it is on this host`, 500);
+    throw new EngineError(`the driver of volume ${draft.name} did not report a mount point`, 500);
   });
 }
 

@@ -120,7 +120,10 @@ export class SandboxLifecycle {
         this.#connected = true;
         break;
       } catch (error) {
-        this.#deps.log(`${this.#label}: its network cannot be taken over yet: ${(error as Error).message}`, "warning");
+        this.#deps.log(
+          `${this.#label}: cannot restore its network, will retry: ${(error as Error).message}`,
+          "warning",
+        );
         await this.#deps.clock.pause(backOffMs(failures, this.#deps.random()));
       }
     }
@@ -135,7 +138,7 @@ export class SandboxLifecycle {
     try {
       await this.#network.drain(task, { isBrief, signal: this.#detached.signal });
     } catch (error) {
-      this.#deps.log(`${this.#label}: not drained before it stops: ${(error as Error).message}`, "warning");
+      this.#deps.log(`${this.#label}: failed to drain before stopping: ${(error as Error).message}`, "warning");
     }
   }
 
@@ -178,10 +181,10 @@ export class SandboxLifecycle {
       this.#released = true;
       this.#connected = false;
     } catch (error) {
-      this.#deps.log(`${this.#label}: its sandbox cannot be removed yet: ${(error as Error).message}`, "warning");
+      this.#deps.log(`${this.#label}: cannot remove its sandbox, will retry: ${(error as Error).message}`, "warning");
     }
   }
 }
 
 /** A single shared error, because an agent that stops detaches thousands of tasks. */
-const DETACHED = new Error("the agent stops");
+const DETACHED = new Error("the agent is stopping");

@@ -426,7 +426,7 @@ export class TaskManager {
       await this.#controller?.remove();
       return true;
     } catch (error) {
-      this.#deps.log(`${this.#label}: cannot be removed yet: ${(error as Error).message}`, "warning");
+      this.#deps.log(`${this.#label}: cannot remove the task, will retry: ${(error as Error).message}`, "warning");
       await this.#backOff(REMOVAL_BACKOFF_ATTEMPT, change);
       return false;
     }
@@ -476,7 +476,7 @@ export class TaskManager {
 }
 
 /** A single shared error, because creating one each time would cost more than everything else that a change involves. */
-const CHANGED = new Error("something else is wanted of the task");
+const CHANGED = new Error("the task's desired state changed");
 /**
  * The backoff starts at this attempt when a removal fails: what is being removed may be busy for a while, so a retry every 100 ms is of no use.
  */

@@ -56,7 +56,7 @@ export class TaskStore implements TaskRecords {
         tasks.push(task);
         continue;
       }
-      if (name.endsWith(SUFFIX)) this.#log(`${path} holds no task: removed`, "warning");
+      if (name.endsWith(SUFFIX)) this.#log(`removing invalid task file ${path}`, "warning");
       await rm(path, { force: true });
     }
     return tasks;

@@ -108,9 +108,7 @@ export class Worker {
         ids.filter((id) => !known.has(id)),
       );
     } catch (error) {
-      this.#deps.log(
-        `what earlier tasks of runtime ${executor.runtime} left is not known: ${(error as Error).message}`,
-      );
+      this.#deps.log(`cannot list orphaned tasks of runtime ${executor.runtime}: ${(error as Error).message}`);
     }
   }
 
@@ -228,7 +226,7 @@ export class Worker {
     if (executor) return executor;
     const names = this.#options.executors.map((candidate) => candidate.runtime).join(", ") || "none";
     throw new TaskError(
-      `${taskLabel(task)}: this node cannot run tasks of runtime ${runtime} (it has: ${names})`,
+      `${taskLabel(task)}: this node cannot run tasks of runtime ${runtime} (available: ${names})`,
       true,
     );
   }
@@ -243,14 +241,14 @@ export class Worker {
 
   async #purge(executor: Executor, id: string): Promise<void> {
     const { clock, random, log } = this.#deps;
-    log(`task ${id} is on this node but nobody knows it: its traces are removed`, "warning");
+    log(`removing orphaned task ${id}`, "warning");
     this.#purging.add(id);
     for (let attempt = 0; attempt < PURGE_ATTEMPTS && !this.#stopped; attempt++) {
       try {
         await executor.purge(id);
         break;
       } catch (error) {
-        log(`traces of task ${id} cannot be removed yet: ${(error as Error).message}`, "warning");
+        log(`cannot remove orphaned task ${id}, will retry: ${(error as Error).message}`, "warning");
         await clock.pause(backOffMs(attempt, random()));
       }
     }

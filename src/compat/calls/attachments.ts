@@ -1,6 +1,9 @@
 /** Calls of b1ce8b26, in which the sandbox of a standalone container was connected as that of its attachment's task. */
 import { containerOfAttachment, taskOfContainer } from "../../agent/attachments/attached-container.js";
-import type { ContainerAttachments, ContainerAttachmentsOptions } from "../../agent/attachments/container-attachments.js";
+import type {
+  ContainerAttachments,
+  ContainerAttachmentsOptions,
+} from "../../agent/attachments/container-attachments.js";
 import type { AgentNetwork, AgentNetworkOptions } from "../../agent/network/agent-network.js";
 import { type PublishedPort, readTask } from "../../agent/network/local-task.js";
 import { TaskError } from "../../agent/runtime/contract.js";

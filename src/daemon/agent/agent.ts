@@ -152,12 +152,12 @@ export class Agent {
       options.onFailure,
     );
     log(
-      `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlays by ${underlay.address} (${underlay.linkName})`,
+      `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlay traffic via ${underlay.address} (${underlay.linkName})`,
     );
     for (const reason of [...facts.loadBalancerReasons, ...facts.packetFilterReasons]) log(`not used: ${reason}`);
     const blocker = ipv6Blocker({}, facts);
-    if (blocker) log(`no IPv6 on overlays: ${blocker}`);
-    for (const reason of facts.encryptionReasons) log(`networks are not encrypted by ${reason}`);
+    if (blocker) log(`IPv6 is disabled on overlay networks: ${blocker}`);
+    for (const reason of facts.encryptionReasons) log(`network encryption is unavailable with ${reason}`);
     const agent = new Agent(options, client, facts);
     await agent.#begin();
     return agent;

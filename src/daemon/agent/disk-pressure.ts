@@ -29,7 +29,7 @@ export class DiskPressure {
     const isFull = bytes < MIN_BYTES * factor || files < MIN_FILES * factor;
     this.#isFull = isFull;
     if (!isFull) return undefined;
-    return bytes < MIN_BYTES * factor ? `less than ${MIN_BYTES >> 20} MiB free` : `fewer than ${MIN_FILES} files left`;
+    return bytes < MIN_BYTES * factor ? `less than ${MIN_BYTES >> 20} MiB free` : `fewer than ${MIN_FILES} inodes free`;
   }
 }
 

@@ -30,7 +30,7 @@ function answerWith(asked: Query, rcode: number, records = 0): UpstreamAnswer {
     })),
   });
   const read = readUpstreamAnswer(bytes, asked, 77);
-  if (!read) throw new Error("the answer does not fit the question");
+  if (!read) throw new Error("the response does not match the query");
   return read;
 }
 

@@ -42,7 +42,7 @@ test("no test and NONE mean no check", (t) => {
 const refused = [
   [["CMD"], /no command/],
   [["CMD-SHELL"], /no command/],
-  [["CMD-SHELL", "a", "b"], /one line for the shell/],
+  [["CMD-SHELL", "a", "b"], /exactly one command string/],
   [["curl", "localhost"], /CMD, CMD-SHELL or NONE, not curl/],
   [["CMD", "a\0b"], /NUL/],
 ] as const;
@@ -103,7 +103,7 @@ test("the start interval holds within the start period until the task is healthy
 test("the reason is one line of bounded length without control characters", (t) => {
   t.is(
     unhealthyText(3, { status: 7, output: "curl: (7)\n\u001b[31mrefused\t\u0007now\r\n" }, 2000),
-    "task: unhealthy: 3 checks in a row failed, the last ended with 7: curl: (7) [31mrefused now",
+    "task: unhealthy: 3 checks in a row failed, the last exited with status 7: curl: (7) [31mrefused now",
   );
   t.is(unhealthyText(1, { status: undefined, output: "" }, 1500), "task: unhealthy: the check took longer than 1.5s");
   const long = unhealthyText(2, { status: 1, output: "y".repeat(4096) }, 10);

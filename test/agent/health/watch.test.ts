@@ -121,7 +121,7 @@ test("a check that cannot be done counts as failed, with the reason", async (t) 
     [new Error("no pipe"), 0],
   ]);
   await clock.advance(60_000);
-  t.is(journal.at(-2), "task: unhealthy: 2 checks in a row failed, the last ended with 126: no pipe at 60");
+  t.is(journal.at(-2), "task: unhealthy: 2 checks in a row failed, the last exited with status 126: no pipe at 60");
 });
 
 test("within the start period checks come at the start interval and do not count", async (t) => {
@@ -144,7 +144,7 @@ test("within the start period checks come at the start interval and do not count
 test("the start period of a task that another agent started counts from the task's start", async (t) => {
   const { clock, journal } = begin([[1, 0]], { times: { startPeriodMs: 12_000, retries: 1 }, upMs: 20_000 });
   await clock.advance(31_000);
-  t.is(journal.at(-2), "task: unhealthy: the check ended with 1: out at 30");
+  t.is(journal.at(-2), "task: unhealthy: the check exited with status 1: out at 30");
 });
 
 test("an adopted healthy task is healthy at once, and its failures count", async (t) => {
@@ -154,7 +154,7 @@ test("an adopted healthy task is healthy at once, and its failures count", async
     "healthy 0",
     "begin 30",
     "end 30",
-    "task: unhealthy: the check ended with 1: out at 30",
+    "task: unhealthy: the check exited with status 1: out at 30",
     "close 30",
   ]);
 });

@@ -95,7 +95,7 @@ test("a damaged record of pulls counts as empty, with a warning", async (t) => {
     writeFileSync(join(folder, "pulled-images.json"), text);
     const lines: string[] = [];
     t.is(new PulledImages(folder, (line) => lines.push(line)).all.size, 0);
-    t.regex(lines.join(), /images that were pulled so far are kept/);
+    t.regex(lines.join(), /images pulled so far will not be cleaned up/);
   }
 });
 

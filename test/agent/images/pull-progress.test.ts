@@ -63,7 +63,7 @@ test("a queued pull lasts as long as others download, and then has a limit too",
   }
   t.is(reasons.length, 0);
   clock.advance(1000);
-  t.deepEqual(reasons, ["nothing came for 60 seconds"]);
+  t.deepEqual(reasons, ["no data received for 60 seconds"]);
   clock.advance(540_000);
-  t.regex(reasons[1]!, /has not begun to download it for 600 seconds/);
+  t.regex(reasons[1]!, /download has not started after 600 seconds/);
 });

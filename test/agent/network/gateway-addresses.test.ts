@@ -49,7 +49,7 @@ test("a damaged file is named and left alone", (t) => {
   withFile((file) => {
     new GatewayAddresses(file, () => "172.18.0.0/16");
     writeFileSync(file, "{");
-    t.throws(() => new GatewayAddresses(file, () => "172.18.0.0/16"), { message: /gateway\.json is damaged/ });
+    t.throws(() => new GatewayAddresses(file, () => "172.18.0.0/16"), { message: /gateway\.json is corrupt/ });
   });
 });
 

@@ -151,7 +151,7 @@ test("a sandbox speaks IPv6 where a network has it and nowhere else, and forward
 
 test("a node that cannot support IPv6 wants no IPv6 state, and reports the reason", (t) => {
   const reasons = [
-    [{ hasIpv6: false }, "its kernel has no IPv6"],
+    [{ hasIpv6: false }, "its kernel does not support IPv6"],
     [{ underlayMtu: 1329 }, "an MTU of 1279 bytes on the overlay is too small for IPv6, which needs 1280"],
   ] as const;
   for (const [means, reason] of reasons) {

@@ -70,7 +70,7 @@ async function waited(wait: typeof untilListening | typeof untilServed, one: Cas
   return [Math.floor(nowMs / 500) / 2, ...lines];
 }
 
-const silent = (ports: string) => `does not listen on ${ports} after …; it gets traffic all the same`;
+const silent = (ports: string) => `is not listening on ${ports} after …; sending it traffic anyway`;
 const STARTS: readonly (readonly [what: string, one: Case, expected: readonly [number, ...string[]]])[] = [
   ["without ports does not wait", {}, [0]],
   ["waits for its published port", { task: PUBLISHED, listens: { 80: 2 } }, [2]],
@@ -97,7 +97,7 @@ for (const [what, one, expected] of STARTS) {
   test(`a new task ${what}`, async (t) => t.deepEqual(await waited(untilListening, one), [...expected]));
 }
 
-const CUT = "still has connections after the drain timeout of …; it is stopped now";
+const CUT = "still has connections after the drain timeout of …; stopping it";
 const timeout = (drainTimeoutMs: number) => [serviceRow({ drainTimeoutMs })];
 const STOPS: typeof STARTS = [
   ["without connections does not wait", { peers: [peer()], finishes: 0 }, [0]],

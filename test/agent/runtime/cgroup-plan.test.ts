@@ -79,7 +79,7 @@ test("a missing controller is an error that names it, but only when a limit need
   t.throws(() => plan([emptyV2], { memoryBytes: 1 }), message("memory", "memory"));
   t.throws(() => plan([], { pids: 1 }), message("process", "pids"));
   t.throws(() => plan([v2], { memoryBytes: 1, memorySwappiness: 5 }), {
-    message: "cgroup version 2 has no swappiness of a group",
+    message: "cgroup v2 does not support swappiness",
   });
   t.deepEqual(plan([], {}), {
     ownProcesses: 1,

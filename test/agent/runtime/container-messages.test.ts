@@ -20,17 +20,20 @@ const HEAD = `${RESOLVE}: unexpected status from HEAD request to https://r.examp
 const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   [
     'Get "https://r.example/v2/a/manifests/1": no basic auth credentials',
-    /the registry refuses: no basic auth credentials: .*--with-registry-auth/,
+    /registry access denied: no basic auth credentials: .*--with-registry-auth/,
   ],
   [
     "pull access denied for a, repository does not exist or may require 'docker login': denied: requested access to the resource is denied",
-    /the registry refuses: pull access denied for a: "docker login", then/,
+    /registry access denied: pull access denied for a: run "docker login", then/,
   ],
   ["manifest for a:9 not found: manifest unknown: manifest unknown", /has no such image: check its name and tag$/],
-  ["no matching manifest for linux/amd64 in the manifest list entries", /not for this node's, linux\/amd64: build it/],
+  [
+    "no matching manifest for linux/amd64 in the manifest list entries",
+    /not available for this node's platform linux\/amd64: build it/,
+  ],
   [
     'Get "https://10.0.0.5:5000/v2/": http: server gave HTTP response to HTTPS client',
-    /speaks no TLS: .*"insecure-registries"/,
+    /does not use TLS: .*"insecure-registries"/,
   ],
   [
     "write /var/lib/docker/tmp/GetImageBlob1: no space left on device",
@@ -41,32 +44,35 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
     /cannot be reached from this node: dial tcp: lookup registry-1.docker.io: no such host$/,
   ],
   ["toomanyrequests: You have reached your pull rate limit.", /pulled: toomanyrequests: You have reached/],
-  ["unauthorized: authentication required", /refuses: unauthorized: authentication required: "docker login"/],
-  ["received unexpected HTTP status: 503 Service Unavailable", /its registry has a fault: 503 Service Unavailable$/],
+  ["unauthorized: authentication required", /access denied: unauthorized: authentication required: run "docker login"/],
+  [
+    "received unexpected HTTP status: 503 Service Unavailable",
+    /its registry returned an error: 503 Service Unavailable$/,
+  ],
   [
     'Get "https://r.example/v2/": x509: certificate signed by unknown authority',
     /does not trust its registry: x509: certificate signed by unknown authority: .*certs\.d/,
   ],
   // The remaining messages are those of the containerd image store.
-  [`${HEAD}: 401 Unauthorized`, /the registry refuses: 401 Unauthorized: "docker login"/],
-  [`unknown: ${HEAD}: 403 Forbidden`, /the registry refuses: 403 Forbidden: "docker login"/],
-  [`unknown: ${HEAD}: 429 Too Many Requests`, /limits the rate of pulls: wait/],
-  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry has a fault: 503 Service Unavailable$/],
+  [`${HEAD}: 401 Unauthorized`, /registry access denied: 401 Unauthorized: run "docker login"/],
+  [`unknown: ${HEAD}: 403 Forbidden`, /registry access denied: 403 Forbidden: run "docker login"/],
+  [`unknown: ${HEAD}: 429 Too Many Requests`, /rate limit reached: wait/],
+  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry returned an error: 503 Service Unavailable$/],
   [
     `${RESOLVE}: pull access denied, repository does not exist or may require authorization: authorization failed: no basic auth credentials`,
-    /the registry refuses: no basic auth credentials: "docker login"/,
+    /registry access denied: no basic auth credentials: run "docker login"/,
   ],
   [
     `error from registry: ${RESOLVE}: failed to authorize: failed to fetch anonymous token: unexpected status from GET request to https://r.example/token: 401 Unauthorized`,
-    /the registry refuses: 401 Unauthorized: "docker login"/,
+    /registry access denied: 401 Unauthorized: run "docker login"/,
   ],
-  ["error from registry: denied\ndenied", /the registry refuses: denied denied: "docker login"/],
+  ["error from registry: denied\ndenied", /registry access denied: denied denied: run "docker login"/],
   [`${RESOLVE}: r.example/a:9: not found`, /has no such image/],
   ['failed to resolve reference "r.example/unauthorized:9": r.example/unauthorized:9: not found', /has no such image/],
-  ["no match for platform in manifest: not found", /built for other platforms, and not for this node's: build it/],
+  ["no match for platform in manifest: not found", /not available for this node's platform: build it/],
   [
     "no matching manifest for linux/amd64 in the manifest list entries: no match for platform in manifest: not found",
-    /not for this node's, linux\/amd64: build it/,
+    /not available for this node's platform linux\/amd64: build it/,
   ],
 ];
 for (const [said, told] of PULLS) {

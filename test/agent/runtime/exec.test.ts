@@ -158,7 +158,7 @@ test("commands end with their task, and cannot start in a task that is not runni
   const session = await task.exec(command(["sleep", "615"]));
   await task.terminate();
   t.is(await session.exit, 137);
-  await t.throwsAsync(task.exec(command(["ls"])), { message: "web.1: the task does not run" });
+  await t.throwsAsync(task.exec(command(["ls"])), { message: "web.1: the task is not running" });
 });
 
 test("a restarted agent kills orphaned commands", async (t) => {

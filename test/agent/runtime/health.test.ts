@@ -146,7 +146,7 @@ test("a task without a health check gets none, and an invalid check is rejected"
   t.is(bed.controller(["true"]).healthCheck(), undefined);
   t.is(bed.controller(["true"], { healthcheck: { test: ["NONE"] } }).healthCheck(), undefined);
   t.throws(() => bed.controller(["true"], { healthcheck: { test: ["RUN", "x"] } }), {
-    message: /web\.1: a health check begins with CMD, CMD-SHELL or NONE, not RUN/,
+    message: /web\.1: a health check must begin with CMD, CMD-SHELL or NONE, not RUN/,
   });
 });
 

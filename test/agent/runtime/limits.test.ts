@@ -43,7 +43,7 @@ test("a worker that uses up the memory shows in the command's failure, not in it
   const bed = makeTaskBed(t);
   const limits = { limits: { memoryBytes: 24 * MIB }, swapBytes: 0 };
   const failed = await bed.shell("tail /dev/zero; exit 9", {}, limits);
-  t.deepEqual(failed.exit, { code: 9, message: "out of memory: a process of it was killed at 24 MiB" });
+  t.deepEqual(failed.exit, { code: 9, message: "out of memory: one of its processes was killed at 24 MiB" });
   t.deepEqual((await bed.shell("tail /dev/zero; exit 0", {}, limits)).exit, { code: 0 });
 });
 

@@ -75,7 +75,7 @@ test("an agent that exits during the transfer makes the set-up fail instead of l
   const { status, out, errors } = await over;
   t.is(status, 1);
   t.is(out, "");
-  t.is(errors, "two did not come in full\n");
+  t.is(errors, "two was not received completely\n");
 });
 
 test("the next agent unblocks a set-up whose agent exited before anything was read", async (t) => {
@@ -91,7 +91,7 @@ test("the next agent unblocks a set-up whose agent exited before anything was re
   });
   const { status, errors } = await over;
   t.is(status, 1);
-  t.is(errors, "one did not come in full\n");
+  t.is(errors, "one was not received completely\n");
 });
 
 test("a secret or config with an invalid file target is rejected by name", (t) => {
@@ -102,9 +102,9 @@ test("a secret or config with an invalid file target is rejected by name", (t) =
       fail,
     );
   t.throws(() => read("../x"), { message: /^secret pw: the target "..\/x" is not a plain path/ });
-  t.throws(() => read("x", { uid: "www" }), { message: "secret pw: its owner is no number" });
+  t.throws(() => read("x", { uid: "www" }), { message: "secret pw: uid and gid must be numbers" });
   t.throws(() => readPayloadFiles([{ ...secret("pw"), target: undefined }], [], fail), {
-    message: "secret pw has no file as its target",
+    message: "secret pw has no target file",
   });
   t.is(read("/run/secrets/deep/x")[0]?.target, "deep/x", "below the folder, however it is written");
   t.deepEqual(payloadLines([], []), []);

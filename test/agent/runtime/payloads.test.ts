@@ -101,11 +101,11 @@ test("where the host has no such file the task is refused, with what to do; noth
   t.true(error?.fatal);
   t.is(
     error?.message,
-    `web.1: config site: ${missing} is not there on this host: make it an empty file, or take a name below /run/configs`,
+    `web.1: config site: ${missing} does not exist on this host: create an empty file there, or use a path under /run/configs`,
   );
   t.false(existsSync(missing));
   const folder = bed.controller(["true"], { secrets: [secret("password", "/etc")] });
-  await t.throwsAsync(folder.prepare(), { message: /secret password: \/etc is no file on this host/ });
+  await t.throwsAsync(folder.prepare(), { message: /secret password: \/etc is not a file on this host/ });
 });
 
 test("large binary payloads arrive complete and in order", async (t) => {
@@ -171,11 +171,11 @@ test("a payload that may still arrive is a temporary error, and one that will no
   const task = bed.controller(["sh", "-c", "cat /run/secrets/p"], { secrets: [secret("late", "p")] });
   const early = await t.throwsAsync<TaskError>(task.prepare(), { instanceOf: TaskError });
   t.false(early?.fatal);
-  t.is(early?.message, "web.1: secret late is not on this node until a manager has been reached");
+  t.is(early?.message, "web.1: secret late is unavailable until this node reaches a manager");
   bed.payloads.isComplete = true;
   const never = await t.throwsAsync<TaskError>(task.prepare(), { instanceOf: TaskError });
   t.true(never?.fatal);
-  t.is(never?.message, "web.1: secret late was not given to this node");
+  t.is(never?.message, "web.1: secret late was not sent to this node");
   bed.payloads.secrets.set("late", Buffer.from("here"));
   await task.prepare();
   await task.start(bed.sandbox);

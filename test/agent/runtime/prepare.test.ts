@@ -15,14 +15,14 @@ test("a task that can never run is rejected in one line before anything is creat
     [["nodee"], {}, `command not found: nodee (looked in ${DEFAULT_PATH})`],
     [["sh"], { env: ["PATH=/nowhere:/no"] }, "command not found: sh (looked in /nowhere:/no)"],
     [["./sh"], { dir: "/usr" }, "command not found: ./sh"],
-    [["/etc"], {}, "/etc is not a program but a folder"],
+    [["/etc"], {}, "/etc is a directory, not a program"],
     [[`${folder}/plain`], {}, `${folder}/plain is not executable`],
     [["sh"], { user: "nosuchuser" }, "no such user: nosuchuser"],
     [["sh"], { user: "root:nosuchgroup" }, "no such group: nosuchgroup"],
     [["sh"], { groups: ["nosuchgroup"] }, "no such group: nosuchgroup"],
     [["sh"], { user: "4294967295" }, "no such user: 4294967295"],
-    [["sh"], { dir: "/nosuchfolder" }, "working folder /nosuchfolder: ENOENT"],
-    [["sh"], { dir: "/etc/passwd" }, "working folder /etc/passwd is not a folder"],
+    [["sh"], { dir: "/nosuchfolder" }, "working directory /nosuchfolder: ENOENT"],
+    [["sh"], { dir: "/etc/passwd" }, "working directory /etc/passwd is not a directory"],
   ];
   for (const [command, spec, message] of cases) {
     const error = await t.throwsAsync(bed.controller(command, spec).prepare());
@@ -38,15 +38,15 @@ test("a spec that makes no sense has no controller", (t) => {
       t.throws(() => bed.controller(command, spec)),
       { name: "TaskError", fatal: true, message: `web.1: ${message}` },
     );
-  refused([], {}, "the service gives no command");
-  refused(["sh"], { dir: "relative" }, "the working folder relative is not an absolute path");
+  refused([], {}, "the service has no command");
+  refused(["sh"], { dir: "relative" }, "the working directory relative is not an absolute path");
   refused(["sh"], { stopSignal: "SIGNOT" }, "no such stop signal: SIGNOT");
-  refused(["sh"], { env: ["=x"] }, 'environment variable name "" cannot be used');
-  refused(["sh"], { env: ["a b=x"] }, 'environment variable name "a b" cannot be used');
-  refused(["sh"], { pidsLimit: -1 }, "a resource limit is negative");
-  refused(["sh\0"], {}, "a NUL character in the command, folder or user");
+  refused(["sh"], { env: ["=x"] }, 'invalid environment variable name ""');
+  refused(["sh"], { env: ["a b=x"] }, 'invalid environment variable name "a b"');
+  refused(["sh"], { pidsLimit: -1 }, "resource limits must not be negative");
+  refused(["sh\0"], {}, "the command, working directory or user contains a NUL character");
   const escaping = processTask("../escape", ["sh"]);
-  t.throws(() => bed.executor.controller(escaping), { message: /cannot name a folder/ });
+  t.throws(() => bed.executor.controller(escaping), { message: /invalid task ID/ });
   const other = Task.fromPartial({
     id: "x",
     spec: {

@@ -112,7 +112,7 @@ test("a command and its folder may come from a mount", async (t) => {
 const { source, target } = { source: "/etc", target: "/mnt" };
 const volume = { type: 1, source: "data", target };
 const refused: readonly (readonly [string, object, RegExp])[] = [
-  ["a volume of the cluster", { type: 4, source: "data", target }, /bind mounts, volumes and tmpfs only/],
+  ["a volume of the cluster", { type: 4, source: "data", target }, /only bind mounts, volumes and tmpfs/],
   [
     "an image",
     { ...volume, volumeOptions: { driverConfig: { name: "com.tswarm.image" } } },
@@ -130,8 +130,8 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
     /the subpath "\/etc" is not a relative path/,
   ],
   ["a relative target", { source, target: "mnt" }, /the mount target "mnt" is not an absolute path/],
-  ["a mount over /proc", { source, target: "/proc/x" }, /a task has \/proc of its own/],
-  ["a shared mount", { source, target, bindOptions: { propagation: 2 } }, /cannot be shared with the host/],
+  ["a mount over /proc", { source, target: "/proc/x" }, /conflicts with the task's own \/proc/],
+  ["a shared mount", { source, target, bindOptions: { propagation: 2 } }, /do not support shared mount propagation/],
 ];
 for (const [what, mount, message] of refused) {
   test(`refused: ${what}`, (t) => {
@@ -146,11 +146,11 @@ test("a mount path that the host lacks is reported before the start, and is not 
   const missing = join(folder, "missing");
   const noSource = bed.controller(["true"], { mounts: [{ source: missing, target: folder }] });
   await t.throwsAsync(noSource.prepare(), {
-    message: `web.1: mount ${folder}: this host has no ${missing} (its source)`,
+    message: `web.1: mount ${folder}: source ${missing} does not exist on this host`,
   });
   const noTarget = bed.controller(["true"], { mounts: [{ type: 2, target: missing }] });
   await t.throwsAsync(noTarget.prepare(), {
-    message: `web.1: mount ${missing}: this host has no ${missing} (its target)`,
+    message: `web.1: mount ${missing}: target ${missing} does not exist on this host`,
   });
   t.false(existsSync(missing));
 });

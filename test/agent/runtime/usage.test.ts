@@ -75,6 +75,6 @@ test("usage and the process list include exec commands and exclude the agent's h
   );
   session.close();
   await task.terminate();
-  await t.throwsAsync(task.usage(), { message: "web.1: the task does not run" });
-  await t.throwsAsync(task.processes(), { message: "web.1: the task does not run" });
+  await t.throwsAsync(task.usage(), { message: "web.1: the task is not running" });
+  await t.throwsAsync(task.processes(), { message: "web.1: the task is not running" });
 });

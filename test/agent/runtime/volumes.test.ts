@@ -80,7 +80,7 @@ test("a subpath of a volume can be mounted, but cannot escape the volume", async
   symlinkSync(outside, join(dataOf(bed, "data"), "way-out"));
   const escaping = bed.controller(["ls", target], { mounts: [volume("way-out")] });
   await escaping.prepare();
-  await t.throwsAsync(escaping.start(bed.sandbox), { message: /the subpath way-out leads out of the volume/ });
+  await t.throwsAsync(escaping.start(bed.sandbox), { message: /the subpath way-out is outside the volume/ });
   const missing = bed.controller(["ls", target], { mounts: [volume("nowhere")] });
   await missing.prepare();
   await t.throwsAsync(missing.start(bed.sandbox), { message: /can't cd to .*nowhere/ });

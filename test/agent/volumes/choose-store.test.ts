@@ -18,11 +18,15 @@ const TABLE: readonly (readonly [
   ["a new one without an engine", draft("new"), "folder", { engine: false }],
   ["one that is there", draft("old"), "folder"],
   ["one that is there, whatever options it is asked for with", draft("old", NFS), "folder"],
-  ["another driver's of a name that is taken", draft("old", { driver: "ceph" }), /^create old: the node has a volume/],
+  [
+    "another driver's of a name that is taken",
+    draft("old", { driver: "ceph" }),
+    /^create old: the node already has a volume/,
+  ],
   ["one of another driver", draft("new", { driver: "ceph" }), "engine"],
   ["a driver without an engine", draft("new", { driver: "ceph" }), /the volume driver ceph needs/, { engine: false }],
   ["options", draft("new", NFS), "engine"],
-  ["options without an engine", draft("new", NFS), /options of volumes \(type, device\) need a/, { engine: false }],
+  ["options without an engine", draft("new", NFS), /volume options \(type, device\) need a/, { engine: false }],
   ["a new one without a name", draft(""), "engine"],
   ["a task's own", draft(""), "folder", { isForTask: true }],
   ["a task's own with options", draft("", NFS), "engine", { isForTask: true }],
@@ -56,5 +60,7 @@ test("a volume in the node's own folder becomes a bind mount of the container, a
   const bind = Mount.fromPartial({ type: BIND, source: own.get("data")!, target: "/a", readonly: true });
   t.deepEqual(withOwnVolumes([data, ...others], own), [bind, ...others]);
   const part = { ...data, volumeOptions: { ...data.volumeOptions!, subpath: "a" } };
-  t.throws(() => withOwnVolumes([part], own), { message: /volume data is in the node's own folder.*not a alone/ });
+  t.throws(() => withOwnVolumes([part], own), {
+    message: /volume data is in the node's state directory.*not the subpath a/,
+  });
 });

@@ -255,7 +255,7 @@ test("discard removes a committed copy, also after a restart, and never a volume
   await other.begin();
   await other.copy("final");
   await target.volumes.create(draft(other.name));
-  await t.throwsAsync(other.commit(), { message: /exists on this node already/ });
+  await t.throwsAsync(other.commit(), { message: /already exists on this node/ });
   await other.discard();
   t.deepEqual(await target.namesLike(other.name), [other.name]);
 });
@@ -297,7 +297,7 @@ test("too little space is refused with both figures, and a disk that fills up fa
   mountVolumes(t, target, "-t", "tmpfs", "-o", "size=130m");
   const large = await BedMove.of(new BedNode(t), target, "head -c 4M /dev/urandom >file");
   await t.throwsAsync(large.begin(), {
-    message: /^too little space .*: 130\.0 MiB are free, and 132\.4 MiB are needed/,
+    message: /^not enough space .*: 130\.0 MiB are free, and 132\.4 MiB are needed/,
   });
   const growing = await BedMove.of(large.source, target);
   await growing.begin();
@@ -317,7 +317,7 @@ test("attributes that the target cannot store fail a live pass", async (t) => {
 test("a missing volume, a mount in the volume and a name that the target has are refused", async (t) => {
   const taken = await newMove(t);
   await taken.target.volumes.create(draft(taken.name));
-  await t.throwsAsync(taken.begin(), { message: /^volume data-\w+ exists on this node already: remove/ });
+  await t.throwsAsync(taken.begin(), { message: /^volume data-\w+ already exists on this node: remove/ });
   const missing = await newMove(t);
   await missing.source.volumes.remove(missing.name);
   await t.throwsAsync(missing.begin(), { message: /^volume data-\w+ is missing on this node$/ });

@@ -37,7 +37,10 @@ test("a task is put into rotation when it is healthy, out of it when it is not, 
   await journal.seen("FAILED one");
   const lived = journal.of("one");
   t.deepEqual(lived.slice(lived.indexOf("activate")), ["activate", "RUNNING", "drain", "withdraw", "FAILED"]);
-  t.regex(statuses.get("one")!.err, /^task: unhealthy: 2 checks in a row failed, the last ended with 1: cat: .*flag/);
+  t.regex(
+    statuses.get("one")!.err,
+    /^task: unhealthy: 2 checks in a row failed, the last exited with status 1: cat: .*flag/,
+  );
   t.is(statuses.get("one")!.runtimeStatus!.value.exitCode, 0);
   t.deepEqual(bed.pids("one"), []);
 });

@@ -97,7 +97,7 @@ test("a task that never gets healthy is stopped and has failed, with the reason;
   ]);
   t.is(
     statuses.get("one")!.err,
-    "task: unhealthy: 2 checks in a row failed, the last ended with 4: connection refused",
+    "task: unhealthy: 2 checks in a row failed, the last exited with status 4: connection refused",
   );
 });
 
@@ -124,7 +124,7 @@ test("a starting task reports why it is not healthy, and the reason is cleared o
   worker.apply(complete([assignedTask("one")]));
   await check(1, "warming up");
   await journal.seen("STARTING one", 2);
-  t.is(statuses.get("one")!.err, "task: not healthy yet: the last check ended with 1: warming up");
+  t.is(statuses.get("one")!.err, "task: not healthy yet: the last check exited with status 1: warming up");
   await check(0);
   await journal.seen("RUNNING one");
   t.is(statuses.get("one")!.err, "");

@@ -87,7 +87,7 @@ test("a task that an agent finds on its disk waits for its secret until a manage
   await first.stop();
   t.deepEqual(holders(bed.stateDir), []);
   const second = await startWorker(t, bed);
-  const late = "web.1: secret password is not on this node until a manager has been reached";
+  const late = "web.1: secret password is unavailable until this node reaches a manager";
   await until(() => second.statuses.get("one")?.err === late);
   second.worker.apply(given([task()]));
   await second.journal.seen("RUNNING one");
@@ -100,7 +100,7 @@ test("a task whose secret the manager did not give is rejected, by the secret's 
   const { worker, journal, statuses } = await startWorker(t, bed);
   worker.apply(complete([task()]));
   await journal.seen("REJECTED one");
-  t.is(statuses.get("one")?.err, "web.1: secret password was not given to this node");
+  t.is(statuses.get("one")?.err, "web.1: secret password was not sent to this node");
 });
 
 test("a running task keeps its file when the agent starts anew and knows no secret", async (t) => {

@@ -260,7 +260,7 @@ test("a running exclusive task does not fail because the agent has lost its runt
   bed.worker.apply(complete([assignedTask("one", { annotations, spec, status: { state: TaskState.RUNNING } })]));
   await paused(bed);
   t.is(bed.statuses.get("one")!.state, TaskState.RUNNING);
-  t.regex(bed.statuses.get("one")!.err, /^may still be running, .* of runtime container \(it has: process\)$/);
+  t.regex(bed.statuses.get("one")!.err, /^may still be running, .* of runtime container \(available: process\)$/);
 });
 
 for (const [known, expected] of [
@@ -297,7 +297,7 @@ test("a task of a runtime that this node has not is rejected by name", async (t)
   const { worker, journal, statuses } = await makeBed(t);
   worker.apply(complete([assignedTask("one", { spec: { runtime: { $case: "container", value: { image: "x" } } } })]));
   await journal.seen("REJECTED one");
-  t.is(statuses.get("one")!.err, "web.1: this node cannot run tasks of runtime container (it has: process)");
+  t.is(statuses.get("one")!.err, "web.1: this node cannot run tasks of runtime container (available: process)");
   t.is(statuses.get("one")!.message, "resolving controller failed");
 });
 

@@ -25,6 +25,6 @@ asRoot(
     );
     ip("route", "add", "default", "via", "198.51.100.1");
     t.like(await one.node.init({ advertiseAddr: "203.0.113.9" }), { managerAddr: "203.0.113.9:2377" });
-    t.regex(one.log, /overlays by 198\.51\.100\.2 \(wan0\)/);
+    t.regex(one.log, /overlay traffic via 198\.51\.100\.2 \(wan0\)/);
   },
 );

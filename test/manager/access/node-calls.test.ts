@@ -158,7 +158,7 @@ test("any manager proxies a call to any node, and large streams arrive complete 
   t.deepEqual(
     tasks.map(({ taskId, error }) => [taskId, error]),
     [
-      ["task", "what tasks of this runtime use is not known"],
+      ["task", "this runtime does not report resource usage"],
       ["nosuch", "task nosuch is not on this node"],
     ],
   );

@@ -9,7 +9,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
-const UNHEALTHY = "task: unhealthy: 3 checks in a row failed, the last ended with 1: refused";
+const UNHEALTHY = "task: unhealthy: 3 checks in a row failed, the last exited with status 1: refused";
 
 /** Runs a service with two tasks, then updates it to a version whose tasks stay in STARTING. */
 async function begin(cluster: TestCluster, failureAction: FailureAction) {

@@ -147,7 +147,7 @@ export class SimulatedNodeVolumes {
       const { process, staged } = this.#world.volumes!.receivers[port - 1]!;
       if (!writes) throw failedPrecondition(`volume ${name} is missing on this node`);
       if (!process.isAlive || !this.#world.network.passes(this.#process.host.name, address)) {
-        throw failedPrecondition("the connection to the target broke off");
+        throw failedPrecondition("lost the connection to the target");
       }
       staged.writes = writes;
       return { bytes: writes.length };
@@ -170,7 +170,7 @@ export class SimulatedNodeVolumes {
   }
 
   #checkFree(name: string): void {
-    if (this.#disk.copies.has(name)) throw failedPrecondition(`volume ${name} exists on this node already`);
+    if (this.#disk.copies.has(name)) throw failedPrecondition(`volume ${name} already exists on this node`);
   }
 
   #checkUnused(name: string, copy: Copy): void {

@@ -45,7 +45,7 @@ export class DataPlaneClient {
       log(`the data plane thread failed: ${stackOf(error)}`, "err");
       this.#fail(error);
     });
-    this.#worker.on("exit", (code) => this.#fail(new Error(`the data plane ended with status ${code}`)));
+    this.#worker.on("exit", (code) => this.#fail(new Error(`the data plane exited with status ${code}`)));
   }
 
   /** Starts the data plane's Worker. @throws Error with one clear line when the kernel lacks what a node needs */

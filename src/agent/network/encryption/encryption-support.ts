@@ -9,7 +9,7 @@ const NEEDS = {
   wireguard: [wireguardFeature],
 } as const;
 
-const NEEDS_IPV4 = "this node's tunnels use IPv6, and only those of IPv4 are encrypted";
+const NEEDS_IPV4 = "this node's tunnels use IPv6, but encryption requires IPv4";
 
 /**
  * Probes the kernel, in namespaces that are deleted when the probes end.

@@ -81,7 +81,7 @@ function read(file: string, log: (line: string) => void): NetworkKeyRing {
   try {
     return readStateFile(file, readRing) ?? NO_KEYS;
   } catch (error) {
-    log(`the keys of encrypted networks cannot be read and have to come from a manager: ${(error as Error).message}`);
+    log(`cannot read the network encryption keys, waiting for a manager to send them: ${(error as Error).message}`);
     return NO_KEYS;
   }
 }

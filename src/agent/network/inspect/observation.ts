@@ -105,7 +105,7 @@ function trafficPathItems({ name, obstacles }: TrafficPath): readonly ObservedIt
   const path = { kind: "firewall", place: "host", key: name, wanted: "open" };
   if (obstacles.length === 0) return [observedItem({ ...path, found: "open", state: ItemState.ITEM_PRESENT })];
   return obstacles.map(({ found, remedy }) =>
-    observedItem({ ...path, found: `shut by ${found}`, remedy, state: ItemState.ITEM_DIFFERENT }),
+    observedItem({ ...path, found: `blocked by ${found}`, remedy, state: ItemState.ITEM_DIFFERENT }),
   );
 }
 

@@ -39,5 +39,5 @@ function choices(tasks: readonly Endpoint[], addressOf: (task: Endpoint) => stri
       (task) => `${task.taskName} ${addressOf(task)} ${task.nodeId === nodeId ? "here" : `by ${task.tunnelAddress}`}`,
     )
     .sort();
-  return backends.length === 0 ? "refused: no task serves" : backends.join(" | ");
+  return backends.length === 0 ? "refused: no task is ready" : backends.join(" | ");
 }

@@ -16,7 +16,7 @@ export function ipv6Blocker(
   network: Pick<NetworkFacts, "mtuOption" | "encryption">,
   { hasIpv6, underlayMtu }: Ipv6Capabilities,
 ): string | undefined {
-  if (!hasIpv6) return "its kernel has no IPv6";
+  if (!hasIpv6) return "its kernel does not support IPv6";
   const mtu = networkMtu(network, underlayMtu);
   if (mtu < IPV6_MTU_MIN)
     return `an MTU of ${mtu} bytes on the overlay is too small for IPv6, which needs ${IPV6_MTU_MIN}`;

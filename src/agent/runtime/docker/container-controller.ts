@@ -228,7 +228,7 @@ export class ContainerController implements TaskController {
   async #whileRunning<Result>(work: (id: string) => Promise<Result>): Promise<Result> {
     return this.#withTaskErrors(async () => {
       const { Id: id, State: state } = await this.#inspect();
-      if (!state.Running) this.#fail("its container does not run");
+      if (!state.Running) this.#fail("its container is not running");
       return work(id);
     });
   }
@@ -238,8 +238,8 @@ export class ContainerController implements TaskController {
       (one) => !this.#deps.allowed.includes(one),
     );
     if (refused === undefined) return;
-    const what = refused === "privileged" ? "privileged containers" : `containers with ${refused} of the host`;
-    this.#fail(`this node does not allow ${what}: start tswarmd with --allow ${refused} to change that`);
+    const what = refused === "privileged" ? "privileged containers" : `containers with host ${refused}`;
+    this.#fail(`this node does not allow ${what}: start tswarmd with --allow ${refused}`);
   }
 
   async #create(spec: ContainerSpec): Promise<void> {

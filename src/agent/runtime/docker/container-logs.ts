@@ -40,7 +40,7 @@ const RETRY_DELAY_MS = 1000;
 /** By how much the two streams of a container may be out of order: a log that is read again is read from so long before its newest line. */
 const OVERLAP_NANOS = 500_000_000n;
 
-const NO_READABLE_LOG = "its log driver keeps none there: json-file, local and journald do (--log-driver)";
+const NO_READABLE_LOG = "its log driver does not support reading: use --log-driver json-file, local or journald";
 
 /** Both output streams of one container, in the order in which it wrote them. */
 class ContainerLogSource implements LogSource {
@@ -121,7 +121,7 @@ class ContainerLogSource implements LogSource {
       if (log.hasEnded) return this.#ended(log);
       if (follow && this.#hasBegun) return this.#lane.rest();
       const isMore = await log.more(follow ? FIRST_LINES_MS : IDLE_TIMEOUT_MS);
-      if (!follow && !isMore) throw new Error("the Docker Engine does not go on with it");
+      if (!follow && !isMore) throw new Error("the Docker Engine stopped sending it");
       this.#hasBegun = true;
     }
   }

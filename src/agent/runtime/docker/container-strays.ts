@@ -18,7 +18,7 @@ export async function killStrays(containerId: string, label: string): Promise<vo
   const deadline = performance.now() + DEADLINE_MS;
   for (let killed = await killMembers(containerId); killed.length > 0; killed = await killMembers(containerId)) {
     if (performance.now() > deadline) {
-      throw new TaskError(`${label}: processes ${killed.join(", ")} do not go although they were killed`, false);
+      throw new TaskError(`${label}: processes ${killed.join(", ")} are still running after SIGKILL`, false);
     }
     await pause(POLL_INTERVAL_MS);
   }

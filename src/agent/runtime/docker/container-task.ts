@@ -42,10 +42,9 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
   const fail = (reason: string): never => {
     throw new TaskError(`${label}: ${reason}`, true);
   };
-  if (!/^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/.test(task.id))
-    fail(`task id ${JSON.stringify(task.id)} cannot name a folder`);
+  if (!/^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/.test(task.id)) fail(`invalid task ID ${JSON.stringify(task.id)}`);
   const spec = containerOf(task.spec) ?? fail("not a task of runtime container");
-  if (spec.image === "") fail("the service names no image");
+  if (spec.image === "") fail("the service has no image");
   const { problem } = readHostPrivileges(spec.labels);
   if (problem !== undefined) fail(problem);
   // Other configs are for the engine itself, which accepts them on Windows only.

@@ -221,9 +221,9 @@ export class DockerExecutor implements Executor {
   async clear(timeoutMs: number): Promise<void> {
     if (!(await this.#atMost(timeoutMs, this.#watch.available()))) {
       const { state } = this.#watch;
-      const reason = state.kind === "away" ? state.reason : "the Docker Engine does not answer";
+      const reason = state.kind === "away" ? state.reason : "the Docker Engine is not responding";
       const label = `${NODE_LABEL}=${this.#options.nodeId}`;
-      throw new Error(`containers may be left: ${reason}: later, "docker ps -aqf label=${label}" lists them`);
+      throw new Error(`containers may remain: ${reason}: list them later with "docker ps -aqf label=${label}"`);
     }
     await Promise.all((await this.list()).map((id) => this.purge(id)));
     await this.#proof.clear();

@@ -97,7 +97,7 @@ export class EngineFitness {
           this.#conclude(explainFailure(failure, info, stateDir, runtimePath(stateDir)));
         }
       } catch (error) {
-        if (!signal.aborted) log(`containers: the test of the engine is repeated: ${(error as Error).message}`);
+        if (!signal.aborted) log(`containers: retrying the engine test: ${(error as Error).message}`);
       }
       await clock.pause(pauseMs, signal);
     }
@@ -110,7 +110,7 @@ export class EngineFitness {
     this.#problem = problem;
     const { log, onChange } = this.#options;
     if (problem !== undefined) log(`containers: ${problem}`, "warning");
-    else if (before !== ENGINE_UNPROVEN) log("containers: a test container runs now");
+    else if (before !== ENGINE_UNPROVEN) log("containers: the test container ran successfully");
     onChange();
   }
 }

@@ -7,10 +7,10 @@ import { defaultRuntime } from "./default-runtime.js";
 /** Returns the cause and what to do; undefined when only a container can tell. */
 export function evidentProblem(info: EngineInfo): string | undefined {
   if (info.BuildahVersion !== undefined) {
-    return "the engine is Podman, whose containers would have no network: install docker.io in its place";
+    return "the engine is Podman, whose containers would have no network: install docker.io instead";
   }
   if (!Object.hasOwn(info.Runtimes ?? {}, OCI_RUNTIME)) {
-    return `the Docker Engine does not know the runtime ${OCI_RUNTIME}: run "tswarmd engine-setup"`;
+    return `the runtime ${OCI_RUNTIME} is not registered with the Docker Engine: run "tswarmd engine-setup"`;
   }
   const runtime = defaultRuntime(info);
   return "problem" in runtime ? runtime.problem : undefined;
@@ -28,14 +28,14 @@ export function explainFailure(failure: string, info: EngineInfo, stateDir: stri
   if (failure === OWN_NETWORK_STACK) return failure;
   const path = info.Runtimes?.[OCI_RUNTIME]?.path;
   if (path !== ownPath) {
-    return `the Docker Engine's runtime ${OCI_RUNTIME} is ${path}, which belongs to another state folder: run "tswarmd engine-setup --state-dir ${stateDir}"`;
+    return `the Docker Engine's runtime ${OCI_RUNTIME} is ${path}, which belongs to another state directory: run "tswarmd engine-setup --state-dir ${stateDir}"`;
   }
   const line = failure.replaceAll(/\s+/g, " ").trim().slice(0, MAX_FAILURE_LENGTH);
   if (line.includes(ownPath)) return `${line}: run "tswarmd engine-setup"`;
   const runtime = defaultRuntime(info);
   const program = "command" in runtime ? runtime.command[0] : "runc";
   // The engine asks the runtime tswarm for its features only when it loads its configuration, which was before the agent could follow it.
-  const reload = program === "runc" ? "" : ', or run "systemctl reload docker" if it is new as the default';
+  const reload = program === "runc" ? "" : ', or run "systemctl reload docker" if the default runtime has changed';
   return `${line}: check that ${program} works and is new enough for Docker Engine ${info.ServerVersion}${reload}`;
 }
 

@@ -48,8 +48,8 @@ export class EngineProof {
       return await this.#start(signal).finally(() => this.clear());
     } catch (error) {
       if (error instanceof TaskError && error.fatal)
-        return error.message.replace(`${LABEL}:`, `${LABEL} does not start:`);
-      if (error instanceof EngineError && !error.isTemporary) return `${LABEL} is refused: ${error.message}`;
+        return error.message.replace(`${LABEL}:`, `${LABEL} failed to start:`);
+      if (error instanceof EngineError && !error.isTemporary) return `${LABEL} was rejected: ${error.message}`;
       throw error;
     }
   }
@@ -81,7 +81,7 @@ export class EngineProof {
         hosts: "",
       });
       const found = networkOf(pid);
-      if (found === undefined) return `${LABEL} has ended at once`;
+      if (found === undefined) return `${LABEL} exited immediately`;
       if (!inNetworkNamespace(fd, hasAddress)) return OWN_NETWORK_STACK;
       // In a user namespace, the runtime makes the network namespace.
       const engine = await this.#deps.engine?.();

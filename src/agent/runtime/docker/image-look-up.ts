@@ -87,6 +87,6 @@ async function outdatedServices(client: EngineClient, nodeId: string, imageId: s
 
 function referenceOf(image: string): ImageReference {
   const reference = parseImage(image);
-  if (!reference) throw invalidArgument(`${JSON.stringify(image)} is not the name of an image`);
+  if (!reference) throw invalidArgument(`${JSON.stringify(image)} is not a valid image name`);
   return reference;
 }

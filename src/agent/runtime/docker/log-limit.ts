@@ -79,7 +79,7 @@ export class LogLimits {
       return defaults;
     } catch (error) {
       if (!isStatus(error, 404)) throw error;
-      throw new EngineError("somebody removed the container that shows the engine's log options", NO_ANSWER);
+      throw new EngineError("the container for reading the engine's log options was removed", NO_ANSWER);
     } finally {
       await this.#containers.remove(id);
     }

@@ -86,7 +86,7 @@ export function planCgroups(
   else if (limits.swapBytes !== undefined && limits.swapBytes >= 0) fail("a swap limit needs a memory limit");
   if (limits.memorySwappiness !== undefined && limits.memorySwappiness >= 0) {
     const folder = need("memory", "swappiness");
-    if (folder.hierarchy.version === 2) fail("cgroup version 2 has no swappiness of a group");
+    if (folder.hierarchy.version === 2) fail("cgroup v2 does not support swappiness");
     write(folder, "memory.swappiness", limits.memorySwappiness);
   }
   const ownProcesses = SUPERVISOR + (hasProbes ? PROBER : 0);

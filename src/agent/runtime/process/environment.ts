@@ -15,8 +15,8 @@ export function parseEnvironment(
   for (const entry of entries) {
     const equals = entry.indexOf("=");
     const name = equals < 0 ? entry : entry.slice(0, equals);
-    if (!isVariableName(name)) fail(`environment variable name ${JSON.stringify(name)} cannot be used`);
-    if (entry.includes("\0")) fail(`a NUL character in environment variable ${name}`);
+    if (!isVariableName(name)) fail(`invalid environment variable name ${JSON.stringify(name)}`);
+    if (entry.includes("\0")) fail(`environment variable ${name} contains a NUL character`);
     result.set(name, equals < 0 ? "" : entry.slice(equals + 1));
   }
   return result;

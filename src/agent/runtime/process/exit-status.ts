@@ -36,7 +36,7 @@ export function describeExit(status: number, outOfMemoryKills: number, memoryLim
   const exit: TaskExit = signal ? { code: status, signal } : { code: status };
   if (outOfMemoryKills === 0 || status === 0) return exit;
   const limit = memoryLimitBytes > 0 ? ` at ${formatBytes(memoryLimitBytes)}` : "";
-  const what = status === LOST_SUPERVISOR_STATUS ? "killed" : "a process of it was killed";
+  const what = status === LOST_SUPERVISOR_STATUS ? "killed" : "one of its processes was killed";
   return { ...exit, message: `out of memory: ${what}${limit}` };
 }
 

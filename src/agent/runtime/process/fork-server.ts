@@ -64,7 +64,7 @@ export class ForkServer {
   async bindFile(mountNamespace: string, folder: string, name: string, target: string): Promise<void> {
     const status = await this.#ask("bind", mountNamespace, folder, name, target);
     if (status !== 0)
-      throw new TaskError(`cannot mount ${name} over ${target}: mount ended with status ${status}`, false);
+      throw new TaskError(`cannot mount ${name} over ${target}: mount exited with status ${status}`, false);
   }
 
   /**
@@ -82,8 +82,7 @@ export class ForkServer {
       await this.stopUnit(unit);
       status = await start();
     }
-    if (status !== 0)
-      throw new TaskError(`systemd does not start ${unit}: systemd-run ended with status ${status}`, false);
+    if (status !== 0) throw new TaskError(`cannot start ${unit}: systemd-run exited with status ${status}`, false);
   }
 
   /** Sends SIGKILL to all processes of an existing unit. */
@@ -95,14 +94,14 @@ export class ForkServer {
   async stopUnit(unit: string): Promise<void> {
     const status = await this.#ask("stop", unit);
     if (status !== 0 && status !== NO_SUCH_UNIT)
-      throw new TaskError(`systemd does not stop ${unit}: systemctl ended with status ${status}`, false);
+      throw new TaskError(`cannot stop ${unit}: systemctl exited with status ${status}`, false);
   }
 
   /** Has systemd run a script to its end, and writes the script's standard output to a file. @throws TaskError */
   async runOutside(script: string, output: string): Promise<void> {
     const status = await this.#ask("once", script, output);
     if (status !== 0)
-      throw new TaskError(`${script} could not be run by systemd: systemd-run ended with status ${status}`, false);
+      throw new TaskError(`${script} could not be run by systemd: systemd-run exited with status ${status}`, false);
   }
 
   /**
@@ -123,7 +122,7 @@ export class ForkServer {
   async #ask(...words: readonly string[]): Promise<number> {
     const invalid = words.find((word) => /[\t\n]/.test(word));
     if (invalid !== undefined)
-      throw new TaskError(`tabs and line breaks cannot be in a path: ${JSON.stringify(invalid)}`, true);
+      throw new TaskError(`a path must not contain tabs or line breaks: ${JSON.stringify(invalid)}`, true);
     const shell = this.#shell ?? this.#spawn();
     answersOf(shell).ref();
     return await new Promise((resolve, reject) => {
@@ -154,9 +153,9 @@ export class ForkServer {
       if (pending.length === 0) answersOf(shell).unref();
     });
     createInterface({ input: shell.stderr! }).on("line", (line) => this.#log(line, "warning"));
-    shell.stdin!.on("error", (error) => end(`does not listen: ${error.message}`));
+    shell.stdin!.on("error", (error) => end(`does not accept input: ${error.message}`));
     shell.on("error", (error) => end(`cannot be run: ${error.message}`));
-    shell.on("exit", (code, signal) => end(`ended with ${signal ?? `status ${code}`}`));
+    shell.on("exit", (code, signal) => end(`exited with ${signal ?? `status ${code}`}`));
     // Only a pending answer keeps the agent from exiting.
     shell.unref();
     for (const stream of shell.stdio) (stream as Socket | null)?.unref();

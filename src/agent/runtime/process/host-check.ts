@@ -21,9 +21,9 @@ export async function checkHost(task: ProcessTask, fail: (reason: string) => nev
   const onHost = (path: string) => pathOnHost(mounts, path);
   await checkTaskMounts(mounts, fail);
   const folder = await stat(onHost(dir)).catch((error: NodeJS.ErrnoException) =>
-    fail(`working folder ${dir}: ${error.code}`),
+    fail(`working directory ${dir}: ${error.code}`),
   );
-  if (!folder.isDirectory()) fail(`working folder ${dir} is not a folder`);
+  if (!folder.isDirectory()) fail(`working directory ${dir} is not a directory`);
   await findProgram(command[0], env.get("PATH") ?? DEFAULT_PATH, dir, fail, onHost);
   const account = readAccount(user, groups, fail);
   for (const file of files) await checkTarget(file, onHost, fail);
@@ -31,7 +31,7 @@ export async function checkHost(task: ProcessTask, fail: (reason: string) => nev
     const [resolvConf, hosts, hostname] = OWN_FILES.map((name) => mountTarget(`/etc/${name}`));
     return { account, mountTargets: { "resolv.conf": resolvConf!, hosts: hosts!, hostname: hostname! } };
   } catch (error) {
-    return fail(`no place to mount the task's own files: ${(error as Error).message}`);
+    return fail(`no mount point for the task's files: ${(error as Error).message}`);
   }
 }
 
@@ -55,7 +55,7 @@ async function checkTarget(
   const found = await stat(onHost(target)).catch(() => undefined);
   if (found?.isFile()) return;
   fail(
-    `${kind} ${name}: ${target} is ${found ? "no file" : "not there"} on this host: make it an empty file, or take a name below ${folder}`,
+    `${kind} ${name}: ${target} ${found ? "is not a file" : "does not exist"} on this host: create an empty file there, or use a path under ${folder}`,
   );
 }
 
@@ -103,7 +103,7 @@ export async function findProgram(
 async function whyNotExecutable(file: string): Promise<string | undefined> {
   try {
     const found = await stat(file);
-    if (!found.isFile()) return `${file} is not a program but a ${found.isDirectory() ? "folder" : "special file"}`;
+    if (!found.isFile()) return `${file} is a ${found.isDirectory() ? "directory" : "special file"}, not a program`;
     await access(file, constants.X_OK);
     return undefined;
   } catch (error) {

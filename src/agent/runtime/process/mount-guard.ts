@@ -42,8 +42,8 @@ export interface MountRepair {
 }
 
 export function repairText(names: readonly string[]): string {
-  const parts = names.map((name) => (name === MASK_SOURCE ? "view of names" : name));
-  return `its own ${[...new Set(parts)].join(", ")} put back after a change on the host`;
+  const parts = names.map((name) => (name === MASK_SOURCE ? "name resolution settings" : name));
+  return `restored its ${[...new Set(parts)].join(", ")} after a change on the host`;
 }
 
 /** Finds the mounts that a task should have and does not have. @param mountinfo the text of the task's /proc/PID/mountinfo */
@@ -119,7 +119,7 @@ export class MountGuard {
       if (changed === name) this.#scheduleRepair();
     });
     watcher.on("error", (error) => {
-      this.#log(`${folder} cannot be watched: ${error.message}`, "warning");
+      this.#log(`cannot watch ${folder}: ${error.message}`, "warning");
       watcher.close();
       this.#watchers.delete(key);
     });

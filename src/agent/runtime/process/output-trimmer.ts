@@ -39,7 +39,7 @@ export class OutputTrimmer {
   start(): void {
     this.#timer = setTimeout(() => {
       this.#round = this.trim()
-        .catch((error: Error) => this.#log(`cannot keep task output within bounds: ${error.message}`, "warning"))
+        .catch((error: Error) => this.#log(`cannot trim task output: ${error.message}`, "warning"))
         .then(() => {
           if (this.#timer) this.start();
         });
@@ -70,7 +70,7 @@ export class OutputTrimmer {
       await run("fallocate", ["--punch-hole", "--offset", "0", "--length", String(lengthBytes), path]);
     } catch (error) {
       this.#log(
-        `${path}: emptied, because its oldest part could not be cut off: ${(error as Error).message.trim()}`,
+        `${path}: emptied, because its oldest part could not be removed: ${(error as Error).message.trim()}`,
         "warning",
       );
       await truncate(path, 0);

@@ -39,14 +39,14 @@ export function readPayloadFiles(
   folders = FOLDERS,
 ): readonly PayloadFile[] {
   const read = (kind: PayloadFile["kind"], id: string, name: string, file: FileTarget | undefined): PayloadFile => {
-    if (!file) return fail(`${kind} ${name} has no file as its target`);
+    if (!file) return fail(`${kind} ${name} has no target file`);
     const folder = folders[kind];
     const target = file.name.startsWith(`${folder}/`) ? file.name.slice(folder.length + 1) : file.name;
     const why = fileTargetProblem(target);
     if (why !== undefined) fail(`${kind} ${name}: the target ${JSON.stringify(file.name)} ${why}`);
     const [uid, gid] = [file.uid, file.gid].map((text) => Number(text || "0")) as [number, number];
     if (![uid, gid].every((number) => Number.isInteger(number) && number >= 0)) {
-      fail(`${kind} ${name}: its owner is no number`);
+      fail(`${kind} ${name}: uid and gid must be numbers`);
     }
     return { kind, id, name, folder, target, uid, gid, mode: file.mode & 0o777 };
   };
@@ -90,7 +90,7 @@ function fileLines({ folder, target, uid, gid, mode, name }: PayloadFile, size: 
   return [
     ...(isBound || parent === "." ? [] : [`(umask 022; mkdir -p ${quote(join(folder, parent))})`]),
     `head -c ${size} <&7 >${path}`,
-    `if [ "$(wc -c <${path})" -ne ${size} ]; then echo ${quote(`${name} did not come in full`)} >&2; exit 1; fi`,
+    `if [ "$(wc -c <${path})" -ne ${size} ]; then echo ${quote(`${name} was not received completely`)} >&2; exit 1; fi`,
     `chown ${uid}:${gid} ${path}`,
     `chmod ${mode.toString(8)} ${path}`,
     // The mount keeps the file after its name was removed.

@@ -216,7 +216,8 @@ export class ProcessController implements TaskController {
   }
 
   #checkRunning(): void {
-    if (!this.#supervision.runningSupervisor()) throw new TaskError(`${this.#task.label}: the task does not run`, true);
+    if (!this.#supervision.runningSupervisor())
+      throw new TaskError(`${this.#task.label}: the task is not running`, true);
   }
 
   async #checkHost(): Promise<HostFacts> {
@@ -342,7 +343,7 @@ export class ProcessController implements TaskController {
       timeout.expired.then(() => "late" as const),
     ]);
     timeout.cancel();
-    if (outcome === "late") throw new TaskError(`${this.#task.label}: the sandbox was not set up in time`, false);
+    if (outcome === "late") throw new TaskError(`${this.#task.label}: timed out setting up the sandbox`, false);
     if (outcome === "ended") this.#setupFailed();
     this.#supervision.dismissLauncher();
   }

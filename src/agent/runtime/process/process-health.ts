@@ -62,7 +62,7 @@ export class ProcessHealth implements HealthCheck {
   }
 
   async check(signal: AbortSignal): Promise<CheckResult> {
-    if (this.#pending) throw new Error("the check before this one has not ended, although it was killed");
+    if (this.#pending) throw new Error("the previous check is still running after SIGKILL");
     const requestFd = await this.#openPipes();
     const token = randomBytes(8).toString("hex");
     const answer = new ProbeResponseParser(token);

@@ -45,18 +45,17 @@ export function readProcessTask(task: Task): ProcessTask {
   const fail = (reason: string): never => {
     throw new TaskError(`${label}: ${reason}`, true);
   };
-  if (!/^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/.test(task.id))
-    fail(`task id ${JSON.stringify(task.id)} cannot name a folder`);
+  if (!/^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/.test(task.id)) fail(`invalid task ID ${JSON.stringify(task.id)}`);
   const spec = readProcess(task, fail);
   const [program, ...args] = spec.command;
-  if (!program) return fail("the service gives no command");
+  if (!program) return fail("the service has no command");
   for (const text of [...spec.command, spec.dir, spec.user]) {
-    if (text.includes("\0")) fail("a NUL character in the command, folder or user");
+    if (text.includes("\0")) fail("the command, working directory or user contains a NUL character");
   }
-  if (spec.dir && !spec.dir.startsWith("/")) fail(`the working folder ${spec.dir} is not an absolute path`);
+  if (spec.dir && !spec.dir.startsWith("/")) fail(`the working directory ${spec.dir} is not an absolute path`);
   const stopSignal = parseSignal(spec.stopSignal || "SIGTERM") ?? fail(`no such stop signal: ${spec.stopSignal}`);
   const graceMs = Math.ceil(stopGraceMs(task.spec));
-  if (graceMs < 0) fail("the stop grace period is negative");
+  if (graceMs < 0) fail("the stop grace period must not be negative");
   return {
     id: task.id,
     label,
@@ -85,7 +84,7 @@ function readProcess(task: Task, fail: (reason: string) => never): ProcessSpec {
 
 function readLimits(task: Task, fail: (reason: string) => never): ResourceLimits {
   const limits = resourceLimits(task.spec);
-  if (limits.nanoCpus < 0 || limits.memoryBytes < 0 || limits.pids < 0) fail("a resource limit is negative");
+  if (limits.nanoCpus < 0 || limits.memoryBytes < 0 || limits.pids < 0) fail("resource limits must not be negative");
   return limits;
 }
 

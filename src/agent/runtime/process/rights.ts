@@ -46,7 +46,7 @@ export function limitOptions(
     if (!ULIMITS.includes(name)) fail(`no such ulimit: ${JSON.stringify(name)}`);
     const text = (value: number) => (value === -1 ? "unlimited" : String(value));
     if (soft < -1 || hard < -1 || (hard !== -1 && (soft === -1 || soft > hard))) {
-      fail(`ulimit ${name}: ${soft}:${hard} is not a soft limit up to a hard one`);
+      fail(`ulimit ${name}: invalid limits ${soft}:${hard}: the soft limit must not exceed the hard limit`);
     }
     return `--${name}=${text(soft)}:${text(hard)}`;
   });

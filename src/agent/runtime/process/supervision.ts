@@ -128,6 +128,6 @@ export class Supervision {
     const timeout = new Timeout(SETUP_DEADLINE_MS);
     const timedOut = await Promise.race([lifeline.ended.then(() => false), timeout.expired.then(() => true)]);
     timeout.cancel();
-    if (timedOut) throw new TaskError(`${this.label}: its supervisor does not go although it was killed`, false);
+    if (timedOut) throw new TaskError(`${this.label}: its supervisor is still running after SIGKILL`, false);
   }
 }

@@ -121,7 +121,7 @@ export async function emptyCgroups(folders: readonly string[], label: string): P
     const pids = processesIn(folders);
     if (pids.size === 0) return;
     if (performance.now() > deadline) {
-      throw new TaskError(`${label}: processes ${[...pids].join(", ")} do not go although they were killed`, false);
+      throw new TaskError(`${label}: processes ${[...pids].join(", ")} are still running after SIGKILL`, false);
     }
     // Processes that are killed because their PID namespace has ended disappear by themselves in the first rounds.
     if (round >= 2) await killAll(folders, pids);
@@ -193,7 +193,7 @@ async function removeFolder(path: string, label: string): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     for (const inner of innerCgroups(path)) await removeIfEmpty(inner);
     if (await removeIfEmpty(path)) return;
-    if (attempt >= REMOVE_ATTEMPTS) throw new TaskError(`${label}: ${path} stays busy although it is empty`, false);
+    if (attempt >= REMOVE_ATTEMPTS) throw new TaskError(`${label}: ${path} is empty but still busy`, false);
     await pause(POLL_INTERVAL_MS);
   }
 }

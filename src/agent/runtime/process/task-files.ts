@@ -57,7 +57,7 @@ export class TaskFiles {
     } catch (error) {
       const { code, message } = error as SystemCallError;
       if (code === "EEXIST" && lstatSync(path).isFIFO()) return;
-      throw new TaskError(`cannot make the FIFO ${name}: ${message}`, false);
+      throw new TaskError(`cannot create the FIFO ${name}: ${message}`, false);
     }
   }
 

@@ -51,12 +51,12 @@ export function readTaskMounts(mounts: readonly Mount[], fail: (reason: string) 
     if (why !== undefined) fail(`the mount target ${JSON.stringify(target)} ${why}`);
     if (type === Type.TMPFS) return { type: "tmpfs", source: "", target, options: tmpfsOptions(mount) };
     const own = OWN.find((path) => target === path || target.startsWith(`${path}/`));
-    if (own) fail(`mount ${target}: a task has ${own} of its own`);
+    if (own) fail(`mount ${target}: conflicts with the task's own ${own}`);
     if (isVolume(mount)) return volumeMount(mount, fail);
-    if (type !== Type.BIND) return fail(`mount ${target}: a process has bind mounts, volumes and tmpfs only`);
+    if (type !== Type.BIND) return fail(`mount ${target}: processes support only bind mounts, volumes and tmpfs`);
     if (!source.startsWith("/")) fail(`mount ${target}: the source ${JSON.stringify(source)} is not an absolute path`);
     if (!PRIVATE.includes(mount.bindOptions?.propagation ?? Propagation.RPRIVATE)) {
-      fail(`mount ${target}: what a process mounts cannot be shared with the host`);
+      fail(`mount ${target}: processes do not support shared mount propagation`);
     }
     return { type: "bind", source, target, options: bindOptions(mount) };
   });
@@ -115,7 +115,7 @@ export async function checkTaskMounts(mounts: readonly TaskMount[], fail: (reaso
       [target, "target"] as const,
     ]) {
       await stat(path).catch((error: NodeJS.ErrnoException) => {
-        if (error.code === "ENOENT") fail(`mount ${target}: this host has no ${path} (its ${what})`);
+        if (error.code === "ENOENT") fail(`mount ${target}: ${what} ${path} does not exist on this host`);
         fail(`mount ${target}: ${path}: ${error.code}`);
       });
     }
@@ -151,7 +151,7 @@ export function volumeSetup(mounts: readonly TaskMount[], folder: string): Volum
  * folder is entered first, then it is checked where that has led, and the folder that was entered is mounted.
  */
 function subpathLines(volume: string, subpath: string, mountPoint: string): readonly string[] {
-  const refusal = `the subpath ${subpath} leads out of the volume`;
+  const refusal = `the subpath ${subpath} is outside the volume`;
   return [
     `mkdir -p ${quote(mountPoint)}`,
     `top=$(cd -P -- ${quote(volume)} && pwd -P)`,

@@ -70,7 +70,7 @@ export class PeerListener {
         if (!publishedPorts.some(({ publishedPort }) => publishedPort === port)) return { address, port };
         this.#server.close();
       }
-      throw new VolumeError("no port was found that no service publishes", "refused");
+      throw new VolumeError("no free port found that is not published by a service", "refused");
     } finally {
       closeSync(namespace);
     }
@@ -118,7 +118,9 @@ export async function connectToPeer(
       ...contextOf(identity),
       socket: socket.setNoDelay(),
       checkServerIdentity: (_name, certificate) =>
-        isNode(certificate, peerId, identity) ? undefined : new Error(`the certificate is not that of node ${peerId}`),
+        isNode(certificate, peerId, identity)
+          ? undefined
+          : new Error(`the certificate does not belong to node ${peerId}`),
     });
     socket = secured.on("error", () => secured.destroy());
     await once(secured, "secureConnect", limit);

@@ -41,6 +41,6 @@ export class RsyncMessages {
   failure(statuses: readonly number[], isLive: boolean): string | undefined {
     const failed = statuses.find((status) => status !== 0 && !(isLive && PARTIAL.includes(status)));
     if (failed === undefined && this.#lasting === undefined) return undefined;
-    return this.chief ?? `rsync ended with status ${failed}`;
+    return this.chief ?? `rsync exited with status ${failed}`;
   }
 }

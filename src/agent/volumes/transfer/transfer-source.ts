@@ -90,7 +90,7 @@ export class TransferSource {
     if (!volume) return;
     const old = await context.find(oldCopyName);
     if (old && old.labels[MOVED_OUT_LABEL] !== moveId) {
-      throw new VolumeError(`volume ${oldCopyName} exists already: remove it to make room for the old copy`, "refused");
+      throw new VolumeError(`volume ${oldCopyName} already exists: remove it to make room for the old copy`, "refused");
     }
     // The volume was renamed before, and somebody has created another of its name since.
     if (old && !context.node.volumes.isRenameUnfinished(volume, old)) return;
@@ -119,7 +119,7 @@ export class TransferSource {
     messages.add(report?.message ?? "");
     const failure =
       report === undefined
-        ? "the connection to the target broke off"
+        ? "lost the connection to the target"
         : messages.failure([status, report.status], !request.isFinal);
     if (failure !== undefined) throw new VolumeError(`cannot copy volume ${this.#name}: ${failure}`, "refused");
   }
@@ -170,10 +170,10 @@ export class TransferSource {
 }
 
 function immovableReason({ driver, options, mountpoint }: Volume): string | undefined {
-  if (driver !== LOCAL_DRIVER) return `its data is kept by the driver ${driver}`;
+  if (driver !== LOCAL_DRIVER) return `its data is managed by the driver ${driver}`;
   const names = Object.keys(options);
-  if (names.length > 0) return `its driver options (${names.join(", ")}) say where its data is`;
-  if (!lstatSync(mountpoint, { throwIfNoEntry: false })?.isDirectory()) return `${mountpoint} is not a folder`;
+  if (names.length > 0) return `its driver options (${names.join(", ")}) determine the location of its data`;
+  if (!lstatSync(mountpoint, { throwIfNoEntry: false })?.isDirectory()) return `${mountpoint} is not a directory`;
   const home = dirname(realpathSync(mountpoint));
   const mounted = mountPoints().find((path) => path === home || path.startsWith(`${home}/`));
   return mounted === undefined ? undefined : `a file system is mounted in it, at ${JSON.stringify(mounted)}`;

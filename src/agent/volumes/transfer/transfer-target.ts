@@ -34,7 +34,7 @@ export class TransferTarget {
     await this.#removeOwn(stagingName(id));
     const marked = { ...ownLabels({ labels }), [MOVED_IN_LABEL]: id.moveId };
     const staging = await node.volumes.create({ name: stagingName(id), driver: "", options: {}, labels: marked });
-    if (!this.#isOwn(staging)) throw new VolumeError(`volume ${staging.name} exists on this node already`, "refused");
+    if (!this.#isOwn(staging)) throw new VolumeError(`volume ${staging.name} already exists on this node`, "refused");
     await context.checkRsync(staging, signal);
     await checkSpace(this.#name, staging, sizeBytes);
     for (const task of tasks) await node.fetchImages(task, signal);
@@ -87,7 +87,7 @@ export class TransferTarget {
   async #checkNameIsFree(): Promise<void> {
     if (!(await this.#context.find(this.#name))) return;
     const advice = `remove that copy with "tsctl volume rm --node NODE ${this.#name}", or choose another node`;
-    throw new VolumeError(`volume ${this.#name} exists on this node already: ${advice}`, "refused");
+    throw new VolumeError(`volume ${this.#name} already exists on this node: ${advice}`, "refused");
   }
 
   #isOwn({ labels }: Volume): boolean {
@@ -109,7 +109,7 @@ async function checkSpace(name: string, { mountpoint }: Volume, sizeBytes: numbe
   if (blocks === 0 || bavail * bsize >= neededBytes) return;
   const figures = `${formatBytes(bavail * bsize)} are free, and ${formatBytes(neededBytes)} are needed`;
   throw new VolumeError(
-    `too little space for volume ${name}: ${figures} (${formatBytes(sizeBytes)} and a margin)`,
+    `not enough space for volume ${name}: ${figures} (${formatBytes(sizeBytes)} and a margin)`,
     "refused",
   );
 }

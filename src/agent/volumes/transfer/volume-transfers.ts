@@ -55,10 +55,10 @@ export class VolumeTransfers {
   /** Starts a step unless it was started before, and waits a moment for its end. @throws StatusError */
   async step({ moveId, volume, step }: TransferStepRequest): Promise<TransferStepResponse> {
     if (this.#isStopped) throw unavailable("the node's agent is stopping");
-    if (!step) throw invalidArgument("the node's tswarm does not know this step of a move: upgrade it");
+    if (!step) throw invalidArgument("the node's tswarm does not support this step of a move: upgrade it");
     const problem =
       volumeNameProblem(volume) ?? (step.$case === "retire" ? volumeNameProblem(step.value.oldCopyName) : undefined);
-    if (problem !== undefined || moveId === "") throw invalidArgument(problem ?? "the move has no id");
+    if (problem !== undefined || moveId === "") throw invalidArgument(problem ?? "the move has no ID");
     const isEnding = ENDINGS.includes(step.$case);
     if (this.#node.noHostAccess && !isEnding) throw failedPrecondition(hostAccessRefusal("volume moves"));
     const transfer = this.#transferFor({ moveId, volume }, step);
@@ -92,7 +92,7 @@ export class VolumeTransfers {
         throw failedPrecondition(`the node's agent was restarted during the move of volume ${id.volume}`);
       }
       if (this.#transfers.size >= MAX_TRANSFERS)
-        throw failedPrecondition(`the node moves ${MAX_TRANSFERS} volumes already`);
+        throw failedPrecondition(`too many concurrent volume moves on this node (limit: ${MAX_TRANSFERS})`);
     }
     const transfer = new Transfer(new TransferContext(this.#node, id));
     this.#transfers.set(key, transfer);
@@ -151,7 +151,7 @@ class Transfer {
     // A step may wait for what the target receives, or may be about to listen.
     this.#idle = Promise.all([this.#idle, this.#target.close()])
       .then(close)
-      .catch((error: Error) => this.context.node.log(`ending a move: ${error.message}`, "warning"));
+      .catch((error: Error) => this.context.node.log(`failed to clean up after a move: ${error.message}`, "warning"));
     await this.#idle;
   }
 

@@ -14,7 +14,7 @@ test.before(async (t) => {
 test.after.always(async () => bed?.remove());
 
 const never = new AbortController().signal;
-const ONCE = /this container belongs to a task: tswarm alone starts it, once/;
+const ONCE = /this container belongs to a task and can only be started once, by tswarm/;
 const OBEDIENT = ["sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.1; done"];
 
 interface Running {
@@ -119,7 +119,7 @@ check("a command in a container that ends is killed with it", async (t) => {
   t.is(await session.exit, 137);
   await new Promise<void>((resolve) => session.stdin.write("to nobody", () => resolve()));
   await t.throwsAsync(async () => controller.exec!({ command, env: [], dir: "", user: "", stdin: true }), {
-    message: "web.1: its container does not run",
+    message: "web.1: its container is not running",
   });
   await controller.remove();
 });

@@ -120,7 +120,7 @@ check("a hung engine is reported, and its tasks stay running", async (t) => {
   const ended = controller.wait();
   process.kill(bed.engine.pid, "SIGSTOP");
   try {
-    await until(executor, () => /has not answered for 2 seconds/.test(executor.describe().problem ?? ""));
+    await until(executor, () => /has not responded for 2 seconds/.test(executor.describe().problem ?? ""));
   } finally {
     process.kill(bed.engine.pid, "SIGCONT");
   }

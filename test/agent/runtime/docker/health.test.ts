@@ -68,7 +68,7 @@ check("the image's own check counts; a task that recovers stays, one that does n
     isUnhealthy = true;
   });
   await until("a first check is reported", () => notYet.length > 0);
-  t.regex(notYet[0]!, /^task: not healthy yet: the last check ended with 1: cat: can't open '\/good'/);
+  t.regex(notYet[0]!, /^task: not healthy yet: the last check exited with status 1: cat: can't open '\/good'/);
   run("touch /good");
   await monitor!.healthy;
   run("rm /good");
@@ -80,7 +80,7 @@ check("the image's own check counts; a task that recovers stays, one that does n
   const impatient = await begin(t);
   t.regex(
     await impatient.monitor!.unhealthy,
-    /^task: unhealthy: \d checks in a row failed, the last ended with 1: cat:/,
+    /^task: unhealthy: \d checks in a row failed, the last exited with status 1: cat:/,
   );
 });
 
@@ -88,7 +88,7 @@ check("the test NONE switches the image's check off, and a task's own takes its 
   t.is((await begin(t, { healthcheck: { test: ["NONE"] } })).monitor, undefined);
   const interval = { seconds: 0, nanos: 200 * MILLISECOND };
   const { monitor } = await begin(t, { healthcheck: { test: ["CMD", "no-such-program"], interval, retries: 1 } });
-  t.regex(await monitor!.unhealthy, /^task: unhealthy: the check ended with 12[67]: .*no-such-program/);
+  t.regex(await monitor!.unhealthy, /^task: unhealthy: the check exited with status 12[67]: .*no-such-program/);
 });
 
 check("a container that is paused, or has ended, is not unhealthy", async (t) => {
@@ -116,5 +116,5 @@ check("health checks continue when a restarted engine no longer runs them", asyn
   await monitor!.healthy;
   await bed.engine.restart();
   run("rm /good");
-  t.regex(await monitor!.unhealthy, /^task: unhealthy: 2 checks in a row failed, the last ended with 1: cat:/);
+  t.regex(await monitor!.unhealthy, /^task: unhealthy: 2 checks in a row failed, the last exited with status 1: cat:/);
 });

@@ -111,7 +111,7 @@ check("an image that is not there is named, with what to do, in one line", async
     /^web\.1: image missing:1 cannot be pulled: its registry cannot be reached .*$/,
   );
   const labels = { "com.tswarm.pull": "never" };
-  t.regex(await failure(t, missing, { labels }), /^web\.1: image .* is never pulled: "docker load" it there.*$/);
+  t.regex(await failure(t, missing, { labels }), /^web\.1: image .* pull policy is never: run "docker load" there.*$/);
 });
 
 check("an image for another platform is reported as such", async (t) => {
@@ -134,13 +134,13 @@ check("a registry that asks for a password gets the service's", async (t) => {
   const auths = { [wayIn.address]: { auth: btoa(`${USER}:${PASSWORD}`) } };
   writeFileSync(join(config, "config.json"), JSON.stringify({ auths }));
   const image = await published(wayIn, config);
-  t.regex(await failure(t, image), /the registry refuses: no basic auth credentials: "docker login", then/);
+  t.regex(await failure(t, image), /registry access denied: no basic auth credentials: run "docker login", then/);
   const credentials = { username: USER, password: PASSWORD, serverAddress: wayIn.address };
   const auth = registryAuth({ ...credentials, identityToken: "", registryToken: "" });
   const expired = registryAuth({ ...credentials, password: "expired", identityToken: "", registryToken: "" });
   t.regex(
     await failure(t, image, { pullOptions: { registryAuth: expired } }),
-    /the registry refuses: .*unauthorized.*: "docker login", then/i,
+    /registry access denied: .*unauthorized.*: run "docker login", then/i,
   );
   const controller = bed.agent().controller(bed.task({ image, pullOptions: { registryAuth: auth } }));
   await controller.prepare(never, () => {});
@@ -188,7 +188,7 @@ check("a pull that stalls half-way fails after a while, though the engine may re
   void way.stallAfter(HALF_WAY);
   await t.throwsAsync(
     storeWith(t, 2000).ensure(request, never, () => {}),
-    { message: `image ${image} cannot be pulled: nothing came for 2 seconds` },
+    { message: `image ${image} cannot be pulled: no data received for 2 seconds` },
   );
   way.heal();
   await storeWith(t).ensure(request, never, () => {});
@@ -212,7 +212,7 @@ async function pullBehindAnother(t: ExecutionContext): Promise<string> {
   const told: string[] = [];
   const behind = store.ensure({ image, auth: "", policy: "missing" }, never, (text) => {
     told.push(text);
-    if (!text.endsWith("waits behind the layers of other images")) return;
+    if (!text.endsWith("queued behind other pulls")) return;
     clock.advance(61_000);
     leave();
   });
@@ -226,7 +226,7 @@ check("a pull may wait behind the layers of another image for longer than a down
   // The containerd image store has no queue.
   if (chosenEngine().store !== "classic") return;
   // On a busy machine, a pull occasionally passes without being reported as waiting, which shows nothing about the time limit.
-  t.regex(/waits behind/.test(told) ? told : await pullBehindAnother(t), /waits behind/);
+  t.regex(/queued behind/.test(told) ? told : await pullBehindAnother(t), /queued behind/);
 });
 
 check("while its registry hangs, an image that the node has by digest is used, also for its tag", async (t) => {

@@ -186,7 +186,10 @@ check("an unreadable log is reported once, also to a follower", async (t) => {
     await done;
     t.is(reader.messages.length, 1);
     t.true(isNotice(reader.messages[0]!));
-    t.regex(reader.text, /^task web\.1 \(\w+\): its log cannot be read: its log driver keeps none .*--log-driver\)$/);
+    t.regex(
+      reader.text,
+      /^task web\.1 \(\w+\): its log cannot be read: its log driver does not support reading: .*journald$/,
+    );
     t.deepEqual(reader.messages[0]!.context, { serviceId: task.serviceId, nodeId: bed.nodeId, taskId: task.id });
   }
 });

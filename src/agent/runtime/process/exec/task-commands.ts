@@ -103,12 +103,12 @@ export class TaskCommands {
     const fail = (reason: string): never => {
       throw new TaskError(`${task.label}: ${reason}`, true);
     };
-    const supervisor = supervision.runningSupervisor() ?? fail("the task does not run");
-    if (spec.command.length === 0) fail("there is no command to run");
+    const supervisor = supervision.runningSupervisor() ?? fail("the task is not running");
+    if (spec.command.length === 0) fail("no command specified");
     for (const text of [...spec.command, spec.dir, spec.user]) {
-      if (text.includes("\0")) fail("a NUL character in the command, folder or user");
+      if (text.includes("\0")) fail("the command, working directory or user contains a NUL character");
     }
-    if (spec.dir !== "" && !spec.dir.startsWith("/")) fail(`the working folder ${spec.dir} is not an absolute path`);
+    if (spec.dir !== "" && !spec.dir.startsWith("/")) fail(`the working directory ${spec.dir} is not an absolute path`);
     const account = readAccount(spec.user || task.user, spec.user ? [] : task.groups, fail);
     return {
       taskFolder: files.folder,
@@ -140,7 +140,7 @@ export class TaskCommands {
     chownSync(join(folder, RUN), facts.account.uid, facts.account.gid);
     await starter.leave(join(folder, ENTER), isConfined);
     const command = await reports.startedWithin(START_DEADLINE_MS);
-    if (command === "late") throw new TaskError(`${task.label}: the command was not started in time`, false);
+    if (command === "late") throw new TaskError(`${task.label}: timed out starting the command`, false);
     if (command) return command;
     const why = supervision.files.firstLines(`${facts.folder}/${LOG}`) || "the task has ended";
     throw new TaskError(`${task.label}: the command cannot be started: ${why}`, false);
