@@ -100,12 +100,12 @@ const vain: readonly (readonly [string, readonly Task[], RegExp | undefined])[] 
     ],
     /^service web failed to start: task web\.1\S* ended \(exit status 1\) and is not restarted: its restart condition is none$/,
   ],
-  ["its program ends by itself", [ended({}, TaskState.COMPLETE)], /come to its end.*mode replicated-job/],
+  ["its program ends by itself", [ended({}, TaskState.COMPLETE)], /has completed and is not restarted.*mode replicated-job/],
   ["refused once", [refused(1), taskOf(web, 1, TaskState.READY)], undefined],
   [
     "refused again and again",
     [refused(1), refused(2), refused(3)],
-    /refused 3 times: no such program: nginx; the cluster/,
+    /rejected 3 times: no such program: nginx; the cluster/,
   ],
   ["refused for different reasons", [refused(1), refused(2, "no room"), refused(3)], undefined],
   [

@@ -64,7 +64,7 @@ test("a credential helper is asked, the registry's own before the general one", 
   t.is(await found("b.example", config, helpers), undefined);
   await t.throwsAsync(found("c.example", config, helpers), { message: /docker-credential-broken failed: no such bus/ });
   await t.throwsAsync(found("x", { credsStore: "missing" }), { message: /docker-credential-missing failed: .*ENOENT/ });
-  await t.throwsAsync(found("x", { credsStore: "../x" }), { message: /no valid credential helper/ });
+  await t.throwsAsync(found("x", { credsStore: "../x" }), { message: /invalid credential helper/ });
 });
 
 test("the environment takes precedence over the file; parse errors do not quote the content", async (t) => {

@@ -36,7 +36,7 @@ test("failed tasks, and completed tasks of a long-running service, are not a suc
   const failed = taskOf(once, 1, TaskState.FAILED, { desiredState: TaskState.SHUTDOWN, status });
   t.regex(progressOf(view(once, [failed, done(2)])).failure ?? "", /exit 3/);
   const ended = taskOf(plain, 1, TaskState.COMPLETE, { desiredState: TaskState.SHUTDOWN });
-  t.regex(progressOf(view(plain, [ended])).failure ?? "", /come to its end/);
+  t.regex(progressOf(view(plain, [ended])).failure ?? "", /has completed and is not restarted/);
 });
 
 test("the depends_on conditions started, healthy and completed are evaluated", (t) => {
