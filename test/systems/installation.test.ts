@@ -20,7 +20,9 @@ for (const [release, version] of Object.entries(RELEASES) as [Release, string][]
 
       await machine.run("apt-get install -y ./tswarm_*.deb");
       t.regex(await machine.run("tsctl init"), /tsctl join --token/);
-      await machine.run("tsctl service create --name web --publish 8080:80 -- python3 -m http.server 80");
+      await machine.run(
+        "tsctl service create --name web --publish 8080:80 --user nobody --dir /usr/share/doc -- python3 -m http.server 80",
+      );
       t.regex(await network.page(machine, 8080), /Directory listing/);
 
       t.is(await machine.run("systemctl --failed --no-legend"), "");
