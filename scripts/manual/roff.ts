@@ -19,7 +19,9 @@ export interface PageHead {
 /** Formats a page from its title and sections. It has no date, so that builds are reproducible. */
 export function page({ name, section, version }: PageHead, sections: readonly (readonly [string, string])[]): string {
   const title = `.TH ${name.toUpperCase()} ${section} "" "tswarm ${version}" "tswarm"\n`;
-  return title + sections.map(([heading, body]) => `.SH ${heading}\n${body.trimEnd()}\n`).join("");
+  // Without hyphenation and justification, flags and paths can be read and searched for.
+  const layout = ".nr HY 0\n.nh\n.ds AD l\n.ad l\n";
+  return title + layout + sections.map(([heading, body]) => `.SH ${heading}\n${body.trimEnd()}\n`).join("");
 }
 
 /** Formats a flag or command and its description. */

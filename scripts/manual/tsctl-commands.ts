@@ -23,6 +23,11 @@ export function usageOf(command: Command): string {
   return [pathOf(command), ...args].join(" ");
 }
 
+/** Returns the description of a command, with a full stop. */
+export function sentencesOf(command: Command): string {
+  return command.description().replace(/\.?$/, ".");
+}
+
 /** Returns the flags of a command without the global ones. */
 export function ownFlags(command: Command): Option[] {
   return command.options.filter(({ long }) => !TSCTL.options.some((global) => global.long === long));

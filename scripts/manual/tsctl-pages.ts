@@ -2,7 +2,7 @@
 import type { Command, Option } from "commander";
 import { WrappingCommand } from "../../src/help/wrapping-command.js";
 import { bold, definition, escaped, literal, page } from "./roff.js";
-import { ownFlags, pathOf, TSCTL, usageOf } from "./tsctl-commands.js";
+import { ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
 
 const ENVIRONMENT = {
   TSWARM_HOST: "Default for --socket",
@@ -27,6 +27,8 @@ const FILES = {
   "/run/tswarm/info.sock": "Read-only node information, for the group of the manager's user",
 };
 
+const TSCTL_EXAMPLES = helpTextOf(TSCTL).match(/(?<=^ +)tsctl .*/gm) ?? [];
+
 /** Returns the text of each page by its file name. */
 export function tsctlPages(version: string): Map<string, string> {
   const groups = TSCTL.commands.filter(({ commands }) => commands.length > 0);
@@ -40,13 +42,14 @@ function mainPage(groups: readonly Command[], version: string): string {
   return page({ name: "tsctl", section: 1, version }, [
     ["NAME", escaped("tsctl - manage a tswarm cluster")],
     ["SYNOPSIS", `${bold("tsctl")} [\\fIoptions\\fR] \\fIcommand\\fR [\\fIargument\\fR ...]`],
-    ["DESCRIPTION", `${escaped(description)}\n${footer(TSCTL)}`],
+    ["DESCRIPTION", escaped(description)],
     ["GLOBAL OPTIONS", TSCTL.options.map(({ flags, description: text }) => definition(flags, text)).join("")],
     ["COMMANDS", commands.map(commandText).join("")],
     ["MANAGEMENT COMMANDS", groups.map((group) => definition(`tsctl-${group.name()}(1)`, group.summary())).join("")],
     ["ENVIRONMENT", definitions(ENVIRONMENT)],
     ["EXIT STATUS", definitions(EXIT_STATUS)],
     ["FILES", definitions(FILES)],
+    ["EXAMPLES", literal(TSCTL_EXAMPLES)],
     ["SEE ALSO", `${bold("tswarmd")}(8)`],
   ]);
 }
@@ -68,7 +71,7 @@ function commandText(command: Command): string {
 
 function introduction(command: Command): string {
   const aliases = command.aliases().map((alias) => `${pathOf(command.parent!)} ${alias}`);
-  return escaped(`${command.description()}.${aliases.length > 0 ? ` Aliases: ${aliases.join(", ")}.` : ""}\n`);
+  return escaped(`${sentencesOf(command)}${aliases.length > 0 ? ` Aliases: ${aliases.join(", ")}.` : ""}\n`);
 }
 
 /** Lists flags under the headings of their help groups. */
@@ -84,12 +87,15 @@ function flagList(options: readonly Option[]): string {
 
 /** Formats the notes and examples that end a command's help. */
 function footer(command: Command): string {
-  const text = command instanceof WrappingCommand ? command.helpTexts.join("\n\n") : "";
-  const blocks = text.match(/^ .*(?:\n .*)*|^\S.*(?:\n\S.*)*/gm) ?? [];
+  const blocks = helpTextOf(command).match(/^ .*(?:\n .*)*|^\S.*(?:\n\S.*)*/gm) ?? [];
   const formatted = blocks.map((block) =>
     block.startsWith(" ") ? literal(block.split("\n").map((line) => line.trim())) : `.PP\n${escaped(block)}\n`,
   );
   return formatted.join("");
+}
+
+function helpTextOf(command: Command): string {
+  return command instanceof WrappingCommand ? command.helpTexts.join("\n\n") : "";
 }
 
 function definitions(meanings: Readonly<Record<string, string>>): string {

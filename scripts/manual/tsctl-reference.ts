@@ -1,7 +1,7 @@
 /** Generates the blocks of docs/tsctl.md: the global flags, and each command's heading, summary and flags. */
 import type { Command, Option } from "commander";
 import { flagTables } from "./markdown.js";
-import { commandsFrom, ownFlags, pathOf, TSCTL, usageOf } from "./tsctl-commands.js";
+import { commandsFrom, ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
 
 /** The commands that list only how their flags differ from those of another. */
 const BASES: Readonly<Record<string, string>> = {
@@ -20,7 +20,7 @@ export function tsctlBlocks(): Map<string, string> {
     const aliases = command.aliases().map((alias) => `\`${alias}\``);
     const parts = [
       `### \`${usageOf(command)}\``,
-      `${command.description()}.${aliases.length > 0 ? ` Also ${aliases.join(" and ")}.` : ""}`,
+      `${sentencesOf(command)}${aliases.length > 0 ? ` Also ${aliases.join(" and ")}.` : ""}`,
       base ? differences(command, base) : flagTables(ownFlags(command)),
     ];
     return [pathOf(command), parts.join("\n\n").trimEnd()] as const;

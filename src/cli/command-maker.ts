@@ -77,7 +77,7 @@ Examples:
   tsctl join --token-file token 10.0.0.1:2377
   tsctl node ls
   tsctl network create shop
-  tsctl service create --name web --network shop -p 8080:80 --image nginx
+  tsctl service create --name web --network shop -p 80:80 --image nginx
   tsctl service ps web
   tsctl net inspect shop
 

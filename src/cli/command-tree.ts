@@ -112,7 +112,7 @@ export function buildCommandTree(perform: Perform, loaded: LoadedCommands): Comm
     program.commandsGroup(heading);
     addEntries(program, maker, entries, loaded);
   }
-  program.helpCommand("help [command]", "Show help for a command");
+  addHelpCommand(program);
   addGlobalFlagsBelow(program);
   return program;
 }
@@ -129,15 +129,19 @@ export function addEntries(
     if ("commands" in entry) {
       const group = maker.group(entry.name, entry.summary).aliases(entry.aliases ?? []);
       if (entry.helpText) group.addHelpText("after", entry.helpText);
-      parent.addCommand(group);
+      parent.addCommand(addHelpCommand(group));
       addEntries(group, maker, entry.commands, loaded);
     } else {
       const leaf = maker.leaf(parent, entry.usage, entry.summary, async () => (await entry.load()).run);
       leaf.aliases(entry.aliases ?? []);
-      if (entry.details) leaf.description(`${entry.summary}. ${entry.details}`);
+      if (entry.details) leaf.description(`${entry.summary}. ${entry.details}.`);
       loaded.get(entry)?.configure?.(leaf);
     }
   }
+}
+
+function addHelpCommand(group: Command): Command {
+  return group.helpCommand("help [command]", "Show help for a command");
 }
 
 /** Returns the top-level entries that have this name or alias: one, or none. */

@@ -31,3 +31,8 @@ test("help follows the width of the terminal, and loses no text", (t) => {
   }
   t.regex(helpAt(create, 80), /--name web .* \\\n {6}--image nginx/, "a long example can be pasted");
 });
+
+test("summaries and descriptions of flags are capitalised phrases without a full stop", (t) => {
+  const texts = commandsFrom(TSCTL).flatMap((one) => [one.summary(), ...one.options.map((flag) => flag.description)]);
+  t.deepEqual([...new Set(texts.filter((text) => !/^[A-Z].*[^.]$/.test(text)))], []);
+});

@@ -44,7 +44,7 @@ export function addVolumeFlags(command: Command): void {
   command
     .option(
       "--volume-scope <scope>",
-      "Volume scope: pinned (tasks stay with their volumes) or per-node (each node has its own, as for caches) (default: pinned)",
+      "Keep tasks with their volumes, or give each node its own, as for caches (pinned, per-node; default: pinned)",
     )
     .option(
       "--at-most-one",

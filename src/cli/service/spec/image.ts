@@ -33,7 +33,7 @@ export interface ResolvedImage {
 export function addImageFlag(command: Command, of: "create" | "update"): void {
   command.option(
     "--image <image>",
-    of === "create" ? "Container image; arguments after the flags are passed to it" : "Service image",
+    of === "create" ? "Container image; arguments after the flags are passed to it" : "Image to update the service to",
   );
 }
 
