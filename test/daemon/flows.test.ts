@@ -56,7 +56,7 @@ asRoot("init, joins by token, promotion, leaving: as Docker says it", async (t) 
     status.INVALID_ARGUMENT,
     /^eth9: advertise address must be/,
   );
-  await refused(t, one.node.init({ dataPathPort: 80 }), status.INVALID_ARGUMENT, /1024 to 49151/);
+  await refused(t, one.node.init({ dataPathPort: 80 }), status.INVALID_ARGUMENT, /between 1024 and 49151/);
   await refused(
     t,
     one.node.init({ defaultAddrPool: ["10.0.0.0/8", "10.1.0.0/16"] }),
@@ -285,7 +285,7 @@ asRoot("a manager that outlived the others begins the cluster anew, with its nod
     t,
     one.node.init({ forceNewCluster: true, dataPathPort: 4790 }),
     status.INVALID_ARGUMENT,
-    "--force-new-cluster cannot change --data-path-port, which stays 4789: leave it out",
+    "--force-new-cluster cannot change --data-path-port, which stays 4789: omit the flag",
   );
   const spec = ClusterSpec.fromPartial({ encryptionConfig: { autoLockManagers: true } });
   const anew = await one.node.init({ forceNewCluster: true, spec, givenSettings: "encryptionConfig.autoLockManagers" });

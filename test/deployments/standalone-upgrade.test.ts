@@ -107,7 +107,7 @@ test.serial(
       ...["--config-file", engine.configFile, "--pid-file", engine.pidFile],
     ];
     const { status, stderr } = spawnSync(process.execPath, removal, { encoding: "utf8" });
-    t.regex(stderr, /the runtime tswarm is kept for container \w{12} and 4 more/);
+    t.regex(stderr, /the runtime tswarm is in use by container \w{12} and 4 more/);
     t.is(status, 1);
     await direct.docker("rm -f first second fourth db plain");
     t.regex(execFileSync(process.execPath, removal, { encoding: "utf8" }), /the runtime tswarm was removed/);
