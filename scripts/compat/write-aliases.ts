@@ -1,4 +1,4 @@
-/** The last step of `npm run build`. */
+/** A step of `npm run build`, after the programs have been bundled. */
 import { fileURLToPath } from "node:url";
 import { writeAliases } from "./moved-exports.js";
 import { writePackageExports } from "./package-exports.js";

@@ -1,4 +1,4 @@
-/** Runs the build's last step on a small project. */
+/** Writes the aliases of a small project. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
