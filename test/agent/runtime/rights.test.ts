@@ -33,7 +33,7 @@ test("limits are written as prlimit takes them", (t) => {
   t.deepEqual(limitOptions(limits, fail), ["--nofile=10:20", "--core=0:unlimited"]);
   t.throws(() => limitOptions([{ name: "files", soft: 1, hard: 1 }], fail), { message: /no such ulimit/ });
   t.throws(() => limitOptions([{ name: "cpu", soft: 2, hard: 1 }], fail), { message: /invalid limits 2:1/ });
-  t.throws(() => limitOptions([{ name: "cpu", soft: -1, hard: 1 }], fail), { message: /-1:1 is not/ });
+  t.throws(() => limitOptions([{ name: "cpu", soft: -1, hard: 1 }], fail), { message: /invalid limits -1:1/ });
 });
 
 test("a process has the capabilities and limits that it was given, and no others", async (t) => {

@@ -119,7 +119,7 @@ check("an image for another platform is reported as such", async (t) => {
   await registry.push("one", "1", [arm!]);
   await registry.push("two", "1", [arm!, mainframe!]);
   t.regex(await failure(t, `${way.address}/one:1`), /its image was built for linux\/arm64, and this node is linux\//);
-  t.regex(await failure(t, `${way.address}/two:1`), /it was built for other platforms, and not for this node's/);
+  t.regex(await failure(t, `${way.address}/two:1`), /it is not available for this node's platform/);
 });
 
 check("a registry that asks for a password gets the service's", async (t) => {
