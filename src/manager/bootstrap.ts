@@ -52,7 +52,7 @@ export async function addNodeLocalNetworks(store: Store, random: RandomBytes, lo
       const network = named(read, name);
       if (network && !predefinedNetwork(network)) {
         log(
-          `network ${name} is one that was created here: services cannot name the nodes' own until it is removed`,
+          `network ${name} is user-defined: services cannot use the predefined network of that name until it is removed`,
           "warning",
         );
       }
@@ -80,7 +80,7 @@ export function subnetSources(store: Store): readonly SubnetSource[] {
 
 function readPool(text: string): IpRange {
   const pool = parseRange(text);
-  if (pool?.family !== 4) throw new Error(`the cluster's address pool "${text}" is no IPv4 subnet`);
+  if (pool?.family !== 4) throw new Error(`the cluster's address pool "${text}" is not an IPv4 subnet`);
   return pool;
 }
 

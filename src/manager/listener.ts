@@ -20,7 +20,7 @@ export async function listenUnix(server: Server, path: string, credentials: Serv
     await removeStaleSocket(path);
   } catch (error) {
     if (error instanceof ManagerStartError) throw error;
-    throw new ManagerStartError(`cannot make the control socket ${path}: ${(error as Error).message}`);
+    throw new ManagerStartError(`cannot create the control socket ${path}: ${(error as Error).message}`);
   }
   // Only the owner may connect until the socket has its final mode.
   const umask = process.umask(PRIVATE_UMASK);
@@ -75,7 +75,7 @@ function probe(
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another process listens there (is a manager running already?)",
+  EADDRINUSE: "address already in use (is a manager already running?)",
   EADDRNOTAVAIL: "this host has no such address",
   EACCES: "permission denied",
 };
@@ -84,7 +84,7 @@ const REASONS: Readonly<Record<string, string>> = {
 async function removeStaleSocket(path: string): Promise<void> {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (!stat) return;
-  if (!stat.isSocket()) throw new ManagerStartError(`cannot make the control socket ${path}: a file is in its place`);
+  if (!stat.isSocket()) throw new ManagerStartError(`cannot create the control socket ${path}: a file exists there`);
   const isServed = await new Promise<boolean>((resolve) => {
     const socket = connect({ path }, () => {
       socket.destroy();
@@ -94,7 +94,7 @@ async function removeStaleSocket(path: string): Promise<void> {
   });
   if (isServed) {
     throw new ManagerStartError(
-      `cannot listen on the control socket ${path}: another process listens there (is a manager running already?)`,
+      `cannot listen on the control socket ${path}: address already in use (is a manager already running?)`,
     );
   }
   unlinkSync(path);

@@ -60,18 +60,18 @@ function readCommand(argv: readonly string[]): Command {
   const { values } = parseFlags(argv);
   const required = (flag: "state-dir" | "listen-control-api" | "node-id") => {
     const value = values[flag];
-    if (value === undefined || value === "") throw new ManagerStartError(`--${flag} is missing`);
+    if (value === undefined || value === "") throw new ManagerStartError(`--${flag} is required`);
     return value;
   };
   const nodeId = required("node-id");
   if (!/^[0-9a-z]{25}$/.test(nodeId))
-    throw new ManagerStartError(`--node-id: "${nodeId}" is no node id (25 of 0-9 a-z)`);
+    throw new ManagerStartError(`--node-id: "${nodeId}" is not a valid node ID (25 characters of 0-9 a-z)`);
   const remoteAddress = values["listen-remote-api"];
   const advertiseAddress = values["advertise-remote-api"];
   const join = readAddresses(values.join);
   const forceNewCluster = values["force-new-cluster"] ?? false;
   if (forceNewCluster && join.length > 0) {
-    throw new ManagerStartError("--force-new-cluster and --join: a new cluster is joined by nobody else's managers");
+    throw new ManagerStartError("--force-new-cluster cannot be used with --join");
   }
   const raft = {
     tickMs: parseInteger(values["tick-ms"], "tick-ms", TICK_MS, 60_000),
@@ -79,12 +79,12 @@ function readCommand(argv: readonly string[]): Command {
     heartbeatTicks: parseInteger(values["heartbeat-ticks"], "heartbeat-ticks", HEARTBEAT_TICKS, 1000),
   };
   if (raft.electionTicks <= raft.heartbeatTicks) {
-    throw new ManagerStartError("--election-ticks must be more than --heartbeat-ticks, by far");
+    throw new ManagerStartError("--election-ticks must be well above --heartbeat-ticks");
   }
   const support = values["support-socket"];
   const bootstrap = values.bootstrap === undefined ? undefined : readBootstrap(values.bootstrap);
   if (bootstrap && (join.length > 0 || forceNewCluster)) {
-    throw new ManagerStartError("--bootstrap: a cluster is begun, joined, or begun anew");
+    throw new ManagerStartError("--bootstrap cannot be used with --join or --force-new-cluster");
   }
   const manager = {
     stateDir: required("state-dir"),
@@ -144,7 +144,7 @@ function parseInteger(text: string | undefined, flag: string, absent: number, ma
   if (text === undefined) return absent;
   const value = Number(text);
   if (!Number.isInteger(value) || value < 1 || value > max) {
-    throw new ManagerStartError(`--${flag}: "${text}" is not in 1-${max}`);
+    throw new ManagerStartError(`--${flag}: "${text}" must be between 1 and ${max}`);
   }
   return value;
 }
@@ -220,7 +220,7 @@ async function main(): Promise<void> {
   const host = options.remoteAddress?.slice(0, options.remoteAddress.lastIndexOf(":"));
   const remote = manager.remotePort === undefined ? "" : ` remote=${host}:${manager.remotePort}`;
   const state = manager.phase === "locked" ? " state=locked" : "";
-  systemd?.ready(manager.phase === "locked" ? "locked: waits for its unlock key" : "manages the cluster");
+  systemd?.ready(manager.phase === "locked" ? "locked: waiting for the unlock key" : "manager started");
   process.stdout.write(`ready control=${options.controlSocket}${remote}${state}\n`);
 }
 

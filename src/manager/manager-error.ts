@@ -25,16 +25,16 @@ export function asStartError(error: unknown, folder: string): unknown {
   }
   if (error instanceof CertificateFilesError) {
     return new ManagerStartError(
-      `${error.message}. Remove that folder: this manager asks for another certificate then`,
+      `${error.message}. Remove that directory, and this manager will request a new certificate`,
     );
   }
   if (error instanceof CertificateError) {
-    return new ManagerStartError(`this manager does not take the certificate that it was given: ${error.message}`);
+    return new ManagerStartError(`the certificate issued to this manager is invalid: ${error.message}`);
   }
-  if (error instanceof DiskError) return new ManagerStartError(`the manager's log in ${folder}: ${error.message}`);
+  if (error instanceof DiskError) return new ManagerStartError(`the Raft log in ${folder}: ${error.message}`);
   if (error instanceof RaftStartError || error instanceof RaftError) return new ManagerStartError(error.message);
   return error;
 }
 
 const RECOVERY_ADVICE =
-  "Where other managers run: demote this one there, empty its state folder, and let it join again. Where none does: put back a copy of the folder.";
+  "If other managers are running, demote this one, empty its state directory and join it again. Otherwise, restore the directory from a backup.";

@@ -98,7 +98,7 @@ export class Manager implements ServingManager {
    * @throws ManagerStartError with one clear line; nothing is left open then
    */
   async start(): Promise<void> {
-    if (this.#phase) throw new Error("the manager was started before");
+    if (this.#phase) throw new Error("the manager is already started");
     this.#phase = "starting";
     this.#starting = this.#listenLocally().then(() => this.#openMember(undefined));
     try {
@@ -138,7 +138,7 @@ export class Manager implements ServingManager {
 
   /** The cluster's objects, as this manager has applied them. */
   get store(): Store {
-    if (!this.#member) throw new Error("the manager does not run");
+    if (!this.#member) throw new Error("the manager is not running");
     return this.#member.store;
   }
 
@@ -183,7 +183,7 @@ export class Manager implements ServingManager {
       this.#fail(error);
       throw failedPrecondition(`the manager is unlocked, but it cannot start: ${(error as Error).message}`);
     }
-    if (this.phase === "locked") throw permissionDenied("this is not the key that the manager was locked with");
+    if (this.phase === "locked") throw permissionDenied("wrong unlock key for this manager");
   }
 
   async leave(isForced: boolean): Promise<void> {
@@ -203,7 +203,7 @@ export class Manager implements ServingManager {
     if (address === this.#advertiseAddress) return;
     this.#advertiseAddress = address;
     this.#member?.raft.setAddress(address);
-    this.log(`other nodes reach this manager at ${address} from now on`);
+    this.log(`this manager now advertises ${address}`);
   }
 
   #makeStateFolder(): void {
@@ -211,7 +211,7 @@ export class Manager implements ServingManager {
     try {
       mkdirSync(stateDir, { recursive: true, mode: 0o700 });
     } catch (error) {
-      throw new ManagerStartError(`cannot use the state folder ${stateDir}: ${(error as Error).message}`);
+      throw new ManagerStartError(`cannot use the state directory ${stateDir}: ${(error as Error).message}`);
     }
   }
 
@@ -309,7 +309,7 @@ export class Manager implements ServingManager {
     const { bootstrap: request, stateDir, clock = systemClock, random = systemRandom } = this.#options;
     if (!request) return undefined;
     if (await hasLog(stateDir)) {
-      throw new ManagerStartError(`a cluster was begun in ${stateDir} before: another needs another folder`);
+      throw new ManagerStartError(`${stateDir} already contains a cluster: use another directory for a new one`);
     }
     return newCluster({ request, defaults: this.#defaults, random, nowMs: clock.now() });
   }

@@ -47,5 +47,5 @@ export function isMove(task: Task): boolean {
 
 /** Why a task was stopped by a move, in words that are shown to people. */
 export function movedReason(toNodeId: string): string {
-  return `moved so that the service is spread evenly again: node ${toNodeId} has fewer of its tasks`;
+  return `moved to rebalance the service: node ${toNodeId} has fewer of its tasks`;
 }

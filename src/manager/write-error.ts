@@ -16,11 +16,11 @@ const STORE_CODES: Readonly<Record<StoreErrorCode, status>> = {
 
 const RAFT_ANSWERS: Readonly<Record<RaftErrorCode, readonly [code: status, text?: string]>> = {
   "not-leader": [status.UNAVAILABLE],
-  busy: [status.RESOURCE_EXHAUSTED, "too many changes are under way, nothing was changed: try again"],
+  busy: [status.RESOURCE_EXHAUSTED, "too many changes in progress, nothing was changed: try again"],
   "too-large": [status.INVALID_ARGUMENT],
   "outcome-unknown": [
     status.ABORTED,
-    "this manager lost its leadership while the change was written: look whether it was made before you try again",
+    "this manager lost leadership while writing the change: check whether it was applied before you try again",
   ],
   stopped: [status.UNAVAILABLE, "this manager is stopping"],
   timeout: [status.DEADLINE_EXCEEDED],

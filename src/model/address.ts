@@ -104,7 +104,7 @@ export function canonicalIp(text: string): string {
 /** Normalizes an address and keeps its prefix length: "fd00:1:0::4/64" → "fd00:1::4/64". @throws RangeError for text that is not an address */
 export function canonicalPrefix(text: string): string {
   const address = canonicalIp(text);
-  if (address === "") throw new RangeError(`"${text}" is no IP address`);
+  if (address === "") throw new RangeError(`"${text}" is not a valid IP address`);
   return address + text.slice(bareAddress(text).length);
 }
 

@@ -76,7 +76,7 @@ export function* socketProblems(spec: ServiceSpec): Iterable<string> {
   for (const [name, value] of Object.entries(labels)) {
     if (!isAboutSocket(name) || value === "") continue;
     const values = VALUES[name];
-    if (!values) yield `label ${name} is unknown: write ${SOCKET_LABEL} or ${READ_ONLY_SOCKET_LABEL}`;
+    if (!values) yield `label ${name} is unknown: use ${SOCKET_LABEL} or ${READ_ONLY_SOCKET_LABEL}`;
     else if (!values.includes(value)) yield `label ${name}: ${JSON.stringify(value)} is not ${values.join(" or ")}`;
     else if (value !== "false" && !mountsSocket(spec)) {
       yield `label ${name} has no effect: mount ${PATHS[0]} of the host, or remove the label`;

@@ -37,5 +37,5 @@ export function describeShadowedPort({ protocol, port }: ProtocolPort, hosts: re
   const [first, second, ...others] = hosts;
   const more = others.length > 0 ? ` and ${others.length} more` : "";
   const where = `${[first, second].filter(Boolean).join(second && !more ? " and " : ", ")}${more}`;
-  return `port ${port}/${protocol} is answered by the service, and not any more by the program that listens there on ${where}`;
+  return `port ${port}/${protocol} now goes to the service instead of the program listening on ${where}`;
 }

@@ -104,19 +104,19 @@ function suffix({ tag, digest }: ImageReference): string {
 
 function parse(text: string): ImageReference | string {
   if (text === "") return "is empty";
-  if (/^[a-f0-9]{64}$/.test(text)) return "is an image's id, which only one engine knows: give a name";
+  if (/^[a-f0-9]{64}$/.test(text)) return "is an image ID, which is local to one engine: use an image name";
   const at = text.indexOf("@");
   const digest = at < 0 ? undefined : text.slice(at + 1);
   const tagged = at < 0 ? text : text.slice(0, at);
   const colon = tagged.indexOf(":", tagged.lastIndexOf("/") + 1);
   const tag = colon < 0 ? undefined : tagged.slice(colon + 1);
   const { domain, path } = splitDomain(colon < 0 ? tagged : tagged.slice(0, colon));
-  if (!DOMAIN.test(domain)) return `has no valid registry: ${JSON.stringify(domain)}`;
-  if (path !== path.toLowerCase()) return "has upper-case letters in its name: a repository's name is lower-case";
-  if (!path.split("/").every((component) => COMPONENT.test(component))) return "is no name of an image";
+  if (!DOMAIN.test(domain)) return `has an invalid registry: ${JSON.stringify(domain)}`;
+  if (path !== path.toLowerCase()) return "has uppercase letters: a repository name must be lowercase";
+  if (!path.split("/").every((component) => COMPONENT.test(component))) return "is not a valid image name";
   if (path.length > MAX_PATH) return `has a name of more than ${MAX_PATH} characters`;
-  if (tag !== undefined && !TAG.test(tag)) return `has no valid tag: ${JSON.stringify(tag)}`;
-  if (digest !== undefined && !isDigest(digest)) return `has no valid digest: ${JSON.stringify(digest)}`;
+  if (tag !== undefined && !TAG.test(tag)) return `has an invalid tag: ${JSON.stringify(tag)}`;
+  if (digest !== undefined && !isDigest(digest)) return `has an invalid digest: ${JSON.stringify(digest)}`;
   return { domain, path, ...(tag !== undefined && { tag }), ...(digest !== undefined && { digest }) };
 }
 

@@ -24,7 +24,7 @@ export function encryptionAdvice(encryption: Encryption, nodes: readonly Node[])
     return problem === undefined ? [] : [{ hostname: description?.hostname ?? "", problem }];
   });
   const [first] = problems.sort((a, b) => (a.hostname < b.hostname ? -1 : 1));
-  const start = `no node encrypts by ${NAMES[encryption]}`;
+  const start = `no node supports ${NAMES[encryption]} encryption`;
   if (!first) return `${start}: install this version of tswarm on the nodes too`;
   const isCommon = problems.every(({ problem }) => problem === first.problem);
   return `${start}: ${isCommon ? "" : `on ${first.hostname} `}${first.problem}`;

@@ -85,7 +85,7 @@ function functionsOf({ secrets, configs, env }: WorkloadSettings, specs: Payload
 function attempt<T>({ annotations, data, templating }: Payload, run: (template: string) => T): T {
   const name = annotations?.name ?? "";
   if (templating?.name !== DRIVER) {
-    throw new TemplateError(`${name}: there are no templates of kind ${templating?.name}: ${DRIVER} is known`, 0, true);
+    throw new TemplateError(`${name}: unknown template driver ${templating?.name}: use ${DRIVER}`, 0, true);
   }
   let template = "";
   try {
@@ -104,6 +104,6 @@ function textOf(data: Uint8Array, what: string): string {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data);
   } catch {
-    throw new Error(`${what} is no text in UTF-8, which templates work with`);
+    throw new Error(`${what} is not valid UTF-8, which templates require`);
   }
 }

@@ -51,7 +51,7 @@ export function stepsOf(spec: ServiceSpec | undefined): readonly PreStartStep[] 
 export function whyStepsAreSkipped(spec: ServiceSpec | undefined): string | undefined {
   try {
     const hasSteps = readPreStart(preStartLabel(spec) ?? "").length > 0;
-    return hasSteps && isJob(spec) ? `the label ${PRE_START_LABEL} has no effect: a job has no steps` : undefined;
+    return hasSteps && isJob(spec) ? `the label ${PRE_START_LABEL} has no effect on a job` : undefined;
   } catch (error) {
     if (error instanceof PreStartError) return `the label ${PRE_START_LABEL} has no effect: ${error.message}`;
     throw error;
@@ -75,8 +75,7 @@ export function writePreStart(steps: readonly PreStartStep[]): string {
 /** Reads the value of the label. An empty value has no steps. @throws PreStartError */
 export function readPreStart(text: string): readonly PreStartStep[] {
   if (text.trim() === "") return [];
-  if (text.trimStart().startsWith("{"))
-    throw new PreStartError("steps are written as a list: put them between [ and ]");
+  if (text.trimStart().startsWith("{")) throw new PreStartError("steps must be a list: put them between [ and ]");
   const list = text.trimStart().startsWith("[") ? parseList(text) : [{ command: text }];
   if (list.length > MAX_PRE_START_STEPS) {
     throw new PreStartError(`there are ${list.length} steps, and at most ${MAX_PRE_START_STEPS} are allowed`);
@@ -128,7 +127,7 @@ function readStep(value: unknown, refuse: Refuse): PreStartStep {
 function readCommand(value: unknown, refuse: Refuse): readonly string[] | undefined {
   if (value === undefined) return undefined;
   if (typeof value === "string") {
-    return splitWords(value) ?? refuse("the command ends within a quotation, or with a backslash");
+    return splitWords(value) ?? refuse("the command has an unterminated quote or a trailing backslash");
   }
   const isWords = Array.isArray(value) && value.every((word) => typeof word === "string");
   return isWords ? value : refuse("command must be a string or a list of strings");

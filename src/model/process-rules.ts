@@ -42,10 +42,10 @@ export const CONFIGS_FOLDER = "/run/configs";
 /** Validates the target path of a secret or config. @returns why a file cannot be given to a process under such a name; undefined when it can */
 export function fileTargetProblem(target: string): string | undefined {
   if (target === "") return "is empty";
-  if (target.length > 1024 || /[\0\n]/.test(target)) return "is no path";
+  if (target.length > 1024 || /[\0\n]/.test(target)) return "is not a valid path";
   const parts = target.replace(/^\//, "").split("/");
   if (parts.some((part) => part === "" || part === "." || part === "..")) {
-    return "is not a plain path: empty parts, . and .. have no place in it";
+    return "is not a clean path: it must not contain empty, . or .. components";
   }
   return undefined;
 }

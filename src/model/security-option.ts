@@ -17,7 +17,7 @@ export interface OptionSource {
 }
 
 const HOW =
-  "write no-new-privileges, seccomp=unconfined, seccomp=FILE, apparmor=unconfined, label=disable or label=type:TYPE (=default is as without)";
+  "use no-new-privileges, seccomp=unconfined, seccomp=FILE, apparmor=unconfined, label=disable or label=type:TYPE (=default is the same as omitting it)";
 const LABEL_PARTS = ["user", "role", "type", "level"] as const;
 
 /** Reads `NAME`, `NAME=VALUE` or `NAME:VALUE`. @throws the error of the source */
@@ -32,7 +32,7 @@ export function readSecurityOption(text: string, source: OptionSource): Security
       if (isDefault || value === "docker-default") return (before) => ({ ...before, apparmor: undefined });
       if (value !== "unconfined") {
         throw source.error(
-          `"${text}": a cluster knows no AppArmor profiles but the engine's own: write apparmor=unconfined`,
+          `"${text}": custom AppArmor profiles are not supported in a cluster: use apparmor=unconfined`,
         );
       }
       return (before) => ({ ...before, apparmor: { mode: AppArmor.DISABLED } });
@@ -49,7 +49,7 @@ export function readSecurityOption(text: string, source: OptionSource): Security
       if (isDefault) return (before) => ({ ...before, selinuxContext: undefined });
       return labelChange(text, value, source);
   }
-  throw source.error(`"${text}" is no such option: ${HOW}`);
+  throw source.error(`"${text}" is not a valid security option: ${HOW}`);
 }
 
 function labelChange(text: string, value: string, source: OptionSource): SecurityChange {
@@ -57,7 +57,7 @@ function labelChange(text: string, value: string, source: OptionSource): Securit
   const part = LABEL_PARTS.find((one) => one === name);
   const context = rest.join(":");
   if (value !== "disable" && (part === undefined || context === "")) {
-    throw source.error(`"${text}" is no label: write label=disable, or user:, role:, type: or level: with a value`);
+    throw source.error(`"${text}" is invalid: use label=disable, or user:, role:, type: or level: with a value`);
   }
   const change = part ? { [part]: context } : { disable: true };
   return (before) => ({ ...before, selinuxContext: SeLinux.fromPartial({ ...before.selinuxContext, ...change }) });
@@ -68,6 +68,6 @@ function compactProfile(path: string, source: OptionSource): Buffer {
   try {
     return Buffer.from(JSON.stringify(JSON.parse(text)));
   } catch {
-    throw source.error(`cannot read the seccomp profile ${path}: it is no JSON`);
+    throw source.error(`cannot read the seccomp profile ${path}: not valid JSON`);
   }
 }

@@ -30,7 +30,7 @@ export function volumeNeeds({
   }
   return (name, nodeId) =>
     ofMoves.get(`${nodeId}/${name}`) ??
-    (receivingMove(name, nodeId, moves) ? "it receives the data of a move" : namedBy(services.get(name) ?? []));
+    (receivingMove(name, nodeId, moves) ? "it is receiving the data of a move" : namedBy(services.get(name) ?? []));
 }
 
 /** Returns the move that is copying a volume into this one, which its target names NAME.incoming-KEY. A long NAME is cut. */
@@ -52,7 +52,7 @@ export function servicesByVolume(uses: ListPinsResponse["uses"]): ReadonlyMap<st
 }
 
 function namedBy(services: readonly string[]): string | undefined {
-  if (services.length <= 1) return services[0] && `service ${services[0]} names it`;
+  if (services.length <= 1) return services[0] && `service ${services[0]} references it`;
   const more = services.length > MAX_NAMED ? ` and ${services.length - MAX_NAMED} more` : "";
-  return `services ${services.slice(0, MAX_NAMED).join(", ")}${more} name it`;
+  return `services ${services.slice(0, MAX_NAMED).join(", ")}${more} reference it`;
 }

@@ -56,7 +56,7 @@ function checkedContext(
   maxHeaderBytes: number,
 ): CallContext {
   if (headerBytes(metadata) > maxHeaderBytes) {
-    throw resourceExhausted(`the call's headers are larger than ${maxHeaderBytes} bytes`);
+    throw resourceExhausted(`the request headers are larger than ${maxHeaderBytes} bytes`);
   }
   return contextOf({
     getPath: () => path,

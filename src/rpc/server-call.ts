@@ -170,7 +170,7 @@ export function clientStream<Request, Response>(
 async function* requestsOf<Request>(call: ServerReadableStream<Request, unknown>): AsyncGenerator<Request> {
   // The end of the requests is not the end of the call.
   yield* call.iterator({ destroyOnReturn: false }) as AsyncIterable<Request>;
-  if (await wasReset(call)) throw new Error("the client went away");
+  if (await wasReset(call)) throw new Error("the client disconnected");
 }
 
 /**

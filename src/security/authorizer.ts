@@ -41,9 +41,9 @@ export class Authorizer {
         throw permissionDenied("Permission denied: unauthorized forwarded role, expecting: [swarm-manager]");
       }
       case AllowedRoles.LOCAL:
-        throw permissionDenied(`Permission denied: ${context.path} is served on this host's own socket alone`);
+        throw permissionDenied(`Permission denied: ${context.path} is available only on the local control socket`);
       default:
-        throw permissionDenied(`Permission denied: nobody may call ${context.path}`);
+        throw permissionDenied(`Permission denied: no role may call ${context.path}`);
     }
   }
 }

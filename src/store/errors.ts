@@ -33,9 +33,9 @@ const TEXT: Readonly<Record<StoreErrorCode, (kind: Kind, subject: string) => str
   "name-taken": (kind, name) => `${kind} ${name} already exists`,
   "not-found": (kind, id) => `${kind} ${id} not found`,
   contention: (kind, id) =>
-    `${id === "" ? "what the transaction reads" : `${kind} ${id}`} is changed by others all the time: try again later`,
+    `${id === "" ? "the data that the transaction reads" : `${kind} ${id}`} keeps being modified concurrently: try again later`,
   "too-large": (kind, bytes) =>
-    `the transaction takes ${bytes} bytes, more than the ${MAX_TRANSACTION_BYTES} that the log takes at once: change fewer objects, or a smaller ${kind}`,
+    `the transaction is ${bytes} bytes, over the Raft log's limit of ${MAX_TRANSACTION_BYTES}: change fewer objects, or use a smaller ${kind}`,
 };
 
 /** The error for commits after a version that are not available. */

@@ -62,12 +62,12 @@ export class History {
    */
   after(version: number, current: number): readonly Commit[] {
     if (version > current) {
-      throw new HistoryError("unknown-version", `version ${version} is not known here: the latest is ${current}`);
+      throw new HistoryError("unknown-version", `version ${version} is unknown: the latest is ${current}`);
     }
     if (version < this.#floor) {
       throw new HistoryError(
         "compacted",
-        `changes after version ${version} are compacted: they are known from version ${this.#floor} on; list the objects anew`,
+        `changes after version ${version} are compacted: history starts at version ${this.#floor}; list the objects again`,
       );
     }
     let low = this.#head;

@@ -47,7 +47,7 @@ export class MemoryProposer implements Proposer {
   }
 
   refusal(): Error {
-    return new Error("a log in memory takes every proposal");
+    return new Error("an in-memory log never rejects a proposal");
   }
 
   propose(proposal: Proposal): Acceptance {

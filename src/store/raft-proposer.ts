@@ -1,9 +1,7 @@
 import { NOBODY } from "../raft/core/member-id.js";
+import { noLeader } from "../raft/node/errors.js";
 import { type Raft, RaftError } from "../raft/node/raft.js";
 import type { Acceptance, Proposal, Proposer } from "./proposer.js";
-
-const NO_LEADER =
-  "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
 /** The part of a member of the replicated log that is needed to make proposals. */
 export type ProposalLog = Pick<Raft<Proposal>, "id" | "leadership" | "nextIndex" | "propose">;
@@ -27,11 +25,11 @@ export class RaftProposer implements Proposer {
 
   refusal(): Error {
     const leader = this.#raft?.leadership.leader ?? NOBODY;
-    if (leader === NOBODY) return new RaftError("not-leader", NO_LEADER);
+    if (leader === NOBODY) return noLeader();
     if (leader === this.#raft?.id) {
-      return new RaftError("not-leader", "this manager was elected just now and is still taking in the log: try again");
+      return new RaftError("not-leader", "this manager was just elected and is still applying the Raft log: try again");
     }
-    return new RaftError("not-leader", `this manager does not lead the cluster: changes go to the leader, ${leader}`);
+    return new RaftError("not-leader", `this manager is not the leader: send changes to the leader, ${leader}`);
   }
 
   propose(proposal: Proposal): Acceptance {
@@ -44,7 +42,10 @@ export class RaftProposer implements Proposer {
     }
     // The log has not grown, so the proposal was rejected.
     if (raft.nextIndex === proposal.version) {
-      return { accepted: false, reason: applied.then(() => new Error("a log that did not grow has applied it"), same) };
+      return {
+        accepted: false,
+        reason: applied.then(() => new Error("applied without being appended to the log"), same),
+      };
     }
     return { accepted: true, applied };
   }

@@ -72,12 +72,12 @@ export class ReplicatedStore {
     if (data.length === 0) return;
     try {
       const changes = this.#codec.decode(data, (reason) =>
-        this.#log(`store: entry ${index}: ${reason}; it is left out`, "warning"),
+        this.#log(`store: entry ${index}: ${reason}; skipping it`, "warning"),
       );
       this.store.applyForeign(index, changes, data.length);
     } catch (error) {
       // The entry is unreadable on every member alike, so all of them ignore it.
-      this.#log(`store: entry ${index} cannot be read and is left out: ${(error as Error).message}`, "warning");
+      this.#log(`store: entry ${index} cannot be decoded, skipping it: ${(error as Error).message}`, "warning");
     }
   }
 

@@ -196,9 +196,9 @@ for (const [flag, shown, like] of MOUNTS) {
 }
 
 const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
-  [{ image: "Nginx" }, [], /^--image: "Nginx" has upper-case letters/],
+  [{ image: "Nginx" }, [], /^--image: "Nginx" has uppercase letters/],
   [{ image: "" }, [], /^--image: "" is empty/],
-  [{ image: undefined, runtime: "container" }, ["a b"], /^the image argument: "a b" is no name of an image/],
+  [{ image: undefined, runtime: "container" }, ["a b"], /^the image argument: "a b" is not a valid image name/],
   [{ runtime: "process" }, ["x"], /^--image: the service runs a process/],
   [{ args: "a" }, ["b"], /^--args: cannot be combined with arguments/],
   [{ entrypoint: "sh -c 'a" }, [], /^--entrypoint: "sh -c 'a" has an unclosed quote/],
@@ -206,11 +206,11 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ sysctl: ["=1"] }, [], /^--sysctl: "=1" is not KEY=VALUE/],
   [{ sysctl: ["kernel.hostname=a"] }, [], /^--sysctl: kernel\.hostname is not a namespaced sysctl/],
   [{ oomScoreAdj: "1001" }, [], /^--oom-score-adj: "1001" is not an integer between -1000/],
-  [{ securityOpt: ["seccomp"] }, [], /^--security-opt: "seccomp" is no such option: write no-new/],
+  [{ securityOpt: ["seccomp"] }, [], /^--security-opt: "seccomp" is not a valid security option: use no-new/],
   [{ securityOpt: ["seccomp=/nonexistent"] }, [], /^--security-opt: cannot read the seccomp profile \/nonexistent/],
-  [{ securityOpt: ["apparmor=mine"] }, [], /no AppArmor profiles but the engine's own/],
-  [{ securityOpt: ["label=colour:red"] }, [], /^--security-opt: "label=colour:red" is no label/],
-  [{ securityOpt: ["systempaths=unconfined"] }, [], /is no such option/],
+  [{ securityOpt: ["apparmor=mine"] }, [], /custom AppArmor profiles are not supported/],
+  [{ securityOpt: ["label=colour:red"] }, [], /^--security-opt: "label=colour:red" is invalid: use label=/],
+  [{ securityOpt: ["systempaths=unconfined"] }, [], /is not a valid security option/],
   [{ device: ["fuse"] }, [], /^--device: "fuse" is not a device/],
   [{ device: ["/dev/a:rr"] }, [], /^--device: "\/dev\/a:rr" is not a device/],
   [{ gpus: "some" }, [], /^--gpus: "some" is not all, a number/],

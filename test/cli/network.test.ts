@@ -29,7 +29,7 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   peer.nodes = saying(problem);
   t.is(
     await create("--encrypted", "pay"),
-    "tsctl: warning: no node encrypts by IPsec: the kernel has no ESP; until then, its tasks stay pending\n",
+    "tsctl: warning: no node supports IPsec encryption: the kernel has no ESP; until then, its tasks stay pending\n",
   );
   t.is(await create("--opt", "encryption=wireguard", "back"), "");
   t.is(await create("open"), "");

@@ -17,6 +17,9 @@ test("service ls and inspect say why a stored pre-start label has no effect", as
   ];
   const { status, stderr } = await tsctl(t.context.peer, "service", "ls");
   t.is(status, 0);
-  t.regex(stderr, /^bad: the label tswarm.pre-start has no effect: it is not valid JSON.*\njob: .*no steps\n$/);
+  t.regex(
+    stderr,
+    /^bad: the label tswarm.pre-start has no effect: it is not valid JSON.*\njob: .*no effect on a job\n$/,
+  );
   t.regex(await output(t, "service", "inspect", "bad"), /^Warning: +the label tswarm.pre-start has no effect/m);
 });

@@ -102,7 +102,7 @@ test("rm spares what a service names or a move needs, unless it is forced", asyn
   t.like(spared, { status: 1, stdout: "free\n" });
   t.regex(
     spared.stderr,
-    /^.*service db names it; use --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/,
+    /^.*service db references it; use --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/,
   );
   t.is(await output(t, "volume", "rm", "--force", "--node", "host2", "rows"), "rows\n");
   t.deepEqual(peer.requests("forgetCopy"), [{ name: "rows", nodeId: HOST2.id }]);

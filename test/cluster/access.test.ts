@@ -138,7 +138,7 @@ test.serial(
       t.deepEqual(await lost, {
         status: 1,
         stdout: "begun\n",
-        stderr: "tsctl: the command was aborted: node host3 went away in the midst of the call\n",
+        stderr: "tsctl: the command was aborted: node host3 disconnected during the request\n",
       });
       await cluster.startDaemon("host3");
       await cluster.until("nobody's command is ended", () => !isSleeping(9997));

@@ -46,9 +46,9 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
     // Restoring from an invalid or truncated backup leaves no state behind.
     writeFileSync(join(directory, "short"), readFileSync(file));
     truncateSync(join(directory, "short"), statSync(file).size - 1);
-    t.regex(restore(join(directory, "short")).stderr, /cannot be restored: it ends too early/);
-    t.regex(restore(secret).stderr, /cannot be restored: it is no backup/);
-    t.regex(restore(join(directory, "other")).stderr, /cannot be restored: this key does not open it/);
+    t.regex(restore(join(directory, "short")).stderr, /cannot be restored: it is truncated/);
+    t.regex(restore(secret).stderr, /cannot be restored: it is not a backup/);
+    t.regex(restore(join(directory, "other")).stderr, /cannot be restored: the key is wrong/);
     t.false(existsSync(join(stateDir, "membership.json")));
 
     t.deepEqual(restore(file), { status: 0, stderr: "" });

@@ -124,7 +124,7 @@ test("replaying another node's CSR yields only a certificate in the caller's nam
   );
   const [certificatePem, rootPem] = [issued.certificate.toString(), issued.rootCa.toString()];
   t.throws(() => new Identity({ certificatePem, rootPem, keyPem: makeCsr().keyPem }), {
-    message: /not the certificate's/,
+    message: /does not match the certificate/,
   });
   const nobody = connect(t, cluster, verifyingCredentials(rootPem));
   t.regex(await outcome(nobody, NodeIdentityService.renew, { role: NodeRole.WORKER, csr }), /^PERMISSION_DENIED/);

@@ -220,7 +220,7 @@ test.serial(
       const [down, withheld] = [inState(NodeState.DOWN), inState(NodeState.UNKNOWN)];
       t.deepEqual([down.length, withheld.length], [2, 2]);
       const { message } = states.find(({ state }) => state === NodeState.UNKNOWN)!;
-      t.regex(message, /too many nodes fell silent at once, it may be the managers that are cut off/);
+      t.regex(message, /too many nodes stopped responding at once, so the managers may be partitioned/);
       const slots = (hosts: readonly string[]) =>
         before.filter(({ node }) => hosts.includes(node)).map(({ slot }) => slot);
       await operator.until(

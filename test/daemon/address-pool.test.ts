@@ -34,7 +34,7 @@ test("a machine of a LAN that is 10.0.0.0/24 reaches a published port", async (t
   const { notes } = await node!.node.init({ advertiseAddr: "10.0.0.1" });
   t.deepEqual(notes, ["using the address pool 10.128.0.0/9, because this host's routes overlap 10.0.0.0/8"]);
   const service = ["--detach", "--name", "web", "-p", "8080:80", "--", "node", "-e", SERVER];
-  const taken = "port 8080/tcp is answered by the service, and not any more by the program that listens there on h1";
+  const taken = "port 8080/tcp now goes to the service instead of the program listening on h1";
   t.true(tsctl(node!, "service", "create", ...service).endsWith(`${taken}\n`));
   t.true(tsctl(node!, "service", "ls").endsWith(`web: ${taken}\n`));
   const curl = ["curl", "--silent", "--fail", "--max-time", "2", "http://10.0.0.1:8080"];
@@ -74,7 +74,7 @@ test("a node whose LAN overlaps the ingress subnet is warned on joining, with th
     dataPathAddr: second.host.address,
   });
   const cure = "tsctl network rm ingress && tsctl network create --ingress ingress";
-  const text = `network ingress (10.0.0.0/24) has addresses of 10.0.0.0/23, to which this host has a route: its tasks do not reach machines there; while no port is published, "${cure}" gives it others`;
+  const text = `network ingress (10.0.0.0/24) overlaps this host's route to 10.0.0.0/23: its tasks cannot reach machines there; while no port is published, "${cure}" assigns another subnet`;
   t.deepEqual(networkProblems, [text]);
   t.true(tsctl(first, "node", "ls").includes(`h2: ${text}\n`));
   t.true(tsctl(second, "doctor").replaceAll(/\s+/g, " ").includes("tsctl network rm ingress"));

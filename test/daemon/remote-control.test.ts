@@ -43,7 +43,7 @@ test("every manager enforces full and read-only client access, and revocation ta
 
   const board = (...args: readonly string[]) => tsctl(elsewhere, ...there, "--certificate", "board.pem", ...args);
   t.regex(await board("service", "ls"), /\bweb\b/);
-  const READ_ONLY = "tsctl: this client certificate may look at the cluster, and change nothing\n";
+  const READ_ONLY = "tsctl: this client certificate is read-only\n";
   // Comparing a secret would let a reader guess it.
   writeFileSync(join(directory, "key"), "hunter2");
   writeFileSync(
@@ -66,7 +66,7 @@ test("every manager enforces full and read-only client access, and revocation ta
   t.regex(await board("service", "plan", "--replicas", "2", "web"), /\S/);
 
   t.is(await tsctl(first, "-s", first.control, "cluster", "client-certificate", "--revoke", "anna"), "anna\n");
-  await until("it is refused everywhere", async () => /was taken back/.test(await tsctl(elsewhere, "node", "ls")));
+  await until("it is refused everywhere", async () => /was revoked/.test(await tsctl(elsewhere, "node", "ls")));
   t.regex(await board("node", "ls"), /\bh1\b/, "others go on");
   // A client without a certificate of this cluster is refused.
   t.regex(await tsctl(elsewhere, ...there, "node", "ls"), /no client certificates in request/);

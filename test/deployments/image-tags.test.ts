@@ -66,7 +66,7 @@ test.serial("a pinned release stays until its tag is given, and never gives way 
   const { Warnings } = await user.force("pinned", image);
   t.regex(
     Warnings!.join(),
-    /^image \S+ cannot be looked up, so the service keeps digest sha256:\w{12}: no response within 8 seconds$/,
+    /^image \S+ cannot be resolved, so the service keeps digest sha256:\w{12}: no response within 8 seconds$/,
   );
   await registry.serve();
   await user.expect("pinned", "v2");
@@ -95,7 +95,7 @@ test.serial("docker stack deploy deploys a new :latest, and asks the registry on
   const before = lookUps();
   t.notRegex(
     await user.docker.warnings(`stack deploy -d -c ${file} shop`),
-    /could not be accessed|cannot be looked up/,
+    /could not be accessed|cannot be looked up|cannot be resolved/,
   );
   t.is(lookUps() - before, 1);
   await user.expect("shop_web", "v2");

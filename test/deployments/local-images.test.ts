@@ -20,7 +20,7 @@ test.serial("tsctl stack deploy deploys a rebuilt image, and says what it does",
   user.tsctl(`stack deploy -d --resolve-image never -c ${file} shop`);
   const tasks = await user.expect("shop_web", "v1");
   const unchanged = user.tsctl(`stack deploy -d -c ${file} shop`);
-  t.regex(unchanged, /image built:1 cannot be looked up, so the local image is used \(id \w{12} on host1, host2\): /);
+  t.regex(unchanged, /image built:1 cannot be resolved, so the local image is used \(id \w{12} on host1, host2\): /);
   t.regex(unchanged, /nothing to change/);
   t.notRegex(unchanged, /digest/);
   t.deepEqual(await user.expect("shop_web", "v1"), tasks);
@@ -83,7 +83,7 @@ test.serial("nodes that have different builds run their own, with a warning", as
   await build("own:1", "v1", ["host1"]);
   await build("own:1", "v2", ["host2"]);
   const { Warnings } = await user.create({ ...apiSpec("own", "own:1"), Mode: { Global: {} } as never });
-  t.regex(Warnings!.join(), /local images are used, which differ \(id \w{12} on host\d; id \w{12} on host\d\)/);
+  t.regex(Warnings!.join(), /differing local images are used \(id \w{12} on host\d; id \w{12} on host\d\)/);
   await user.expect("own", "v1", "v2");
 });
 
@@ -96,6 +96,6 @@ test.serial("while the registry is off, a new service gets the release that a no
   await user.expect("first", "v1", "v1");
   await registry.stop();
   const { Warnings } = await user.create(apiSpec("second", image));
-  t.true(Warnings![0]!.includes(`so digest ${digest.slice(0, 19)} is used, which a node has`), Warnings!.join());
+  t.true(Warnings![0]!.includes(`so digest ${digest.slice(0, 19)} from a node is used`), Warnings!.join());
   await user.expect("second", "v1");
 });

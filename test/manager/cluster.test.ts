@@ -113,7 +113,9 @@ test("a removed service leaves nothing allocated, and its network can go", async
   await cluster.until("all tasks are forgotten", () => cluster.tasks(web.id).length === 0);
   const again = await make();
   await cluster.until("the new tasks say what they wait for", () =>
-    cluster.tasks(again.id).every((task) => task.status?.err.startsWith("no address is left in network shop") ?? false),
+    cluster
+      .tasks(again.id)
+      .every((task) => task.status?.err.startsWith("no available IP addresses in network shop") ?? false),
   );
   await cluster.pass(60_000);
   await cluster.untilRunning(again.id, 4);
@@ -211,7 +213,7 @@ test("a reconnecting agent gets all its tasks, and its previous session ends", a
   const again = await cluster.join(1);
   await cluster.until("the tasks are there again", () => again.tasks.size === 2);
   await cluster.until("the earlier session has ended", () => first!.ended !== undefined);
-  t.regex(first!.ended!.message, /another session/);
+  t.regex(first!.ended!.message, /a new session/);
   t.like(await t.throwsAsync(first!.heartbeat()), { code: status.INVALID_ARGUMENT, details: "session invalid" });
   t.true((await again.heartbeat()) >= 4);
 });

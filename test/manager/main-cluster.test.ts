@@ -190,18 +190,18 @@ test("a damaged log is one line with the file and the place, and status 1", asyn
   const [line, ...rest] = run.stderr.trim().split("\n");
   t.deepEqual(rest, []);
   t.true(line!.startsWith(`tswarm-manager: ${join(folder, name!)} is damaged at offset `), line);
-  t.regex(line!, /Where other managers run: /);
+  t.regex(line!, /If other managers are running, /);
 });
 
 test("invalid cluster flags are refused", async (t) => {
   const place = Place.first(t);
   for (const [args, line] of [
     [["--join", "here"], /--join: "here" is not HOST:PORT/],
-    [["--join", "127.0.0.1:1", "--force-new-cluster"], /--force-new-cluster and --join/],
-    [["--election-ticks", "1"], /--election-ticks must be more/],
+    [["--join", "127.0.0.1:1", "--force-new-cluster"], /--force-new-cluster cannot be used with --join/],
+    [["--election-ticks", "1"], /--election-ticks must be well above/],
     [["--bootstrap", "/nonexistent"], /--bootstrap: ENOENT/],
     [["--bootstrap", "/nonexistent", "--join", "127.0.0.1:1"], /--bootstrap: /],
-    [["--force-new-cluster"], /there is no log to start from|no certificate/],
+    [["--force-new-cluster"], /no Raft log found|no certificate/],
   ] as const) {
     const run = place.run(...args);
     t.is(await run.ended, 1);

@@ -131,11 +131,7 @@ test("a startup failure prints one line and exits with status 1", async (t) => {
   const dir = folder(t);
   const busy = run(t, flags(dir, ...bootstrap(dir)));
   await busy.ready;
-  await oneLine(
-    t,
-    flags(dir),
-    /^tswarm-manager: cannot listen on the control socket \S+: another process listens there/,
-  );
+  await oneLine(t, flags(dir), /^tswarm-manager: cannot listen on the control socket \S+: address already in use/);
   const server = createServer();
   t.teardown(() => server.close());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -145,7 +141,7 @@ test("a startup failure prints one line and exits with status 1", async (t) => {
   await oneLine(
     t,
     flags(other, ...remote, ...bootstrap(other)),
-    new RegExp(`^tswarm-manager: cannot listen for nodes on 127.0.0.1:${port}: another process`),
+    new RegExp(`^tswarm-manager: cannot listen for nodes on 127.0.0.1:${port}: address already in use`),
   );
   t.is(statSync(join(other, "control.sock"), { throwIfNoEntry: false }), undefined, "nothing is left open");
   const third = folder(t);
@@ -159,34 +155,34 @@ test("a startup failure prints one line and exits with status 1", async (t) => {
 test("unusable folders and files are reported", async (t) => {
   const dir = folder(t);
   writeFileSync(join(dir, "state"), "");
-  await oneLine(t, flags(dir, ...bootstrap(dir)), /^tswarm-manager: cannot use the state folder \S+\/state: /);
+  await oneLine(t, flags(dir, ...bootstrap(dir)), /^tswarm-manager: cannot use the state directory \S+\/state: /);
   const other = folder(t);
   writeFileSync(join(other, "control.sock"), "");
-  await oneLine(t, flags(other), /^tswarm-manager: cannot make the control socket \S+: a file is in its place/);
+  await oneLine(t, flags(other), /^tswarm-manager: cannot create the control socket \S+: a file exists there/);
   const third = folder(t);
   mkdirSync(join(third, "state", "certificates"), { recursive: true });
   writeFileSync(join(third, "state", "certificates", "swarm-node.key"), "{");
   await oneLine(
     t,
     flags(third),
-    /swarm-node\.crt is missing: it belongs to swarm-node\.key and .*asks for another certificate then/,
+    /swarm-node\.crt is missing: it is needed with swarm-node\.key and .*will request a new certificate/,
   );
 });
 
 test("a manager without a cluster does not create one by itself", async (t) => {
   const dir = folder(t);
-  await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate, and nobody to ask for one$/m);
+  await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate and no CA to request one from$/m);
   const support = ["--support-socket", join(dir, "agent.sock")];
   await oneLine(
     t,
     flags(dir, ...support),
-    /^tswarm-manager: this manager gets no certificate: No connection established/,
+    /^tswarm-manager: cannot get a certificate for this manager: No connection established/,
   );
   const begun = run(t, flags(dir, ...bootstrap(dir)));
   await begun.ready;
   begun.child.kill("SIGKILL");
   await begun.ended;
-  await oneLine(t, flags(dir, ...bootstrap(dir)), /a cluster was begun in \S+\/state before/);
+  await oneLine(t, flags(dir, ...bootstrap(dir)), /\S+\/state already contains a cluster/);
 });
 
 test("a manager with --while-exists follows its log level, and exits when that file is removed", async (t) => {
@@ -210,9 +206,9 @@ test("a manager with --while-exists follows its log level, and exits when that f
 
 test("invalid flags are refused", async (t) => {
   const dir = folder(t);
-  await oneLine(t, ["--state-dir", dir], /--node-id is missing/);
-  await oneLine(t, flags(dir, "--data-path-port", "x"), /--data-path-port: "x" is not in 1-65535/);
-  await oneLine(t, [...flags(dir), "--node-id", "me"], /--node-id: "me" is no node id/);
+  await oneLine(t, ["--state-dir", dir], /--node-id is required/);
+  await oneLine(t, flags(dir, "--data-path-port", "x"), /--data-path-port: "x" must be between 1 and 65535/);
+  await oneLine(t, [...flags(dir), "--node-id", "me"], /--node-id: "me" is not a valid node ID/);
   await oneLine(t, flags(dir, "--bogus"), /--bogus/);
 });
 

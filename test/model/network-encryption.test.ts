@@ -31,8 +31,8 @@ const invalid: readonly (readonly [Record<string, string>, Encryption | undefine
   [{ encrypted: "wireguard" }, "ipsec", /neither true nor false$/],
   [{ encryption: "aes" }, undefined, /^option encryption: "aes" is not one of ipsec, wireguard, none$/],
   [{ encryption: "" }, undefined, /"" is not one of/],
-  [{ encrypted: "", encryption: "none" }, "ipsec", /^options encrypted=true and encryption=none contradict each other/],
-  [{ encrypted: "false", encryption: "wireguard" }, "wireguard", /contradict each other/],
+  [{ encrypted: "", encryption: "none" }, "ipsec", /^options encrypted=true and encryption=none conflict/],
+  [{ encrypted: "false", encryption: "wireguard" }, "wireguard", /conflict/],
 ];
 
 for (const [options, fallback, problem] of invalid) {

@@ -58,19 +58,19 @@ test("a payload without templating is unchanged, whether text or binary", (t) =>
 for (const [config, reason, isAlways] of [
   [
     site("a\nb {{.Service.Nmae}}"),
-    /^site, line 2: there is no \.Service\.Nmae: \.Service has \.ID, \.Name, \.Labels$/,
+    /^site, line 2: unknown field \.Service\.Nmae: \.Service has \.ID, \.Name, \.Labels$/,
     true,
   ],
   [site("{{if .Name}}"), /^site, line 1: /, true],
-  [site("x", "jinja"), /^site: there are no templates of kind jinja: golang is known$/, true],
+  [site("x", "jinja"), /^site: unknown template driver jinja: use golang$/, true],
   [
     site('{{secret "db-password-2"}}'),
     /^site, line 1: secret: the task has no file db-password-2: it has password, key$/,
     false,
   ],
   [site('{{config "x"}}'), /the task has no file x: it has \/site\.conf$/, false],
-  [site('{{secret "key"}}'), /secret: key is no text in UTF-8/, false],
-  [site("{{.Service.Labels.none}}"), /\.Service\.Labels has no entry none/, false],
+  [site('{{secret "key"}}'), /secret: key is not valid UTF-8/, false],
+  [site("{{.Service.Labels.none}}"), /\.Service\.Labels has no key none/, false],
 ] as const) {
   test(`${JSON.stringify(config.data.toString())} is refused: ${reason.source}`, (t) => {
     const expected = { instanceOf: TemplateError, message: reason };

@@ -39,7 +39,7 @@ const BAD: readonly (readonly [text: string, message: RegExp])[] = [
   ['[{"command": "a", "environment": ["A=b"]}]', /environment must be an object/],
   ['[{"image": "Tool"}]', /the image "Tool"/],
   ['[{"command": ""}]', /needs a command or an image/],
-  ["echo 'open", /ends within a quotation/],
+  ["echo 'open", /unterminated quote/],
   [writePreStart(Array.from({ length: 17 }, () => ({ image: "a" }))), /17 steps, and at most 16/],
 ];
 

@@ -79,13 +79,13 @@ test("a task without templates is returned unchanged", (t) => {
 for (const [spec, message] of [
   [
     { env: ["A=1", "B={{.Task.Slots}}"] },
-    "environment variable B: there is no .Task.Slots: .Task has .ID, .Name, .Slot",
+    "environment variable B: unknown field .Task.Slots: .Task has .ID, .Name, .Slot",
   ],
-  [{ hostname: "{{.Nmae}}" }, "hostname: there is no .Nmae: . has .Service, .Node, .Task"],
-  [{ hostname: '{{if eq .Task.Slot "2"}}{{.Nmae}}{{end}}' }, /^hostname: there is no \.Nmae/],
-  [{ hostname: "{{.Service.Labels.teir}}" }, /^hostname: \.Service\.Labels has no entry teir/],
-  [{ mounts: [{ target: "/data", source: "{{.Slot}}" }] }, /^source of mount \/data: there is no \.Slot/],
-  [{ env: ["A={{env 1}}"] }, /^environment variable A: there is no function env/],
+  [{ hostname: "{{.Nmae}}" }, "hostname: unknown field .Nmae: . has .Service, .Node, .Task"],
+  [{ hostname: '{{if eq .Task.Slot "2"}}{{.Nmae}}{{end}}' }, /^hostname: unknown field \.Nmae/],
+  [{ hostname: "{{.Service.Labels.teir}}" }, /^hostname: \.Service\.Labels has no key teir/],
+  [{ mounts: [{ target: "/data", source: "{{.Slot}}" }] }, /^source of mount \/data: unknown field \.Slot/],
+  [{ env: ["A={{env 1}}"] }, /^environment variable A: function env not defined/],
 ] as const satisfies readonly (readonly [Spec, string | RegExp])[]) {
   test(`a service is not to have ${JSON.stringify(spec)}`, (t) => {
     const service = ServiceSpec.fromPartial({

@@ -63,7 +63,7 @@ attack("what is served on the host's own socket is for nobody on the network, ma
   const outcomes = [...(await callAll(bed, AllowedRoles.LOCAL, bed.authority.manager("m2")))];
   t.true(outcomes.length >= 5);
   for (const outcome of outcomes) {
-    t.regex(outcome, /^PERMISSION_DENIED: .* is served on this host's own socket alone$/);
+    t.regex(outcome, /^PERMISSION_DENIED: .* is available only on the local control socket$/);
   }
 });
 
@@ -87,7 +87,7 @@ attack("a node of another cluster is refused, even when the same root has signed
   for (const certificate of [other.certificate("m2", NodeRole.MANAGER), other.certificate(WORKER, NodeRole.WORKER)]) {
     // A regular client rejects the server itself; `clientWith` skips that check to reach the server's refusal.
     const client = bed.client(new TlsIdentity(certificate).channelCredentials());
-    t.regex(await bed.heartbeat(client), /belongs to the cluster/);
+    t.regex(await bed.heartbeat(client), /belongs to cluster/);
     t.is(await bed.heartbeat(bed.clientWith(certificate)), refusal);
     t.is(await bed.health(bed.clientWith(certificate)), refusal);
   }
@@ -189,7 +189,7 @@ test("a fake manager: nodes do not talk to one with a root of its own, a worker,
   for (const [identity, problem] of [
     [strangers.manager(MANAGER), /self-signed certificate|unable to (get|verify)/],
     [real.worker(WORKER), /Host: swarm-manager. is not in the cert's altnames/],
-    [sibling.manager(MANAGER), /belongs to the cluster other0+, this node to cluster0+/],
+    [sibling.manager(MANAGER), /belongs to cluster other0+, but this node belongs to cluster0+/],
     [
       new TlsIdentity(real.certificate(MANAGER, NodeRole.MANAGER, { untilMs: Date.now() - 1000 })),
       /certificate has expired/,

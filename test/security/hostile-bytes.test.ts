@@ -190,11 +190,11 @@ test("malformed requests and oversized headers are rejected", async (t) => {
   }
   const large = new Metadata();
   for (let i = 0; i < 20; i++) large.set(`x-${i}`, "x".repeat(1000));
-  t.is(await bed.heartbeat(worker, large), "RESOURCE_EXHAUSTED: the call's headers are larger than 16384 bytes");
+  t.is(await bed.heartbeat(worker, large), "RESOURCE_EXHAUSTED: the request headers are larger than 16384 bytes");
   const nobody = bed.client(verifyingCredentials(bed.authority.root.certificatePem));
   t.is(
     await bed.call(nobody, CAService.getRootCaCertificate, {}, large),
-    "RESOURCE_EXHAUSTED: the call's headers are larger than 8192 bytes",
+    "RESOURCE_EXHAUSTED: the request headers are larger than 8192 bytes",
   );
   for (const [pairs, size] of [
     [20, 50_000],
@@ -267,8 +267,7 @@ test("calls without a certificate are limited by address; those with one are not
     const nobody = bed.client(verifyingCredentials(bed.authority.root.certificatePem));
     outcomes.push(await bed.call(nobody, CAService.getRootCaCertificate, {}));
   }
-  const refusal =
-    "RESOURCE_EXHAUSTED: too many calls without a certificate came from this address: try again in a while";
+  const refusal = "RESOURCE_EXHAUSTED: too many requests without a certificate from this address: try again later";
   t.deepEqual(outcomes, ["OK", "OK", "OK", refusal, refusal]);
   t.true(await serves(bed));
 });

@@ -250,7 +250,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   await one.start();
   const unlock = (key: string) => story.run(one, ["unlock"], { input: `${key}\n` });
   await until("the manager is locked", async () => /tsctl unlock/.test((await story.look(one, ["node", "ls"])).stderr));
-  t.regex((await unlock(firstKey)).stderr, /not the key/, "not with the key of before");
+  t.regex((await unlock(firstKey)).stderr, /wrong unlock key/, "not with the key of before");
   t.is((await unlock("SWMKEY-1-nonsense")).status, 1);
   await until("it is open", async () => (await unlock(secondKey)).status === 0);
   await untilAll("all are ready again", (rows) => rows.filter(({ status }) => status === "ready").length === 3);

@@ -62,7 +62,7 @@ const HAPPENINGS = [
   /clock of node .* jumps by -/,
   /clock of #\d+ jumps by -/,
   /timed out waiting for the dispatcher/,
-  /this manager has lost the leader/,
+  /this manager lost contact with the leader/,
   /create-service at/,
   /roll-back at/,
   /drain at/,

@@ -42,7 +42,7 @@ export async function simulate(seed: number): Promise<Outcome> {
       if (event.kind !== "service" || !event.object.updateStatus) continue;
       const { state, message } = event.object.updateStatus;
       seen.add(UpdateState[state]!);
-      if (message.includes("progress")) seen.add(message.includes("lack") ? "deadline" : "progress");
+      if (message.includes("progress")) seen.add(message.includes("no progress") ? "deadline" : "progress");
     }
   });
   const check = watchInvariants(world);

@@ -116,7 +116,7 @@ const FILES: readonly (readonly [text: string, message: string])[] = [
   ],
   [
     "services: {web: {image: Nginx}}",
-    'web.yaml:1: services.web.image: "Nginx" has upper-case letters in its name: a repository\'s name is lower-case',
+    'web.yaml:1: services.web.image: "Nginx" has uppercase letters: a repository name must be lowercase',
   ],
   [
     "services: {my.web: {image: nginx}}",

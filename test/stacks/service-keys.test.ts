@@ -92,20 +92,23 @@ test("pre_start becomes the label of the steps", (t) => {
   t.is(preStartLabel(loadKeys("pre_start: []").services[0]!.spec), undefined);
 });
 
-const ALONE = "alone (host_ip): without the address it is open on every address";
+const ALONE = "(host_ip) is not supported: without the address it is open on all addresses";
 const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
-  ["ports: ['127.0.0.1:80:80']", `ports[0]: a port cannot be published on "127.0.0.1" ${ALONE}`],
-  ["ports: ['10.0.0.1::80']", `ports[0]: a port cannot be published on "10.0.0.1" ${ALONE}`],
-  ["ports: ['[::1]:80:80/udp']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
-  ["ports: ['::1:80:80']", `ports[0]: a port cannot be published on "::1" ${ALONE}`],
-  ["ports: [{target: 80, host_ip: 127.0.0.1}]", `ports[0].host_ip: a port cannot be published on "127.0.0.1" ${ALONE}`],
+  ["ports: ['127.0.0.1:80:80']", `ports[0]: publishing a port only on "127.0.0.1" ${ALONE}`],
+  ["ports: ['10.0.0.1::80']", `ports[0]: publishing a port only on "10.0.0.1" ${ALONE}`],
+  ["ports: ['[::1]:80:80/udp']", `ports[0]: publishing a port only on "::1" ${ALONE}`],
+  ["ports: ['::1:80:80']", `ports[0]: publishing a port only on "::1" ${ALONE}`],
+  ["ports: [{target: 80, host_ip: 127.0.0.1}]", `ports[0].host_ip: publishing a port only on "127.0.0.1" ${ALONE}`],
   ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is not a device: use /dev/fuse'],
   ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device takes no target or permissions"],
   ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the cdi driver takes device names"],
   ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is not a device'],
   ["devices: [{target: /dev/a}]", "devices[0]: the device has no source"],
-  ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": a cluster knows no AppArmor profiles'],
-  ["security_opt: [systempaths=unconfined]", 'security_opt[0]: "systempaths=unconfined" is no such option'],
+  ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": custom AppArmor profiles are not supported'],
+  [
+    "security_opt: [systempaths=unconfined]",
+    'security_opt[0]: "systempaths=unconfined" is not a valid security option',
+  ],
   ["security_opt: [seccomp=no.json]", "security_opt[0]: cannot read no.json: no such file or directory"],
   ["tmpfs: ['/a:uid=1000']", 'tmpfs[0]: "/a:uid=1000" has the unsupported option uid=1000: use size=, mode=, ro'],
   ["pre_start: migrate", "pre_start: must be a list"],

@@ -236,7 +236,7 @@ test("a batch splits by bytes; one transaction that is too large says how large"
     { instanceOf: StoreError },
   );
   t.is(error.code, "too-large");
-  t.regex(error.message, /takes 20000\d\d bytes, more than the 1572864/);
+  t.regex(error.message, /is 20000\d\d bytes, over the Raft log's limit of 1572864/);
   t.is(log.waiting, 0);
 });
 

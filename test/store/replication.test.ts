@@ -197,9 +197,9 @@ test("SwarmKit's entries and snapshots are applied with their versions, and unkn
   );
   log.follow(InternalRaftRequest.encode({ id: "5", action: [{ action: 1, target: undefined }] }).finish());
   t.is(logged.length, 1);
-  t.regex(logged[0]!, /entry 2: .*left out/);
+  t.regex(logged[0]!, /entry 2: .*skipping it/);
   log.follow(Buffer.from([255, 255, 255]));
-  t.regex(logged[1]!, /entry 3 cannot be read/);
+  t.regex(logged[1]!, /entry 3 cannot be decoded/);
   const snapshot = Snapshot.encode(
     Snapshot.fromPartial({
       membership: { members: [{ raftId: "99", nodeId: "n" }] },

@@ -93,7 +93,7 @@ export class IncomingCall {
   end(error?: StatusError): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    const failure = error ?? (this.#answer && !this.#response && internal("the node answered without a response"));
+    const failure = error ?? (this.#answer && !this.#response && internal("the node sent no response"));
     if (failure) {
       const status = { code: failure.code, details: failure.message };
       if (this.#answer) this.#answer(status);

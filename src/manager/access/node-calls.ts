@@ -109,22 +109,22 @@ export class NodeCalls implements NodeCaller {
     const id = newObjectId(random);
     try {
       const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () =>
-        caller.end(invalidArgument("the call does not say which node it is for")),
+        caller.end(invalidArgument("the request does not specify a node")),
       );
       caller.onGone(cancelTimeout);
       const first = await caller.first();
       cancelTimeout();
       if (this.#stopReason) throw this.#stopReason;
-      if (!first) throw invalidArgument("the call ended before it said which node it is for");
+      if (!first) throw invalidArgument("the request ended before it specified a node");
       const node = this.#nodeOf(method, first);
       this.#open.set(id, { ...node, caller, first });
       caller.onGone(() => this.#open.delete(id));
       const outcome = await links.call(node.nodeId, { id, method: method.path }, LINK_TIMEOUT_MS);
-      if (outcome === "away") throw unavailable(`node ${node.nodeName} has no connection to the managers at present`);
+      if (outcome === "away") throw unavailable(`node ${node.nodeName} is not connected to the managers`);
       if (outcome === "older") {
-        throw unimplemented(`node ${node.nodeName} runs an older tswarm that takes no such calls: upgrade it`);
+        throw unimplemented(`node ${node.nodeName} runs an older tswarm without this feature: upgrade it`);
       }
-      const timeoutError = unavailable(`node ${node.nodeName} has not answered within ${ANSWER_TIMEOUT_MS / 1000} s`);
+      const timeoutError = unavailable(`node ${node.nodeName} did not respond within ${ANSWER_TIMEOUT_MS / 1000} s`);
       const cancel = clock.after(ANSWER_TIMEOUT_MS, () => {
         if (!this.#open.get(id)?.joined) this.#end(id, timeoutError);
       });
@@ -139,7 +139,7 @@ export class NodeCalls implements NodeCaller {
   /** Finds the node that the call is for. @throws StatusError when the first message names no node that can be called */
   #nodeOf(method: Method, first: Buffer): Pick<OpenCall, "nodeId" | "nodeName"> {
     const { nodeId } = readRequest(method, first);
-    if (!nodeId) throw invalidArgument("the call does not say which node it is for");
+    if (!nodeId) throw invalidArgument("the request does not specify a node");
     const node = this.#options.store.view((read) => read.get("node", nodeId));
     if (!node) throw notFound(`node ${nodeId} not found`);
     const nodeName = node.description?.hostname || nodeId;
@@ -147,7 +147,7 @@ export class NodeCalls implements NodeCaller {
     let count = 0;
     for (const open of this.#open.values()) if (open.nodeId === nodeId) count++;
     if (count >= MAX_CALLS_PER_NODE) {
-      throw resourceExhausted(`${count} calls to node ${nodeName} are under way already: try again when one has ended`);
+      throw resourceExhausted(`${count} requests to node ${nodeName} are already in progress: try again later`);
     }
     return { nodeId, nodeName };
   }
@@ -159,7 +159,7 @@ export class NodeCalls implements NodeCaller {
       stream.emit("error", statusOf(error, contextOf(stream).path, log));
     };
     const cancel = clock.after(ANSWER_TIMEOUT_MS, () =>
-      refuse(invalidArgument("the stream does not say which call it is for")),
+      refuse(invalidArgument("the stream does not specify a call ID")),
     );
     stream.on("cancelled", cancel);
     stream.once("data", ({ part }: CallAnswer) => {
@@ -168,7 +168,7 @@ export class NodeCalls implements NodeCaller {
       try {
         const { nodeId } = identity.identify(contextOf(stream));
         const open = part?.$case === "callId" ? this.#open.get(part.value) : undefined;
-        if (!open || open.nodeId !== nodeId || open.joined) throw notFound("nobody waits for an answer to this call");
+        if (!open || open.nodeId !== nodeId || open.joined) throw notFound("no pending call has this ID");
         open.joined = new PipedCall(open.caller, stream, open.nodeName);
         open.joined.start(open.first);
       } catch (error) {
@@ -188,6 +188,6 @@ function readRequest(method: Method, bytes: Buffer): { readonly nodeId?: string 
   try {
     return method.requestDeserialize(bytes) as { readonly nodeId?: string };
   } catch {
-    throw invalidArgument("the first message of the call cannot be read");
+    throw invalidArgument("cannot decode the first message of the request");
   }
 }

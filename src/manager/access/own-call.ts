@@ -42,7 +42,7 @@ export async function ownCall<Request, Response>(
       else resolve(response!);
     });
     cancelTimeout = limit.clock.after(limit.timeoutMs, () =>
-      incoming.end(new StatusError(status.DEADLINE_EXCEEDED, `no answer within ${limit.timeoutMs / 1000} s`)),
+      incoming.end(new StatusError(status.DEADLINE_EXCEEDED, `no response within ${limit.timeoutMs / 1000} s`)),
     );
     forward(method as unknown as Method, incoming);
   });
@@ -53,6 +53,6 @@ export async function ownCall<Request, Response>(
   try {
     return method.responseDeserialize(bytes);
   } catch {
-    throw new StatusError(status.INTERNAL, "the node's answer cannot be read");
+    throw new StatusError(status.INTERNAL, "cannot decode the node's response");
   }
 }

@@ -31,8 +31,8 @@ export class PipedCall {
     const send = (part: CallInput["part"]) => this.#isOver || node.write({ part });
     node.on("drain", () => caller.resume());
     caller.onDrain(() => node.resume());
-    caller.onGone(() => this.end(new StatusError(status.CANCELLED, "the caller has gone")));
-    const lost = () => this.end(unavailable(`node ${this.#nodeName} went away in the midst of the call`));
+    caller.onGone(() => this.end(new StatusError(status.CANCELLED, "request canceled by the client")));
+    const lost = () => this.end(unavailable(`node ${this.#nodeName} disconnected during the request`));
     node.on("cancelled", lost);
     node.on("error", lost);
     node.on("end", lost);
@@ -58,7 +58,7 @@ export class PipedCall {
     if (this.#isOver) return;
     if (part?.$case === "message") {
       if (part.value.length > MAX_MESSAGE_BYTES) {
-        this.end(resourceExhausted(`node ${this.#nodeName} answers with more than ${MAX_MESSAGE_BYTES} bytes at once`));
+        this.end(resourceExhausted(`node ${this.#nodeName} sent a message larger than ${MAX_MESSAGE_BYTES} bytes`));
       } else if (!this.#caller.send(part.value)) this.#node.pause();
     } else if (part?.$case === "status") {
       const { code, text } = part.value;

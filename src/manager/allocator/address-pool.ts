@@ -156,7 +156,7 @@ export class AddressPool {
   #valueOf(text: string): bigint {
     const address = parseAddress(text);
     if (!address || !contains(this.subnet, address)) {
-      throw new AllocationError("the address lies outside of the subnet");
+      throw new AllocationError("the address is outside the subnet");
     }
     return address.value;
   }
@@ -177,7 +177,7 @@ export class AddressPool {
   }
 
   #claimOutOfRange(value: bigint): void {
-    if (this.#outOfRange.has(value)) throw new AllocationError("the address is in use");
+    if (this.#outOfRange.has(value)) throw new AllocationError("the address is already in use");
     this.#outOfRange.set(value, Number.POSITIVE_INFINITY);
   }
 }

@@ -192,7 +192,7 @@ export class Allocator implements Reconciler {
       const task = tx.get("task", id);
       const reason = waiting.get(id);
       if (!task || stateOf(task) !== TaskState.NEW || reason === undefined) return;
-      const change = { state: TaskState.NEW, message: "waits for what it needs", err: reason };
+      const change = { state: TaskState.NEW, message: "waiting for network allocation", err: reason };
       tx.update("task", { ...task, status: statusAt(task.status, change, clock.now()) });
     });
     for (const id of ids) explained.delete(id);

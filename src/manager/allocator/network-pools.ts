@@ -57,7 +57,7 @@ export class NetworkPools {
    */
   restore(network: Network, nowMs: number): void {
     const vni = readVni(network.driverState?.options);
-    if (vni === undefined) throw new AllocationError(`network ${nameOf(network)} has no VXLAN id`);
+    if (vni === undefined) throw new AllocationError(`network ${nameOf(network)} has no VXLAN ID`);
     this.#vnis.restore(vni);
     const spare = spareBySubnet(network);
     try {
@@ -160,7 +160,7 @@ export class NetworkPools {
    */
   claimAddress(networkId: string, address: string): void {
     const pool = this.#poolOf(networkId, address);
-    if (!pool) throw new AllocationError(`${address} is no address of network ${this.#network(networkId).name}`);
+    if (!pool) throw new AllocationError(`${address} is not an address of network ${this.#network(networkId).name}`);
     pool.claim(address);
   }
 
@@ -200,7 +200,7 @@ export class NetworkPools {
     const pool = this.#poolOf(networkId, text);
     const address = parseAddress(text);
     if (!pool || !address || !contains(pool.subnet, address)) {
-      throw new AllocationError(`${text} is no address of network ${network.name}`);
+      throw new AllocationError(`${text} is not an address of network ${network.name}`);
     }
     try {
       return pool.takeChosen(text, nowMs);
@@ -278,9 +278,9 @@ function takeNext(networkId: string, network: NetworkPool, family: IpFamily, now
   }
   const pools = poolsOf(network, family);
   const isQuarantined = pools.some((pool) => pool.nextWakeMs(nowMs) !== undefined);
-  const more = isQuarantined ? "; those that came back rest for a minute" : "";
+  const more = isQuarantined ? "; released addresses can be reused after a minute" : "";
   throw new AllocationError(
-    `no address is left in network ${network.name} (${pools.map(({ text }) => text).join(", ")})${more}`,
+    `no available IP addresses in network ${network.name} (${pools.map(({ text }) => text).join(", ")})${more}`,
     { kind: "address", id: networkId },
   );
 }
@@ -291,7 +291,7 @@ function poolsOf({ pools }: NetworkPool, family: IpFamily): readonly AddressPool
 
 function readRange(text: string, network: string): IpRange {
   const range = parseRange(text);
-  if (!range) throw new AllocationError(`"${text}" of network ${network} is no subnet`);
+  if (!range) throw new AllocationError(`"${text}" of network ${network} is not a valid subnet`);
   return range;
 }
 

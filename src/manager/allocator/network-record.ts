@@ -21,7 +21,7 @@ export function readVni(options: Readonly<Record<string, string>> | undefined): 
   const text = options?.[VNI_OPTION];
   if (text === undefined || text === "") return undefined;
   const vni = Number(text.split(",")[0]);
-  if (!Number.isInteger(vni) || vni < 1 || vni >= 2 ** 24) throw new AllocationError(`"${text}" is no VXLAN id`);
+  if (!Number.isInteger(vni) || vni < 1 || vni >= 2 ** 24) throw new AllocationError(`"${text}" is not a VXLAN ID`);
   return vni;
 }
 

@@ -14,7 +14,7 @@ import { SparseBitmap } from "./sparse-bitmap.js";
 /** How long a released address is not reused. A minute gives nodes time to drop their entries for it; a longer time would exhaust small subnets. */
 export const ADDRESS_QUARANTINE_MS = 60_000;
 /** The error message for a requested address that is in quarantine. */
-export const QUARANTINED_MESSAGE = "the address was in use a moment ago, and rests for a minute";
+export const QUARANTINED_MESSAGE = "the address was just released and can be reused after a minute";
 /** The maximum number of spare offsets. It lets a new leader start thousands of tasks at once, and bounds the work of marking the offsets one by one. */
 const MAX_SPARE = 16_384;
 /** At most one in this many free offsets is spare, so that the others can be allocated without rewriting the list. */
@@ -106,7 +106,7 @@ export class OffsetPool {
   claim(offset: number): void {
     if (this.#taken.has(offset)) {
       if (this.#spare.delete(offset)) this.#spareText = undefined;
-      else if (!this.#quarantined.delete(offset)) throw new AllocationError("the address is in use");
+      else if (!this.#quarantined.delete(offset)) throw new AllocationError("the address is already in use");
       this.#free++;
     }
     if (this.#reusable.count > 0) this.#reusable.delete(offset);

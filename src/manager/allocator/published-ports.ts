@@ -103,7 +103,7 @@ export class PublishedPorts {
 
   #check(serviceId: string, protocol: Protocol, number: number, claimed: ReadonlySet<string>): void {
     const name = `port ${number}/${Protocol[protocol]?.toLowerCase()}`;
-    if (number < 1 || number > LAST_PORT) throw new AllocationError(`${name} is not in 1…${LAST_PORT}`);
+    if (number < 1 || number > LAST_PORT) throw new AllocationError(`${name} must be between 1 and ${LAST_PORT}`);
     if (claimed.has(portKey(protocol, number))) throw new AllocationError(`${name} is published twice`);
     const owner = this.#space(protocol).owners.get(number);
     if (owner !== undefined && owner !== serviceId) {
@@ -122,7 +122,7 @@ export class PublishedPorts {
     };
     const number = free(space.cursor, LAST_DYNAMIC + 1) ?? free(FIRST_DYNAMIC, space.cursor);
     if (number === undefined) {
-      throw new AllocationError(`no ${Protocol[protocol]} port is left in ${FIRST_DYNAMIC}–${LAST_DYNAMIC}`, PORT);
+      throw new AllocationError(`no ${Protocol[protocol]} port is available in ${FIRST_DYNAMIC}–${LAST_DYNAMIC}`, PORT);
     }
     space.cursor = number + 1;
     return number;

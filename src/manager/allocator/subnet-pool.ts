@@ -55,7 +55,7 @@ export class SubnetPool {
   take(owner: string, family: IpFamily, avoided: readonly IpRange[] = []): IpRange {
     const subnets = this.#families[family];
     const range = subnets.take(owner, avoided) ?? subnets.take(owner, []);
-    if (!range) throw new AllocationError(`no free IPv${family} subnet is left in the cluster's address pools`);
+    if (!range) throw new AllocationError(`no free IPv${family} subnet in the cluster's address pools`);
     return range;
   }
 

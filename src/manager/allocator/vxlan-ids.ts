@@ -16,7 +16,7 @@ export class VxlanIds {
    */
   take(): number {
     const vni = this.#taken.nextAbsent(this.#cursor, LAST_VNI + 1) ?? this.#taken.nextAbsent(FIRST_VNI, LAST_VNI + 1);
-    if (vni === undefined) throw new AllocationError("no VXLAN id is left");
+    if (vni === undefined) throw new AllocationError("no VXLAN ID is available");
     this.#taken.add(vni);
     this.#cursor = vni + 1;
     return vni;
@@ -27,7 +27,7 @@ export class VxlanIds {
    * @throws AllocationError when it is taken
    */
   claim(vni: number): void {
-    if (this.#taken.has(vni)) throw new AllocationError(`VXLAN id ${vni} belongs to another network`);
+    if (this.#taken.has(vni)) throw new AllocationError(`VXLAN ID ${vni} is already used by another network`);
     this.#taken.add(vni);
   }
 

@@ -78,10 +78,10 @@ export class UnlockKeyWatcher {
       const wanted = unlockKeyOf(this.#cluster());
       try {
         await this.#keys.reseal(wanted?.key, wanted?.lamportTime ?? this.#keys.version);
-        this.#log(wanted ? "the log's keys are sealed with the unlock key" : "the log's keys need no unlock key");
+        this.#log(wanted ? "Raft log keys encrypted with the unlock key" : "Raft log keys need no unlock key");
       } catch (error) {
         this.#log(
-          `the log's keys cannot be sealed anew: ${(error as Error).message}; next attempt in ${RETRY_MS} ms`,
+          `cannot re-encrypt the Raft log keys: ${(error as Error).message}; retrying in ${RETRY_MS} ms`,
           "warning",
         );
         this.#timer = setTimeout(() => this.#check(), RETRY_MS);

@@ -28,7 +28,7 @@ export interface Admission {
  */
 export function admit({ store, attempts }: Admission, token: string, peer: string): NodeRole {
   if (attempts.isBarred(peer)) {
-    throw resourceExhausted("too many wrong join tokens came from this address: try again in a while");
+    throw resourceExhausted("too many invalid join tokens from this address: try again later");
   }
   const role = store.view((read) => roleOfToken(read.all("cluster")[0], token));
   if (role !== undefined) return role;
@@ -62,7 +62,7 @@ export function renewalRefusal(read: StoreReader, nodeId: string, role: NodeRole
     return permissionDenied(`Permission denied: node ${nodeId} is not accepted into the swarm`);
   }
   if (role === NodeRole.MANAGER && node.spec.desiredRole !== NodeRole.MANAGER) {
-    return permissionDenied(`Permission denied: the cluster does not want node ${nodeId} to be a manager`);
+    return permissionDenied(`Permission denied: node ${nodeId} does not have the manager role`);
   }
   return undefined;
 }

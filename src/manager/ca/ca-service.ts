@@ -24,7 +24,7 @@ export function caService(store: Store, log: Log) {
   }, log);
   const getUnlockKey = unary((_request: GetUnlockKeyRequest): GetUnlockKeyResponse => {
     const [cluster] = store.view((read) => read.all("cluster"));
-    if (!cluster) throw notFound("there is no cluster yet");
+    if (!cluster) throw notFound("the cluster is not initialized yet");
     return { unlockKey: unlockKeyOf(cluster)?.key ?? Buffer.alloc(0), version: cluster.meta?.version };
   }, log);
   return partialService(CAService, { getRootCaCertificate, getUnlockKey }, log);

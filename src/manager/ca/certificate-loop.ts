@@ -113,7 +113,7 @@ export class CertificateLoop implements Reconciler {
     const text = first?.kind === "failed" ? first.reason : "";
     if (text === this.#lastLogged) return;
     this.#lastLogged = text;
-    this.#options.log(`certificates of ${failed} nodes cannot be signed now: ${text}`, "warning");
+    this.#options.log(`cannot sign the certificates of ${failed} nodes: ${text}`, "warning");
   }
 }
 

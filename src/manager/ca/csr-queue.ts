@@ -21,7 +21,7 @@ export class CsrQueue {
   check(csrPem: string): Promise<CertificateRequest> {
     if (this.#admissionQueue.size >= MAX_WAITING) {
       return Promise.reject(
-        resourceExhausted(`${MAX_WAITING} nodes ask for certificates already: try again in a while`),
+        resourceExhausted(`${MAX_WAITING} certificate requests are already pending: try again later`),
       );
     }
     return new Promise((resolve, reject) => {

@@ -72,7 +72,7 @@ export class IssueQueue {
     if (this.#stopReason) return Promise.reject(this.#stopReason);
     if (this.size >= MAX_WAITING) {
       return Promise.reject(
-        resourceExhausted(`${MAX_WAITING} nodes wait for certificates already: try again in a while`),
+        resourceExhausted(`${MAX_WAITING} nodes are already waiting for certificates: try again later`),
       );
     }
     return new Promise((resolve, reject) => {
@@ -155,7 +155,7 @@ function answer(
   refusal: StatusError | undefined,
   rootCa: RootCA,
 ): void {
-  if (signed.kind === "failed") reject(unavailable(`the certificate cannot be signed now: ${signed.reason}`));
+  if (signed.kind === "failed") reject(unavailable(`cannot sign the certificate: ${signed.reason}`));
   else if (refusal) reject(refusal);
   else resolve({ chainPem: signed.chainPem, rootsPem: trustedRoots(rootCa) });
 }

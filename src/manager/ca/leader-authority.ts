@@ -71,7 +71,7 @@ export class LeaderAuthority {
 
   /** Stops at once; all waiting requests are rejected. */
   stop(): void {
-    const reason = unavailable("this manager leads no more: turn to another, or again to this one");
+    const reason = unavailable("this manager is no longer the leader: try again, on this or another manager");
     this.#queue.stop(reason);
     this.#requests.stop(reason);
   }

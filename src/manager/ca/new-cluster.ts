@@ -58,14 +58,14 @@ export function newCluster({ request = {}, defaults, random, nowMs }: NewCluster
   const given = readGivenRoot(spec.caConfig!, nowMs);
   if (given && given.keyPem === undefined) {
     throw invalidArgument(
-      "a cluster begins with a root whose key it has: give the key too, or turn to a root of an external CA afterwards",
+      "a new cluster needs the key of its root CA: provide the key too, or rotate to an external CA afterwards",
     );
   }
   const root = given ?? makeRootCa(nowMs);
   const pools = request.defaultAddrPool?.length ? request.defaultAddrPool : [DEFAULT_ADDRESS_POOL];
   for (const pool of pools) {
     if (parseRange(pool)?.family !== 4)
-      throw invalidArgument(`invalid default address pool "${pool}": an IPv4 subnet is due`);
+      throw invalidArgument(`invalid default address pool "${pool}": must be an IPv4 subnet`);
   }
   const nothing = Buffer.alloc(0);
   const cluster = Cluster.fromPartial({

@@ -85,7 +85,7 @@ export class NodeCaRpcs {
 
   async #issue(request: IssueNodeCertificateRequest, context: CallContext): Promise<IssueNodeCertificateResponse> {
     if (this.#requests >= MAX_REQUESTS) {
-      throw resourceExhausted(`${MAX_REQUESTS} requests for certificates are being written down: try again in a while`);
+      throw resourceExhausted(`${MAX_REQUESTS} certificate requests are already being stored: try again later`);
     }
     this.#requests++;
     try {
@@ -130,10 +130,10 @@ export class NodeCaRpcs {
    */
   #wait(nodeId: string, answer: (outcome: NodeCertificateStatusResponse | StatusError) => void): () => void {
     const { store, clock } = this.#options;
-    if (nodeId === "") return refuse(answer, invalidArgument("invalid argument: the id of the node is missing"));
+    if (nodeId === "") return refuse(answer, invalidArgument("invalid argument: node ID is missing"));
     if (this.#stopReason) return refuse(answer, this.#stopReason);
     if (this.#waiting.size >= MAX_WAITING) {
-      return refuse(answer, resourceExhausted("too many nodes wait for their certificates: try again in a while"));
+      return refuse(answer, resourceExhausted("too many nodes are waiting for certificates: try again later"));
     }
     const readNode = () => store.view((read) => read.get("node", nodeId));
     const cancel = () => {

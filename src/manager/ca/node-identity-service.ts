@@ -81,7 +81,7 @@ export class NodeIdentityRpcs {
   async #renew({ role, csr }: RenewCertificateRequest, context: CallContext): Promise<RenewCertificateResponse> {
     const { store, identity, csrQueue, queue } = this.#options;
     const { nodeId } = identity.identify(context);
-    if (role !== NodeRole.WORKER && role !== NodeRole.MANAGER) throw invalidArgument("invalid argument: no such role");
+    if (role !== NodeRole.WORKER && role !== NodeRole.MANAGER) throw invalidArgument("invalid argument: unknown role");
     const refusal = store.view((read) => renewalRefusal(read, nodeId, role));
     if (refusal) throw refusal;
     const csrPem = csr.toString("latin1");

@@ -46,8 +46,8 @@ async function issued(
   { name, csr, readOnly, expiry }: IssueClientCertificateRequest,
 ): Promise<IssueClientCertificateResponse> {
   const expiryMs = durationMs(expiry, DEFAULT_EXPIRY_MS);
-  if (!isClientName(name)) throw invalidArgument(`"${name.slice(0, 100)}" is no name: letters, digits and .-_ are due`);
-  if (expiryMs < MIN_EXPIRY_MS) throw invalidArgument("a client certificate is good for a minute at least");
+  if (!isClientName(name)) throw invalidArgument(`"${name.slice(0, 100)}" is invalid: use letters, digits and .-_`);
+  if (expiryMs < MIN_EXPIRY_MS) throw invalidArgument("a client certificate must be valid for at least a minute");
   const clientId = newObjectId(random);
   return store.update((tx) => {
     const cluster = tx.all("cluster")[0]!;
@@ -58,10 +58,10 @@ async function issued(
     const expired = known.filter(({ expiresMs }) => expiresMs <= clock.now());
     const current = expired.reduce((all, client) => withoutClient(all, client.name), { ...labels });
     if (known.some((client) => client.name === name && !expired.includes(client))) {
-      throw alreadyExists(`${name} has a client certificate: take it back first, with --revoke`);
+      throw alreadyExists(`${name} already has a client certificate: revoke it first with --revoke`);
     }
     if (known.length - expired.length >= MAX_CLIENTS) {
-      throw failedPrecondition(`the cluster has ${MAX_CLIENTS} client certificates: take some back, with --revoke`);
+      throw failedPrecondition(`limit of ${MAX_CLIENTS} client certificates reached: remove some with --revoke`);
     }
     const chain = signed(signer, cluster, { csr, clientId, isReadOnly: readOnly }, expiryMs);
     const { notAfterMs: expiresMs } = parseCertificatePem(chain);
@@ -88,6 +88,6 @@ function signed(
     throw error;
   }
   throw failedPrecondition(
-    "the key of the cluster's root is with an external authority, which signs for nodes alone: there are no client certificates",
+    "client certificates are not available: the root key is held by an external CA, which signs only node certificates",
   );
 }

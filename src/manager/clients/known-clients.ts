@@ -36,8 +36,8 @@ export class KnownClients {
    * @throws StatusError for a client that may not call
    */
   admit(certificate: CertificateSubject | undefined): void {
-    if (!this.#store()) throw unavailable("this manager is starting: try again in a while");
+    if (!this.#store()) throw unavailable("this manager is starting: try again later");
     if (certificate && this.isKnown(certificate)) return;
-    throw permissionDenied("this client certificate was taken back, or is over: a manager makes others");
+    throw permissionDenied("this client certificate was revoked or has expired: create a new one on a manager");
   }
 }

@@ -23,7 +23,7 @@ export function checkClusterSpec(spec: ClusterSpec, before: ClusterSpec | undefi
   }
   checkRaft(spec);
   if (durationMs(spec.dispatcher?.heartbeatPeriod, 0) <= 0) {
-    throw invalidArgument("heartbeat time period must be longer than nothing");
+    throw invalidArgument("heartbeat time period must be greater than 0");
   }
   if (spec.caConfig) checkCa(spec.caConfig);
   if (spec.taskDefaults?.logDriver && spec.taskDefaults.logDriver.name === "") {
@@ -32,25 +32,25 @@ export function checkClusterSpec(spec: ClusterSpec, before: ClusterSpec | undefi
 }
 
 function checkRaft({ raft }: ClusterSpec): void {
-  if (!raft) throw invalidArgument("the settings of Raft are missing");
-  if (raft.snapshotInterval < 1) throw invalidArgument("the snapshot interval is less than one entry");
+  if (!raft) throw invalidArgument("the Raft settings are missing");
+  if (raft.snapshotInterval < 1) throw invalidArgument("the snapshot interval must be at least 1");
   const { electionTick, heartbeatTick } = raft;
-  if (heartbeatTick < 1) throw invalidArgument("a leader must send heartbeats: heartbeat ticks are 1 or more");
+  if (heartbeatTick < 1) throw invalidArgument("heartbeat ticks must be at least 1");
   if (electionTick <= heartbeatTick || electionTick > MAX_TICKS) {
-    throw invalidArgument(`election ticks must be more than heartbeat ticks, by far, and at most ${MAX_TICKS}`);
+    throw invalidArgument(`election ticks must be well above heartbeat ticks, and at most ${MAX_TICKS}`);
   }
 }
 
 function checkCa(config: CAConfig): void {
   const expiryMs = nodeCertificateExpiryMs(config);
   if (expiryMs < MIN_NODE_CERTIFICATE_EXPIRY_MS) throw invalidArgument("minimum certificate expiry time is: 1h0m0s");
-  if (expiryMs > MAX_EXPIRY_MS) throw invalidArgument("certificates of nodes end within 100 years");
+  if (expiryMs > MAX_EXPIRY_MS) throw invalidArgument("maximum certificate expiry time is 100 years");
   if (config.externalCas.length > MAX_EXTERNAL_CAS) {
     throw invalidArgument(`more than ${MAX_EXTERNAL_CAS} external CAs`);
   }
   for (const { protocol, url, caCert } of config.externalCas) {
-    if (protocol !== Protocol.CFSSL) throw invalidArgument("the protocol of an external CA is not known: cfssl is");
-    if (!httpsAddress(url)) throw invalidArgument(`external CA "${url}": an https URL is due`);
+    if (protocol !== Protocol.CFSSL) throw invalidArgument("unknown external CA protocol: only cfssl is supported");
+    if (!httpsAddress(url)) throw invalidArgument(`external CA "${url}": must be an https URL`);
     if (caCert.length > 0) checkPem(url, caCert);
   }
 }
@@ -59,6 +59,6 @@ function checkPem(url: string, caCert: Buffer): void {
   try {
     normalizedPem(caCert);
   } catch (error) {
-    throw invalidArgument(`external CA "${url}": its root certificate cannot be read: ${(error as Error).message}`);
+    throw invalidArgument(`external CA "${url}": invalid root certificate: ${(error as Error).message}`);
   }
 }

@@ -55,7 +55,7 @@ async function updateCluster(
 ): Promise<UpdateClusterResponse> {
   const { store, clock, random } = context;
   checkId("cluster", clusterId);
-  if (!spec) throw invalidArgument("invalid argument: the specification of the cluster is missing");
+  if (!spec) throw invalidArgument("invalid argument: cluster spec is missing");
   const before = store.view((read) => read.get("cluster", clusterId));
   if (!before) throw notFound(`cluster ${clusterId} not found`);
   checkClusterSpec(spec, before.spec);

@@ -86,6 +86,6 @@ export function atVersion<T extends { readonly meta: { readonly version: unknown
   object: T,
   version: { readonly index: number } | undefined,
 ): T {
-  if (!version) throw invalidArgument("invalid argument: the version that is to be updated is missing");
+  if (!version) throw invalidArgument("invalid argument: the version of the object to update is missing");
   return { ...object, meta: { ...object.meta, version } };
 }

@@ -30,7 +30,7 @@ export function checkChanges(
   const read = new Overlay(store);
   const refusals: Refusal[] = [];
   const attempt = <K extends Kind>(kind: K, object: ObjectTypes[K], check: () => void): void => {
-    if (!object.spec) throw invalidArgument(`invalid argument: the specification of a ${kind} is missing`);
+    if (!object.spec) throw invalidArgument(`invalid argument: ${kind} spec is missing`);
     try {
       check();
     } catch (error) {

@@ -46,7 +46,7 @@ async function createNetwork(
   { store, random }: ControlContext,
   { spec }: CreateNetworkRequest,
 ): Promise<CreateNetworkResponse> {
-  if (!spec) throw invalidArgument("invalid argument: the specification of the network is missing");
+  if (!spec) throw invalidArgument("invalid argument: network spec is missing");
   checkNetworkSpec(spec);
   const id = newObjectId(random);
   await store.update((tx) => {
@@ -85,8 +85,7 @@ async function removeNetwork({ store }: ControlContext, request: RemoveNetworkRe
  */
 function findNetwork(read: StoreReader, request: { readonly name: string; readonly networkId: string }): Network {
   const { name, networkId } = request;
-  if (name === "" && networkId === "")
-    throw invalidArgument("invalid argument: neither id nor name of a network is given");
+  if (name === "" && networkId === "") throw invalidArgument("invalid argument: network ID or name is missing");
   const network = networkId ? read.get("network", networkId) : read.find("network", "name", nameKey(name))[0];
   if (!network) throw notFound(`network ${networkId || name} not found`);
   return network;

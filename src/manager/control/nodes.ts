@@ -62,7 +62,7 @@ async function updateNode(
 ): Promise<UpdateNodeResponse> {
   const { store } = context;
   checkId("node", nodeId);
-  if (!spec) throw invalidArgument("invalid argument: the specification of the node is missing");
+  if (!spec) throw invalidArgument("invalid argument: node spec is missing");
   await store.update((tx) => {
     const node = tx.get("node", nodeId);
     if (!node) throw notFound(`node ${nodeId} not found`);
@@ -78,10 +78,10 @@ async function updateNode(
 
 function checkNodeSpec({ availability, membership, desiredRole }: NodeSpec): void {
   if (Availability[availability] === undefined || Membership[membership] === undefined) {
-    throw invalidArgument("invalid argument: availability or membership is not known");
+    throw invalidArgument("invalid argument: unknown availability or membership");
   }
   if (desiredRole !== NodeRole.WORKER && desiredRole !== NodeRole.MANAGER) {
-    throw invalidArgument("invalid argument: the role is not known");
+    throw invalidArgument("invalid argument: unknown role");
   }
 }
 
@@ -123,7 +123,7 @@ async function removeNode(context: ControlContext, { nodeId, force }: RemoveNode
     if (raft.isMember(nodeId)) {
       if (node.spec?.desiredRole === NodeRole.WORKER)
         throw failedPrecondition(
-          `node ${nodeId} was demoted, but is still a member of the raft cluster: more than half of the managers have to be reachable for its removal`,
+          `node ${nodeId} was demoted, but is still a member of the raft cluster: more than half of the managers must be reachable to remove it`,
         );
       throw failedPrecondition(
         `node ${nodeId} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,

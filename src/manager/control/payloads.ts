@@ -102,7 +102,7 @@ export class Payloads<K extends "secret" | "config"> {
 
   #given(spec: Spec<K> | undefined): Spec<K> {
     if (spec) return spec;
-    throw invalidArgument(`invalid argument: the specification of the ${this.#kind.kind} is missing`);
+    throw invalidArgument(`invalid argument: ${this.#kind.kind} spec is missing`);
   }
 
   #find(read: StoreReader, id: string): ObjectTypes[K] {

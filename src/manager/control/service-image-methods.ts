@@ -29,7 +29,7 @@ async function preview(
 ): Promise<PreviewImagesResponse> {
   const writes = request.writes.map((options) => {
     const { serviceId, spec } = options;
-    if (!spec) throw invalidArgument("invalid argument: the specification of the service is missing");
+    if (!spec) throw invalidArgument("invalid argument: service spec is missing");
     const stored = store.view((read) => read.get("service", serviceId));
     if (serviceId !== "" && !stored) throw notFound(`service ${serviceId} not found`);
     return { written: withStoredCredentials(asWritten(spec), stored), stored, options };

@@ -87,7 +87,7 @@ export async function createService(
   options: ResolveOptions = DEFAULT_RESOLVE,
 ): Promise<ServiceWriteResponse> {
   const { store, random } = context;
-  if (!request.spec) throw invalidArgument("invalid argument: the specification of the service is missing");
+  if (!request.spec) throw invalidArgument("invalid argument: service spec is missing");
   const asked = asWritten(request.spec);
   checkServiceSpec(asked, context.clusterPorts);
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
@@ -131,7 +131,7 @@ export async function updateService(
   const written = request.spec && asWritten(request.spec);
   let images: Partial<Resolution> = {};
   if (rollback === Rollback.NONE) {
-    if (!written) throw invalidArgument("invalid argument: the specification of the service is missing");
+    if (!written) throw invalidArgument("invalid argument: service spec is missing");
     checkServiceSpec(written, context.clusterPorts, stored?.spec);
     store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
     store.view((read) => checkReadOnlySocket(read, serviceId, written, context.nodeId));
@@ -253,7 +253,7 @@ function resolveNetworks(
     return target === network.id ? attachment : { ...attachment, target: network.id };
   });
   if (new Set(resolved.map(({ target }) => target)).size < resolved.length) {
-    throw invalidArgument("TaskSpec: a network is named twice");
+    throw invalidArgument("TaskSpec: duplicate network");
   }
   return resolved;
 }

@@ -49,9 +49,9 @@ const MIN_LEADERLESS_MS = 3000;
 /** The upper bound keeps a long heartbeat period from tying agents to a partitioned manager. */
 const MAX_LEADERLESS_MS = 10_000;
 
-const SUPERSEDED = aborted("the node has begun another session");
-const SUPERSEDED_ELSEWHERE = aborted("the node counts as down, or has begun a session with another manager");
-const LEADERLESS = unavailable("this manager has lost the leader of the cluster: turn to another");
+const SUPERSEDED = aborted("the node started a new session");
+const SUPERSEDED_ELSEWHERE = aborted("the node is marked down, or started a session with another manager");
+const LEADERLESS = unavailable("this manager lost contact with the leader: try another manager");
 
 export class Dispatcher {
   readonly #options: DispatcherOptions;
@@ -222,7 +222,7 @@ export class Dispatcher {
 
   /** Ends the session of a node that has disconnected. */
   end(agentSession: AgentSession): void {
-    this.#sessions.end(agentSession.session, unavailable("the session's stream has ended"));
+    this.#sessions.end(agentSession.session, unavailable("the session stream was closed"));
   }
 
   /** Sends pending messages now that the node reads again. */

@@ -92,7 +92,7 @@ export class LeaderConnector {
       lost: (reason, isUnknown) => {
         this.#disconnect();
         if (isUnknown)
-          log(`dispatcher: the leader takes no relay, agents' calls are passed on to it: ${reason}`, "warning");
+          log(`dispatcher: the leader did not accept a relay, forwarding agent requests instead: ${reason}`, "warning");
         this.#scheduleRetry(isUnknown ? UNIMPLEMENTED_RETRY_MS : this.#nextPauseMs());
       },
     });

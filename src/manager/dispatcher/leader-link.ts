@@ -26,6 +26,6 @@ export interface LeaderLink {
 export class LinkLostError extends Error {
   override readonly name = "LinkLostError";
   constructor() {
-    super("the leader that was asked leads no more, or is out of reach");
+    super("the leader has changed or is unreachable");
   }
 }

@@ -18,9 +18,7 @@ interface PendingRequest {
   readonly reject: (error: Error) => void;
 }
 
-const NO_LEADER = unavailable(
-  "no leader of the cluster is in reach of this manager: turn to another, or again to this one",
-);
+const NO_LEADER = unavailable("this manager cannot reach a leader: try again, on this or another manager");
 
 export class LeaderSwitch {
   readonly #clock: Clock;

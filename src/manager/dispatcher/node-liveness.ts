@@ -55,7 +55,7 @@ const DISCONNECTED = {
 } as const;
 const LEADER_CHANGED = {
   state: NodeState.UNKNOWN,
-  message: "it was not heard of since the leadership of the cluster changed",
+  message: "no heartbeat since the leader changed",
 } as const;
 
 export class NodeLiveness {
@@ -182,7 +182,7 @@ export class NodeLiveness {
       }
       this.#deadlines.set(nodeId, Math.max(recheckMs, nowMs + SLOT_MS));
       const message =
-        "heartbeat failure; it does not count as down: too many nodes fell silent at once, it may be the managers that are cut off";
+        "heartbeat failure; not marked down: too many nodes stopped responding at once, so the managers may be partitioned";
       return { nodeId, state: NodeState.UNKNOWN, message };
     });
   }

@@ -52,13 +52,13 @@ class AgentStream implements RequestListener<NodeReport>, AgentSink {
 
   received({ report }: NodeReport): void {
     if (report?.$case === "begin") {
-      if (this.#hasBegun) throw invalidArgument("a session has begun on this stream before");
+      if (this.#hasBegun) throw invalidArgument("a session was already started on this stream");
       this.#hasBegun = true;
       this.#begin(report.value).catch((error: unknown) => this.#stream.end(error));
       return;
     }
     const agentSession = this.#agentSession;
-    if (!agentSession) throw failedPrecondition("no session has begun on this stream yet");
+    if (!agentSession) throw failedPrecondition("no session was started on this stream");
     if (report?.$case === "heartbeat") this.#beat(agentSession);
     else if (report?.$case === "tasks") this.#report(agentSession, report.value);
     else if (report?.$case === "assignments") agentSession.tellAssignments(this);
@@ -91,7 +91,7 @@ class AgentStream implements RequestListener<NodeReport>, AgentSink {
   }
 
   #report(agentSession: AgentSession, { number, updates }: TaskReports): void {
-    if (this.#isReporting || this.#pendingAck) throw resourceExhausted("reports are sent one batch after the other");
+    if (this.#isReporting || this.#pendingAck) throw resourceExhausted("the previous batch is still in progress");
     this.#isReporting = true;
     writing(() => this.#dispatcher.report(agentSession, reportsOf(updates))).then(
       (refused) => {

@@ -191,7 +191,7 @@ export class NodeSessions {
       const session = this.#sessions.get(nodeId);
       this.#sessions.delete(nodeId);
       if (!session) continue;
-      notifyEnd(session, notFound("node not registered: it was not heard of for too long"));
+      notifyEnd(session, notFound("node not registered: heartbeat timed out"));
       this.#ended(nodeId, 0);
     }
     this.#deadlineTimer.set(this.#deadlines.nextMs);

@@ -100,7 +100,7 @@ export class Registrar {
     this.#liveness.begin(before, clock.now());
     for (const node of seen) this.#updateOrphanDeadline(node);
     this.#arm();
-    this.#attempt("orphan the tasks of nodes that are gone", this.#registry.orphanTasksOfGoneNodes());
+    this.#attempt("orphan the tasks of removed nodes", this.#registry.orphanTasksOfGoneNodes());
   }
 
   /** Stops the registrar at once; it accepts nothing afterwards. */
@@ -176,10 +176,7 @@ export class Registrar {
     const forget = this.#cloned.get(nodeId);
     if (forget) forget();
     else
-      log(
-        `node ${nodeId} is at ${first.address}: a machine at ${address} with the same identity is refused`,
-        "warning",
-      );
+      log(`node ${nodeId} is at ${first.address}: rejected a machine at ${address} with the same identity`, "warning");
     this.#cloned.set(
       nodeId,
       clock.after(CLONE_REPORT_MS, () => {
@@ -188,7 +185,7 @@ export class Registrar {
       }),
     );
     setMessage(
-      `a machine at ${address} has the identity of this node, which is at ${first.address}; "tsctl leave --force" there ends that`,
+      `a machine at ${address} has the identity of this node, which is at ${first.address}; run "tsctl leave --force" on that machine`,
     );
     return failedPrecondition(
       `node ${nodeId} is at ${first.address}, and this machine at ${address} has its identity: if it is a copy, run "tsctl leave --force" here, then join`,
@@ -232,7 +229,7 @@ export class Registrar {
     };
     this.#registry.mark(changes, isStillValid).catch((error: unknown) => {
       if (this.#stopped || isTermOver(error)) return;
-      this.#options.log(`dispatcher: the states of ${changes.length} nodes cannot be written: ${error}`, "warning");
+      this.#options.log(`dispatcher: cannot store the status of ${changes.length} nodes: ${error}`, "warning");
       this.#options.clock.after(RETRY_MS, () => {
         if (!this.#stopped) this.#write(changes);
       });

@@ -71,7 +71,7 @@ export class RelayClient implements LeaderLink {
     this.#stream.on("error", (error: ServiceError) => {
       this.#lost(error.details || error.message, error.code === status.UNIMPLEMENTED);
     });
-    this.#stream.on("end", () => this.#lost("the leader ended the relay", false));
+    this.#stream.on("end", () => this.#lost("the leader closed the relay", false));
   }
 
   claim(held: readonly HeldNode[]): void {

@@ -88,7 +88,7 @@ export class RelayService {
     if (this.#stopReason) throw this.#stopReason;
     const { registrar, identity, clock } = this.#options;
     const { nodeId } = identity.identify(stream.context);
-    this.#relays.get(nodeId)?.stream.end(aborted("the manager has begun another relay"));
+    this.#relays.get(nodeId)?.stream.end(aborted("the manager started a new relay"));
     const hold = registrar.open(nodeId, (nodeIds) => {
       const last = relay.answers.at(-1);
       // Earlier results must be read first, because a node may have connected there and then to another manager.
@@ -171,7 +171,7 @@ export class RelayService {
         answer({ code, text: details, refused: [] });
       },
     );
-    if (relay.unanswered > MAX_UNANSWERED) relay.stream.end(resourceExhausted("too much is asked at once"));
+    if (relay.unanswered > MAX_UNANSWERED) relay.stream.end(resourceExhausted("too many concurrent requests"));
   }
 
   /** Sends all results of this turn together, or those of several turns while the other manager does not read. */
@@ -198,7 +198,7 @@ export class RelayService {
       for (const relay of [...this.#relays.values()]) {
         if (wasSuspended) relay.heardMs = nowMs;
         else if (nowMs - relay.heardMs > KEEPALIVE_TIMEOUT_MS)
-          relay.stream.end(unavailable("nothing was heard of the manager"));
+          relay.stream.end(unavailable("no response from the manager"));
       }
       this.#checkKeepalives();
     });

@@ -45,7 +45,7 @@ export class WriteBatches<Item> {
     this.#gathering ??= this.#newBatch();
     const batch = this.#gathering;
     if (batch.items.length > 0 && batch.items.length + items.length > most) {
-      throw resourceExhausted(`${batch.items.length} changes wait to be written already: try again in a moment`);
+      throw resourceExhausted(`${batch.items.length} changes are already waiting to be written: try again in a moment`);
     }
     for (const item of items) batch.items.push(item);
     if (batch.items.length >= enough) batch.begin();

@@ -58,7 +58,7 @@ export class ImageFinder {
    */
   askRegistry(image: string, registryAuth: string, nodes: readonly Node[]): Promise<AskRegistryResponse> {
     const waiting = nodes.slice(0, MAX_NODES_ASKED);
-    if (waiting.length === 0) return Promise.resolve(failure("no node for this service can look images up"));
+    if (waiting.length === 0) return Promise.resolve(failure("no eligible node can resolve images"));
     return new Promise((resolve, reject) => {
       const problems: AskRegistryResponse[] = [];
       const timers: (() => void)[] = [];
@@ -82,7 +82,7 @@ export class ImageFinder {
           if (open === 0) end(problems[0]!);
         }, reject);
       };
-      const late = failure(`no answer within ${REGISTRY_TIMEOUT_MS / 1000} seconds`);
+      const late = failure(`no response within ${REGISTRY_TIMEOUT_MS / 1000} seconds`);
       timers.push(this.#clock.after(REGISTRY_TIMEOUT_MS, () => end(problems[0] ?? late)));
       askNext();
     });
@@ -123,7 +123,7 @@ export class ImageFinder {
       const request = { nodeId: node.id, image, registryAuth, timeoutMs };
       const answer = await this.#caller.ask(ImageLookUpService.askRegistry, request, timeoutMs);
       const isValid = answer.digest === "" || parseImage(`${image}@${answer.digest}`) !== undefined;
-      return isValid ? answer : failure(`node ${hostnameOf(node)} answers with an invalid digest`);
+      return isValid ? answer : failure(`node ${hostnameOf(node)} returned an invalid digest`);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       return failure(error.message);

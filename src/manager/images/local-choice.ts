@@ -35,7 +35,7 @@ export function chooseLocal(lookUp: TagLookUp, { found }: LocalSurvey, service: 
     const chosen = { image: pinned, ids: [] };
     const effect = lookUp.pinned
       ? `the service keeps ${recordText(chosen)}`
-      : `${recordText(chosen)} is used, which a node has`;
+      : `${recordText(chosen)} from a node is used`;
     return { record: chosen, effect };
   }
   if (holders.length === 0) return { record, effect: undefined };
@@ -67,7 +67,7 @@ function localEffect(
     return `${recordText({ image, ids: [id] })} on ${hostnames(holders.filter(({ tagged }) => tagged?.id === id))}`;
   });
   if (lacking.length > 0) places.push(`missing on ${hostnames(lacking)}`);
-  return `${ids.length === 1 ? "the local image is used" : "local images are used, which differ"} (${places.join("; ")})`;
+  return `${ids.length === 1 ? "the local image is used" : "differing local images are used"} (${places.join("; ")})`;
 }
 
 /** Returns whether the tag is refused: its registry denies having it, and every node that is up says that it lacks it. */
@@ -80,11 +80,11 @@ export function refusalText(tag: string): string {
 }
 
 export function warningText(tag: string, answer: AskRegistryResponse, choice: Choice, { silent }: LocalSurvey): string {
-  const unknown = silent.length > 0 ? `${listText(silent)} did not say what is there` : "no node has it";
-  const effect = choice.effect ?? `each node pulls what it finds under this name (${unknown})`;
+  const unknown = silent.length > 0 ? `${listText(silent)} did not report local images` : "no node has it";
+  const effect = choice.effect ?? `each node pulls the tag independently (${unknown})`;
   return answer.isDenied
     ? `image ${tag} is not in its registry, so ${effect}`
-    : `image ${tag} cannot be looked up, so ${effect}: ${answer.problem}`;
+    : `image ${tag} cannot be resolved, so ${effect}: ${answer.problem}`;
 }
 
 function listText(names: readonly string[]): string {

@@ -26,7 +26,7 @@ export function networkKeysService({ store, clock, random, log }: NetworkKeysOpt
     await store.update((tx) => {
       const [cluster] = tx.all("cluster");
       if (!cluster || !hasAllKeys(cluster)) {
-        throw failedPrecondition("the cluster is still making its first network keys: try again in a moment");
+        throw failedPrecondition("the cluster is still generating its first network keys: try again in a moment");
       }
       tx.update("cluster", withRotatedKeys(cluster, random, nowMs));
     });

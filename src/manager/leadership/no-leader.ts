@@ -1,10 +1,8 @@
 /** This is the message that users get while there is no leader. */
 
+import { LOST_QUORUM_TEXT } from "../../raft/node/errors.js";
 import type { RaftStatus } from "../../raft/node/raft.js";
 import { unavailable } from "../../rpc/status-error.js";
-
-const NO_LEADER =
-  "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
 /** Returns one line that says what is lost, what still runs, and what to do. @param hostnameOf returns the name by which users know a node */
 export function noLeaderText(
@@ -12,18 +10,18 @@ export function noLeaderText(
   hostnameOf: (nodeId: string) => string | undefined,
 ): string {
   const refusal = status?.peers.find((peer) => peer.refusal)?.refusal;
-  if (refusal) return `${NO_LEADER} The others refuse this manager: ${refusal}`;
+  if (refusal) return `${LOST_QUORUM_TEXT} The other managers reject this one: ${refusal}`;
   const voters = status?.members.filter(({ isVoter }) => isVoter) ?? [];
   const lost = voters.filter(({ isSelf, isReachable }) => !isSelf && !isReachable);
   const quorum = Math.floor(voters.length / 2) + 1;
-  const parts = [NO_LEADER];
+  const parts = [LOST_QUORUM_TEXT];
   if (lost.length > 0) {
     const names = lost.map(({ nodeId, address }) => `${hostnameOf(nodeId) || nodeId} (${address})`).join(", ");
-    parts.push(`Not heard of here: ${names}; ${quorum} of ${voters.length} managers are needed.`);
+    parts.push(`Unreachable from this manager: ${names}; ${quorum} of ${voters.length} managers are needed.`);
   }
   const back = voters.length > 0 ? `${quorum} managers are` : "enough managers are";
   parts.push(
-    `Running tasks and networks go on; nothing can be changed until ${back} online: bring managers back, or run tswarmd --force-new-cluster on one survivor.`,
+    `Running tasks and networks keep working; nothing can be changed until ${back} online: bring managers back, or run tswarmd --force-new-cluster on one remaining manager.`,
   );
   return parts.join(" ");
 }

@@ -90,7 +90,7 @@ export class Terms<T extends Term> {
 
   /** Starts the term again from the beginning, with nothing of the first attempt. */
   #restart(number: number): void {
-    this.#end(new Error("its work could not begin"));
+    this.#end(new Error("the leader's components failed to start"));
     this.#ending.then(() => {
       if (this.#wanted === number && !this.#entry) this.#begin(number);
     });

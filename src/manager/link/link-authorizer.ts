@@ -45,7 +45,7 @@ export class LinkAuthorizer {
   subscribe(nodeId: string, networkIds: readonly string[]): void {
     const gate = this.#gates.get(nodeId);
     if (!gate) return;
-    if (networkIds.length > MAX_NETWORKS) throw resourceExhausted(`at most ${MAX_NETWORKS} networks of one node`);
+    if (networkIds.length > MAX_NETWORKS) throw resourceExhausted(`at most ${MAX_NETWORKS} networks per node`);
     gate.wanted = networkIds;
     this.#machine.subscribe(nodeId, allowed(gate));
   }
@@ -60,7 +60,7 @@ export class LinkAuthorizer {
     if (update.complete) gate.said.clear();
     for (const id of update.removedIds) gate.said.delete(id);
     for (const row of update.endpoints) gate.said.set(row.id, row);
-    if (gate.said.size > MAX_ROWS) throw resourceExhausted(`at most ${MAX_ROWS} rows of one node`);
+    if (gate.said.size > MAX_ROWS) throw resourceExhausted(`at most ${MAX_ROWS} rows per node`);
     const endpoints = update.endpoints.filter((row) => isOwnRow(gate.scope, row));
     this.#machine.update(nodeId, { ...update, endpoints });
   }

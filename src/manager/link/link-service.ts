@@ -135,7 +135,9 @@ export class LinkService {
     this.#requestId++;
     const requestId = this.#requestId;
     return new Promise((resolve, reject) => {
-      const cancel = this.#options.clock.after(timeoutMs, () => finish(new Error(`no answer within ${timeoutMs} ms`)));
+      const cancel = this.#options.clock.after(timeoutMs, () =>
+        finish(new Error(`no response within ${timeoutMs} ms`)),
+      );
       const finish = (result: ObserveResult | Error) => {
         cancel();
         link.answers.delete(requestId);
@@ -194,7 +196,7 @@ export class LinkService {
       if (event.action === "remove" || isNewlyDown(event.object, event.previous)) {
         this.#machine.nodeGone(event.object.id);
         // A link that is still open must begin anew, so that its agent publishes all its rows again.
-        this.#close(event.object.id, unavailable(`node ${event.object.id} counts as down`));
+        this.#close(event.object.id, unavailable(`node ${event.object.id} is marked down`));
       } else if (event.previous?.attachments !== event.object.attachments && this.#links.has(event.object.id)) {
         this.#staleScopes.add(event.object.id);
       }
@@ -223,7 +225,7 @@ export class LinkService {
   #accept(stream: ResponseStream<ManagerMessage>): RequestListener<AgentMessage> {
     if (this.#stopReason) throw this.#stopReason;
     const { nodeId } = this.#options.identity.identify(stream.context);
-    this.#close(nodeId, aborted("the node has begun another link"));
+    this.#close(nodeId, aborted("the node opened a new link"));
     const { seen: scope, end: endWatch } = this.#options.store.viewAndWatch(
       (read) => nodeScope(read, nodeId, this.#ingressId),
       [{ kind: "task", index: "node", key: nodeId }],
@@ -255,7 +257,7 @@ export class LinkService {
     switch (message?.$case) {
       case "hello":
         if (message.value.nodeId !== nodeId) {
-          throw invalidArgument(`the link of node ${nodeId} says that it is of node ${message.value.nodeId}`);
+          throw invalidArgument(`the link of node ${nodeId} claims to be from node ${message.value.nodeId}`);
         }
         link.takesCalls = message.value.takesCalls;
         for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
@@ -306,7 +308,7 @@ export class LinkService {
     this.#links.delete(nodeId);
     this.#staleScopes.delete(nodeId);
     this.#gate.linkDown(nodeId);
-    for (const answer of [...link.answers.values()]) answer(new Error("the link to the node's agent broke"));
+    for (const answer of [...link.answers.values()]) answer(new Error("the connection to the node's agent was lost"));
     this.#flush.trigger();
   }
 }

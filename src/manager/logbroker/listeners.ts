@@ -36,7 +36,7 @@ export class Listeners {
     const listener: Listener = { stream, unread: 0 };
     const before = this.#listeners.get(nodeId);
     this.#listeners.set(nodeId, listener);
-    before?.stream.end(aborted("this node listens on another stream now"));
+    before?.stream.end(aborted("this node opened a new subscription stream"));
     if (before) this.#left(nodeId);
     stream.onDrain(() => {
       listener.unread = 0;
@@ -57,7 +57,7 @@ export class Listeners {
     if (!listener) return false;
     listener.stream.send(message);
     if (listener.stream.blocked && ++listener.unread > MAX_UNREAD) {
-      listener.stream.end(resourceExhausted("log subscriptions come faster than this node reads them: listen again"));
+      listener.stream.end(resourceExhausted("this node reads log subscriptions too slowly: reconnect"));
       return false;
     }
     return true;

@@ -96,7 +96,7 @@ export class LogBroker {
     if (this.#stopReason) throw this.#stopReason;
     const valid = validSelector(selector);
     if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS)
-      throw resourceExhausted(`${MAX_SUBSCRIPTIONS} readers of logs are there already: try again when some have gone`);
+      throw resourceExhausted(`${MAX_SUBSCRIPTIONS} log streams are already open: try again later`);
     const { store, clock, random } = this.#options;
     const dependencies = { store, clock, listeners: this.#listeners };
     const subscription = new Subscription(newObjectId(random), valid, options, stream, dependencies);
@@ -157,7 +157,7 @@ function check(nodeId: string, messages: readonly LogMessage[]): void {
     if (data.length > MAX_LINE_BYTES) throw invalidArgument(`a line is longer than ${MAX_LINE_BYTES} bytes`);
     bytes += data.length + LINE_COST_BYTES;
   }
-  if (bytes > MAX_BATCH_BYTES) throw invalidArgument(`more than ${MAX_BATCH_BYTES} bytes of lines come at once`);
+  if (bytes > MAX_BATCH_BYTES) throw invalidArgument(`more than ${MAX_BATCH_BYTES} bytes of log lines in one batch`);
 }
 
 /** The approximate size of a line's ids and timestamp, which is counted so that a batch of empty lines is bounded too. */

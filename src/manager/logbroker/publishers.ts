@@ -45,7 +45,7 @@ export class Publishers {
 
   open(lane: NodeLogSource): Publisher {
     const number = ++lane.publisher;
-    this.#ends.get(lane)?.(aborted("another stream of this node took its place"));
+    this.#ends.get(lane)?.(aborted("replaced by a newer stream from this node"));
     const over = new Promise<never>((_resolve, reject) => this.#ends.set(lane, reject));
     // The publisher awaits this promise only while it waits for the reader, so a rejection at another time must not count as unhandled.
     over.catch(() => undefined);
@@ -110,6 +110,6 @@ export class Publishers {
     const isOwn = task
       ? task.nodeId === nodeId && task.serviceId === serviceId && isSelected(selector, task)
       : lane.hasService(serviceId) && isNamed(selector, { taskId, serviceId, nodeId });
-    if (!isOwn) throw permissionDenied(`task ${taskId} is not one that node ${nodeId} was asked for`);
+    if (!isOwn) throw permissionDenied(`the logs of task ${taskId} were not requested from node ${nodeId}`);
   }
 }

@@ -110,7 +110,7 @@ export class Subscription {
     const lane = this.#lanes.get(nodeId);
     if (!lane || (lane.state !== "unheard" && !(this.#options.follow && lane.state === "missing"))) return;
     if (lane.state === "missing")
-      this.#sendNotice({ ...EMPTY_CONTEXT, nodeId }, `node ${this.#nameOf(nodeId)} is back`);
+      this.#sendNotice({ ...EMPTY_CONTEXT, nodeId }, `node ${this.#nameOf(nodeId)} is available again`);
     this.#requestLogs(lane);
   }
 
@@ -220,7 +220,7 @@ export class Subscription {
 
   #broke(lane: NodeLogSource): void {
     if (lane.broke()) this.#requestLogs(lane);
-    else this.#markMissing(lane, "breaks off each time that it is asked");
+    else this.#markMissing(lane, "keeps disconnecting");
   }
 
   #nodeLost(lane: NodeLogSource): void {
@@ -230,7 +230,7 @@ export class Subscription {
   }
 
   #markMissing(lane: NodeLogSource, reason: string): void {
-    this.#publishers.end(lane, notFound(`node ${lane.nodeId} is not waited for any more`));
+    this.#publishers.end(lane, notFound(`node ${lane.nodeId} was dropped from the log subscription`));
     lane.cut();
     lane.state = "missing";
     lane.reason = lane.isNeeded ? missingText(this.#nameOf(lane.nodeId), reason, lane.sources) : "";
@@ -282,7 +282,7 @@ export class Subscription {
       const { silentMs } = lane;
       if (lane.state === "unheard") {
         if (silentMs > LISTENER_TIMEOUT_MS)
-          this.#markMissing(lane, "is not available: its agent takes no log subscriptions");
+          this.#markMissing(lane, "is not available: its agent does not accept log subscriptions");
       } else if (!lane.merge.isAwaited) {
       } else if (this.#output.isBlocked) {
         lane.silentMs = 0;
@@ -290,7 +290,7 @@ export class Subscription {
         lane.saysRest = false;
         lane.merge.rest();
       } else if (silentMs > ANSWER_TIMEOUT_MS) {
-        this.#markMissing(lane, `has not answered for ${ANSWER_TIMEOUT_MS / 1000} seconds`);
+        this.#markMissing(lane, `has not responded for ${ANSWER_TIMEOUT_MS / 1000} seconds`);
       }
     }
     this.#flush();

@@ -28,7 +28,7 @@ export async function openLogKeys(stateDir: string, kek: Uint8Array | undefined)
   if ((await KeyFile.look(file)) !== "missing") return KeyFile.open({ file, kek });
   const folder = logFolder(stateDir);
   if (await holdsFiles(folder)) {
-    throw new KeyFileError(file.name, `is missing, and nothing else opens the log in ${folder}`);
+    throw new KeyFileError(file.name, `is missing, and the Raft log in ${folder} cannot be decrypted without it`);
   }
   return KeyFile.create({ file });
 }

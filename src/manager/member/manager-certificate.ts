@@ -74,7 +74,7 @@ export class ManagerCertificate {
       certificate = await store.load(kek);
     } catch (error) {
       if (!(error instanceof LogLockedError)) throw error;
-      this.#options.log(`${error.message}: the log is open, so this manager asks for another certificate`, "warning");
+      this.#options.log(`${error.message}: the Raft log is open, requesting a new certificate`, "warning");
     }
     if (!certificate) {
       certificate = await this.#requestInitial();
@@ -102,7 +102,7 @@ export class ManagerCertificate {
       random,
       onFailure: (error, retryInMs) => {
         log(
-          `the manager's certificate was not renewed: ${(error as Error).message}; next try in ${Math.round(retryInMs / 1000)} s`,
+          `failed to renew the manager's certificate: ${(error as Error).message}; retrying in ${Math.round(retryInMs / 1000)} s`,
         );
       },
     });
@@ -140,14 +140,14 @@ export class ManagerCertificate {
 
   async #requestInitial(): Promise<NodeCertificate> {
     const { nodeId, issue, clock } = this.#options;
-    if (!issue) throw new ManagerStartError("this manager has no certificate, and nobody to ask for one");
+    if (!issue) throw new ManagerStartError("this manager has no certificate and no CA to request one from");
     const { csrPem, keyPem } = makeCsr();
     let answer: CertificateAnswer;
     try {
       answer = await issue(csrPem);
     } catch (error) {
       const { details, message } = error as Error & { readonly details?: string };
-      throw new ManagerStartError(`this manager gets no certificate: ${details ?? message}`);
+      throw new ManagerStartError(`cannot get a certificate for this manager: ${details ?? message}`);
     }
     return acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.MANAGER }, nowMs: clock.now() });
   }
@@ -169,16 +169,16 @@ export class ManagerCertificate {
     if (!cluster?.rootCa || !this.#renewer) return;
     this.#renewer.trust(trustedRoots(cluster.rootCa)).catch((error: Error) => {
       if (!(error instanceof CertificateFilesError))
-        log(`the cluster's roots cannot be written down: ${error.message}`, "warning");
+        log(`cannot save the cluster's root certificates: ${error.message}`, "warning");
       else
         this.#renewFor(
           `roots ${cluster.rootCa?.caCertHash}`,
-          `the cluster's roots have changed: ${error.message}`,
+          `the cluster's root certificates have changed: ${error.message}`,
           log,
         );
     });
     const reason = rotationReason(node, cluster, this.#renewer.current);
-    if (reason !== undefined) this.#renewFor(reason, "the cluster asks for a new certificate of this manager", log);
+    if (reason !== undefined) this.#renewFor(reason, "the cluster requested a new manager certificate", log);
   }
 
   /** Requests a renewal once, however often it is demanded; the renewer retries when it fails. */

@@ -154,7 +154,7 @@ async function probe(address: string, tls: TlsIdentity): Promise<void> {
       { service: "Raft" },
       { timeoutMs: PROBE_TIMEOUT_MS },
     );
-    if (status !== ServingStatus.SERVING) throw new Error("the manager there is locked, or was removed");
+    if (status !== ServingStatus.SERVING) throw new Error("that manager is locked, or was removed");
   } finally {
     client.close();
   }

@@ -63,7 +63,7 @@ export interface RunningMemberOptions {
  * elsewhere.
  */
 const CATCH_UP_TIMEOUT_MS = 5000;
-const LEADERSHIP_LOST = unavailable("this manager leads no more: turn to another, or again to this one");
+const LEADERSHIP_LOST = unavailable("this manager is no longer the leader: try again, on this or another manager");
 
 export class RunningMember {
   readonly store: Store;
@@ -95,7 +95,7 @@ export class RunningMember {
     this.#terms = new Terms(
       () => new LeaderTerm({ ...options, raft, external, clusterPorts: () => this.#clusterPorts() }),
       options.clock,
-      (error) => log(`this manager leads, but its work cannot begin: ${stackOf(error)}`, "warning"),
+      (error) => log(`this manager is the leader, but its components failed to start: ${stackOf(error)}`, "warning"),
       () => this.#changed(),
     );
     const route = new LeaderRoute(raft, channelTo);

@@ -48,13 +48,13 @@ export async function askToJoin(options: JoinRequestOptions): Promise<JoinRespon
       } catch (error) {
         const { code, details } = error as ServiceError;
         if (!RETRYABLE_CODES.has(code))
-          throw new ManagerStartError(`${manager} does not take this manager in: ${details}`);
+          throw new ManagerStartError(`${manager} rejected this manager's join request: ${details}`);
         reasons.push(`${manager}: ${details}`);
       }
     }
-    if (round === 0) log(`no manager takes this one in yet (${reasons.join("; ")}): asking on`, "warning");
+    if (round === 0) log(`no manager has accepted the join request yet (${reasons.join("; ")}): retrying`, "warning");
     if (Date.now() > giveUpAt) {
-      throw new ManagerStartError(`no manager of the cluster takes this one in: ${reasons.join("; ")}`);
+      throw new ManagerStartError(`no manager accepted the join request: ${reasons.join("; ")}`);
     }
     await pause(PAUSE_MS, signal);
   }

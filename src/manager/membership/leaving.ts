@@ -29,7 +29,7 @@ export async function leaveManagers(options: LeavingOptions): Promise<void> {
   const { raft, isForced } = options;
   if (raft.members().every(({ raftId }) => raftId === raft.id)) {
     throw failedPrecondition(
-      "this is the only manager: there is nobody to leave the cluster to. To end the cluster stop the daemon and empty its state folder",
+      "the last manager cannot leave: to delete the cluster, stop the daemon and empty its state directory",
     );
   }
   if (raft.leadership.role === "leader") {
@@ -81,7 +81,7 @@ function removal(raft: Raft<unknown>) {
   const done = new Promise<void>((resolve, reject) => {
     const end = raft.onRemoved(resolve);
     const timer = setTimeout(
-      () => reject(unavailable("the leader has not taken this manager out yet: it goes on trying")),
+      () => reject(unavailable("the leader has not removed this manager yet, and keeps trying")),
       REMOVAL_TIMEOUT_MS,
     );
     cancel = () => {

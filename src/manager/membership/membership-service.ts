@@ -70,7 +70,7 @@ export class MembershipService {
     const hasEmptyLog = context.metadata.get(EMPTY_LOG_KEY)[0] === "true";
     const options = hasEmptyLog ? { hasEmptyLog } : { asLearner: false };
     const { id, members, removed } = await raft.join(nodeId, address, options);
-    log(`manager ${nodeId} at ${address} is a member (raft id ${id})`);
+    log(`manager ${nodeId} at ${address} joined the Raft cluster (Raft ID ${id})`);
     await writeStatuses(store, raft);
     return { raftId: id, members, removedMembers: removed };
   }
@@ -83,9 +83,9 @@ export class MembershipService {
     return this.#options.store.update((tx) => {
       if (isRemoved(tx, nodeId)) throw permissionDenied(`node ${nodeId} was removed from the cluster`);
       const node = tx.get("node", nodeId);
-      if (!node) throw permissionDenied(`node ${nodeId} is no node of the cluster: it has to join first`);
+      if (!node) throw permissionDenied(`node ${nodeId} is not part of the cluster: it must join first`);
       if (node.spec?.desiredRole !== NodeRole.MANAGER) {
-        throw permissionDenied(`node ${nodeId} is to be a worker: it has to be promoted first`);
+        throw permissionDenied(`node ${nodeId} has the worker role: promote it first`);
       }
     });
   }
@@ -94,14 +94,14 @@ export class MembershipService {
   async #leave({ node }: LeaveRequest, context: CallContext): Promise<LeaveResponse> {
     const { store, raft, identity, log } = this.#options;
     const caller = identity.identify(context);
-    if (caller.role !== NodeRole.MANAGER) throw permissionDenied(`node ${caller.nodeId} is no manager`);
+    if (caller.role !== NodeRole.MANAGER) throw permissionDenied(`node ${caller.nodeId} is not a manager`);
     const isForced = context.metadata.get(FORCE_KEY)[0] === "true";
     const members = raft.members();
     const member = members.find(({ raftId, nodeId }) => raftId === node?.raftId || nodeId === node?.nodeId);
-    if (!member) throw notFound("the manager that is to leave is no member");
+    if (!member) throw notFound("the leaving manager is not a Raft member");
     if (members.length === 1) throw failedPrecondition("attempting to remove the last manager of the swarm");
     if (!isForced) await checkRemovable(raft, member.raftId);
-    log(`manager ${member.nodeId} leaves${isForced ? ", by force" : ""}`);
+    log(`manager ${member.nodeId} is leaving${isForced ? " (forced)" : ""}`);
     await store.update((tx) => {
       const known = tx.get("node", member.nodeId);
       if (!known?.spec || known.spec.desiredRole === NodeRole.WORKER) return;
@@ -121,11 +121,11 @@ export class MembershipService {
 export function peerAddress(asked: string, peer: string): string {
   const [, host, port] = /^(.*):(\d+)$/.exec(asked) ?? [];
   if (host === undefined || Number(port) < 1 || Number(port) > 65_535) {
-    throw invalidArgument(`invalid argument: "${asked}" is no address of a manager (HOST:PORT)`);
+    throw invalidArgument(`invalid argument: "${asked}" is not a valid manager address (HOST:PORT)`);
   }
   if (!["", "0.0.0.0", "[::]", "::"].includes(host)) return asked;
   const [, from] = /^(?:ipv[46]:)?(.*):\d+$/.exec(peer) ?? [];
   const own = from?.replace(/^\[|\]$/g, "").replace(/^::ffff:/, "");
-  if (!own) throw invalidArgument(`invalid argument: it is not known from where the manager at "${asked}" calls`);
+  if (!own) throw invalidArgument(`invalid argument: cannot determine the source address of the manager at "${asked}"`);
   return `${own.includes(":") ? `[${own}]` : own}:${port}`;
 }

@@ -85,16 +85,16 @@ export class RoleManager implements Reconciler {
     const { raft, log } = this.#options;
     switch (step.kind) {
       case "promote":
-        log(`node ${step.nodeId} becomes a manager`);
+        log(`node ${step.nodeId} is being promoted to manager`);
         return this.#setRole(step.nodeId, NodeRole.MANAGER);
       case "demote":
-        log(`node ${step.nodeId} is a worker from now on`);
+        log(`node ${step.nodeId} was demoted to worker`);
         return this.#setRole(step.nodeId, NodeRole.WORKER);
       case "remove-member":
-        log(`manager ${step.nodeId} (raft id ${step.raftId}) is removed`);
+        log(`manager ${step.nodeId} (Raft ID ${step.raftId}) was removed`);
         return raft.removeMember(step.raftId);
       case "hand-over":
-        log("this manager is to become a worker: it hands leadership over");
+        log("this manager is being demoted: transferring leadership");
         await raft.transferLeadership();
     }
   }

@@ -58,7 +58,7 @@ export function planRoles({ nodes, members, selfNodeId, canRemove }: RoleFacts):
   const next = leaving.find((member) => member.nodeId === selfNodeId || canRemove(member.raftId));
   for (const { nodeId, raftId } of leaving) {
     if (nodeId !== next?.nodeId && !canRemove(raftId)) {
-      blocked.push(`manager ${nodeId} cannot be removed now: the others that can be reached would be no quorum`);
+      blocked.push(`manager ${nodeId} cannot be removed now: the remaining reachable managers would not form a quorum`);
     }
   }
   if (next?.nodeId === selfNodeId) {

@@ -63,7 +63,7 @@ export function whyNoRestart(slot: Slot, task: Task): string | undefined {
   const isDone = stateOf(task) === TaskState.COMPLETE;
   // A task of a job that has completed is never restarted.
   if (isDone && task.jobIteration !== undefined) return "the job is done";
-  if (isDone && condition === RestartCondition.ON_FAILURE) return "it is done, and is restarted on failure only";
+  if (isDone && condition === RestartCondition.ON_FAILURE) return "it completed, and restarts only on failure";
   return whyNoAttempts(slot, task);
 }
 
@@ -205,7 +205,7 @@ function waitsForEnd(old: Task, context: ClusterContext): string {
   const isDown = node.status?.state === NodeState.DOWN;
   if (!isDown && !lacksEngine(old, node)) return text;
   const why = isDown ? "is down" : "has lost its engine";
-  return `${text} on node ${name}, which ${why}: if that host is off for good, run "tsctl node rm --force ${name}"`;
+  return `${text} on node ${name}, which ${why}: if that host is permanently down, run "tsctl node rm --force ${name}"`;
 }
 
 function waits(task: Task, wakeAtMs: number | undefined, context: ClusterContext, message: string): Outcome {

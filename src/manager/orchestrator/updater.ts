@@ -84,7 +84,7 @@ function continueUpdate(service: Service, settings: UpdateSettings, tally: Updat
   const sinceMs = Math.max(tally.lastProgressMs, timestampMs(service.updateStatus?.startedAt), preparedMs(awaited));
   const lateMs = sinceMs + deadlineMs;
   if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
-  const reason = `for lack of progress in ${deadlineText(deadlineMs)}: ${describeBlocker(awaited)}`;
+  const reason = `after no progress for ${deadlineText(deadlineMs)}: ${describeBlocker(awaited)}`;
   return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
 }
 

@@ -21,7 +21,7 @@ export function checkSteps(read: StoreReader, serviceId: string, spec: ServiceSp
   if (text === undefined || text === preStartLabel(read.get("service", serviceId)?.spec)) return;
   try {
     const steps = readPreStart(text);
-    if (steps.length > 0 && isJob(spec)) throw new PreStartError("a job has no steps: let its own command run them");
+    if (steps.length > 0 && isJob(spec)) throw new PreStartError("jobs cannot have steps: run them in the command");
     const service = { ...Service.fromPartial({}), spec };
     for (const [at, step] of steps.entries()) {
       if (!containerOf(spec.task) && (step.image !== undefined || step.privileged)) {

@@ -53,8 +53,8 @@ export function decideStep(facts: StepFacts): StepDecision {
   // Stopping a migration halfway does more harm than waiting for it.
   const earlier = facts.tasks.find((task) => hasBegun(task, facts));
   if (!earlier) return { kind: "start", passed: run.passed };
-  const why = `a step of an earlier version still runs; "service rm ${serviceName(job!)}" stops it`;
-  return waitUntilLate(facts, 0, `${step} waits: ${why}`, why);
+  const why = `a step of an earlier version is still running; "service rm ${serviceName(job!)}" stops it`;
+  return waitUntilLate(facts, 0, `${step} is waiting: ${why}`, why);
 }
 
 /** Decides while no step is to run. The job of a failed version stays, for its logs. */
@@ -84,8 +84,8 @@ function follow(facts: StepFacts, run: PendingRun, job: Service, step: string): 
   const isRunning = last !== undefined && hasBegun(last, facts);
   // A pull reports as it goes, and may take as long as it needs.
   const progressMs = last ? (err ? createdMs(last) : changedMs(last)) : timestampMs(job.jobStatus?.lastExecution);
-  const why = isRunning ? `${step} still runs; ${logs}` : `${step} has not started${err ? `: ${err}` : ""}`;
-  const message = err ? `${step} waits: ${err}` : `${step} runs as ${serviceName(job)}`;
+  const why = isRunning ? `${step} is still running; ${logs}` : `${step} has not started${err ? `: ${err}` : ""}`;
+  const message = err ? `${step} is waiting: ${err}` : `${step} is running as ${serviceName(job)}`;
   return waitUntilLate(facts, progressMs, message, why);
 }
 
@@ -93,7 +93,7 @@ function waitUntilLate({ service, nowMs }: StepFacts, progressMs: number, messag
   const deadlineMs = progressDeadlineMs(service);
   const untilMs = Math.max(progressMs, timestampMs(service.updateStatus?.startedAt)) + deadlineMs;
   if (nowMs < untilMs) return { kind: "wait", message, untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
-  return { kind: "fail", reason: `for lack of progress in ${deadlineText(deadlineMs)}: ${why}`, hasEnded: false };
+  return { kind: "fail", reason: `after no progress for ${deadlineText(deadlineMs)}: ${why}`, hasEnded: false };
 }
 
 function ownTasks(job: Service, tasks: readonly Task[]): readonly Task[] {

@@ -87,19 +87,19 @@ export class ResourceAllocator {
     const { store, clock, random, identity } = this.#options;
     const { nodeId } = identity.identify(context);
     if (configs.length === 0 || configs.some(({ target }) => target === "")) {
-      throw invalidArgument("invalid argument: no network is named");
+      throw invalidArgument("invalid argument: no network specified");
     }
     if (configs.length > MAX_NETWORKS) {
       throw invalidArgument(
-        `invalid argument: a container can be on ${MAX_NETWORKS} networks, not on ${configs.length}`,
+        `invalid argument: a container can join at most ${MAX_NETWORKS} networks, not ${configs.length}`,
       );
     }
     if ([containerId, ...configs.map(({ target }) => target)].some((text) => text.length > MAX_TEXT)) {
-      throw invalidArgument(`invalid argument: a name or id has more than ${MAX_TEXT} characters`);
+      throw invalidArgument(`invalid argument: a name or ID is longer than ${MAX_TEXT} characters`);
     }
     const id = newObjectId(random);
     await store.update((tx) => {
-      if (!tx.get("node", nodeId)) throw permissionDenied(`node ${nodeId} is no node of the cluster`);
+      if (!tx.get("node", nodeId)) throw permissionDenied(`node ${nodeId} is not part of the cluster`);
       const networks = configs.map((config) => {
         const network = attachableNetwork(tx, config.target);
         checkConfig(config, network);
@@ -107,7 +107,7 @@ export class ResourceAllocator {
       });
       const count = tx.find("task", "node", nodeId).filter(isAttachment).length;
       if (count >= MAX_ATTACHMENTS_PER_NODE) {
-        throw resourceExhausted(`node ${nodeId} has ${count} attachments: it can have no more`);
+        throw resourceExhausted(`node ${nodeId} has reached the limit of ${count} attachments`);
       }
       const created = { state: TaskState.NEW, message: "created" };
       const task = TaskMessage.fromPartial({
@@ -124,7 +124,7 @@ export class ResourceAllocator {
   async #detach({ attachmentId }: DetachNetworkRequest, context: CallContext): Promise<DetachNetworkResponse> {
     const { store, identity } = this.#options;
     const { nodeId } = identity.identify(context);
-    if (attachmentId === "") throw invalidArgument("invalid argument: no attachment is named");
+    if (attachmentId === "") throw invalidArgument("invalid argument: attachment ID is missing");
     await store.update((tx) => {
       const task = tx.get("task", attachmentId);
       if (!task) throw notFound(`attachment ${attachmentId} not found`);
@@ -155,7 +155,7 @@ function attachableNetwork(read: StoreReader, target: string): Network {
 function checkConfig({ addresses, aliases }: NetworkAttachmentConfig, { spec, ipam }: Network): void {
   const name = spec?.annotations?.name;
   if (addresses.length > MAX_ADDRESSES) {
-    throw invalidArgument(`invalid argument: ${addresses.length} addresses are asked for on network ${name}`);
+    throw invalidArgument(`invalid argument: ${addresses.length} addresses requested on network ${name}`);
   }
   if (aliases.length > MAX_ALIASES || aliases.some((alias) => alias.length > MAX_TEXT)) {
     throw invalidArgument(`invalid argument: at most ${MAX_ALIASES} aliases of ${MAX_TEXT} characters`);
@@ -163,10 +163,10 @@ function checkConfig({ addresses, aliases }: NetworkAttachmentConfig, { spec, ip
   const subnets = (ipam?.configs ?? []).flatMap(({ subnet }) => parseRange(subnet) ?? []);
   for (const text of addresses) {
     const address = parseAddress(text);
-    if (!address) throw invalidArgument(`invalid argument: "${text}" is no address`);
+    if (!address) throw invalidArgument(`invalid argument: "${text}" is not a valid IP address`);
     // Before the network has its subnets, addresses cannot be checked.
     if (subnets.length > 0 && !subnets.some((subnet) => contains(subnet, address))) {
-      throw invalidArgument(`invalid argument: ${text} is no address of network ${name}`);
+      throw invalidArgument(`invalid argument: ${text} is not an address of network ${name}`);
     }
   }
 }

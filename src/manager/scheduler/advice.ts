@@ -63,9 +63,9 @@ export function pluginAdvice(plugin: NeededPlugin, nodes: readonly Node[]): stri
   const isRuntime = plugin.type === "Runtime" && plugin.name === "container";
   if (!isRuntime && ![PRIVILEGE_PLUGIN, "Feature", "Socket"].includes(plugin.type)) return undefined;
   if (nodes.some(({ description }) => hasPlugin(plugin, description))) return undefined;
-  if (plugin.type === "Feature") return `no node's release of tswarm has ${plugin.name}: upgrade one`;
+  if (plugin.type === "Feature") return `no node's tswarm version supports ${plugin.name}: upgrade a node`;
   if (plugin.type === "Socket") {
-    return "no node gives containers tswarm's socket: upgrade one, or start its tswarmd without --no-docker-api";
+    return "no node provides tswarm's Docker socket to containers: upgrade a node, or start its tswarmd without --no-docker-api";
   }
   const descriptions = nodes.flatMap(({ description }) => description ?? []);
   return isRuntime ? runtimeAdvice(descriptions) : privilegeAdvice(plugin.name);
@@ -92,8 +92,8 @@ function hostAccessAdvice(what: string, nodes: readonly Node[]): string | undefi
 
 function privilegeAdvice(name: string): string {
   if (name === CDI_DEVICES) {
-    return 'no node that allows devices knows CDI names: it needs this release of tswarm, and Docker Engine 25 or later with the feature "cdi"';
+    return 'no node that allows devices supports CDI names: that needs this release of tswarm and Docker Engine 25 or later with the feature "cdi"';
   }
   const what = name === "privileged" ? "privileged containers" : `containers with ${name} of the host`;
-  return `no node allows ${what}: start tswarmd with --allow ${name} on one that may`;
+  return `no node allows ${what}: start tswarmd with --allow ${name} on a suitable node`;
 }

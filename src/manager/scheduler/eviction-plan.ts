@@ -48,13 +48,13 @@ export function planEvictions(
       }
       if (isEngineGivenUp && isWaitingForEngine(task, node)) {
         const why = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
-        return [{ taskId: task.id, reason: `assigned node runs no containers any more${why ? ` (${why})` : ""}` }];
+        return [{ taskId: task.id, reason: `assigned node can no longer run containers${why ? ` (${why})` : ""}` }];
       }
       // A successor counts on the resources of its predecessor.
       const lacking = ids.has(startsAfter(task) ?? "") ? undefined : remaining.take(task);
       return lacking === undefined
         ? []
-        : [{ taskId: task.id, reason: `assigned node no longer has the resources that are reserved (${lacking})` }];
+        : [{ taskId: task.id, reason: `assigned node no longer has the reserved resources (${lacking})` }];
     });
 }
 

@@ -71,14 +71,14 @@ export const FILTERS: readonly Filter[] = [
     looksAt: "facts",
     concerns: ({ needsIpv6 }) => needsIpv6,
     accepts: ({ node }) => carriesIpv6(node!),
-    explain: (count) => `IPv6 networks not carried by ${nodes(count)}`,
+    explain: (count) => `IPv6 networks not supported on ${nodes(count)}`,
   },
   {
     name: "encryption",
     looksAt: "facts",
     concerns: ({ encryptions }) => encryptions.length > 0,
     accepts: ({ node }, { encryptions }) => canEncrypt(node!, encryptions),
-    explain: (count) => `encrypted networks not carried by ${nodes(count)}`,
+    explain: (count) => `encrypted networks not supported on ${nodes(count)}`,
   },
   {
     name: "constraints",

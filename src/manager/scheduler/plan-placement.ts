@@ -76,7 +76,7 @@ export function planPlacement(
   { serviceId = "", without = [], startFirst, placeBound }: PlacementOptions = {},
 ): PlacementPlan {
   if (replicas > MAX_PLANNED_TASKS)
-    throw new RangeError(`a plan is for ${MAX_PLANNED_TASKS} tasks at most, not ${replicas}`);
+    throw new RangeError(`a plan can cover at most ${MAX_PLANNED_TASKS} tasks, not ${replicas}`);
   const { state } = view;
   const sample = plannedTask({ id: serviceId, spec });
   const isStopFirst = startFirst === undefined;

@@ -77,7 +77,7 @@ export class Planner {
     const { store } = this.#options;
     const service = this.#service(serviceId);
     const spec = asked && withKnownImages(withKnownCredentials(asked, service.spec), service);
-    if (!spec?.task) throw invalidArgument("invalid argument: the specification of the service is missing");
+    if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
     if (spec.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
     const tasks = store.view((read) => read.find("task", "service", serviceId).filter(isAlive));
     const outdated = this.#outdated(service, spec, tasks);
@@ -88,7 +88,7 @@ export class Planner {
     const replaced = Math.max(0, outdated.length - removed);
     const count = wanted === undefined ? 0 : Math.max(0, wanted - good);
     if (count > MAX_PLANNED_TASKS) {
-      throw invalidArgument(`a plan is for ${MAX_PLANNED_TASKS} new tasks at most, not ${count}`);
+      throw invalidArgument(`a plan can cover at most ${MAX_PLANNED_TASKS} new tasks, not ${count}`);
     }
     const without = outdated.map(({ id }) => id);
     const { order, parallelism = 1 } = spec.update ?? {};
@@ -127,7 +127,7 @@ export class Planner {
   async rebalance({ serviceId, dryRun }: RebalanceRequest): Promise<RebalanceResponse> {
     this.#service(serviceId);
     const rebalancer = this.#options.planning()?.rebalancer;
-    if (!rebalancer) throw unavailable("this manager has only just begun to lead: try again");
+    if (!rebalancer) throw unavailable("this manager has just become the leader: try again");
     const { moves, reason = "" } = await rebalancer.plan(serviceId);
     if (!dryRun && moves.length > 0) await rebalancer.start(serviceId);
     return {
@@ -180,7 +180,7 @@ function boundPlacement(
     if (outcome.kind === "placed") return outcome.decision;
     return {
       taskId: task.id,
-      reason: outcome.reason || "its volume's node has no room until a task there has stopped",
+      reason: outcome.reason || "the node with its volume has no capacity until a task there stops",
     };
   };
 }

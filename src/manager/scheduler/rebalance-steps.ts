@@ -43,10 +43,10 @@ export interface RebalanceStatus {
 
 /** Returns why tasks of the service are not moved; undefined when they may be. */
 export function whyNotRebalanced(service: Service, clusterDefault: Strategy): string | undefined {
-  if (service.spec?.mode?.$case !== "replicated") return "only replicated services are spread over nodes";
+  if (service.spec?.mode?.$case !== "replicated") return "only replicated services can be rebalanced";
   if (service.pendingDelete) return "the service is being removed";
   if (strategyOf(service.spec.annotations, clusterDefault) === "binpack") {
-    return "the service is packed onto few nodes, not spread (tswarm.placement.strategy)";
+    return "the service uses the binpack strategy (tswarm.placement.strategy)";
   }
   switch (service.updateStatus?.state) {
     case UpdateState.UPDATING:

@@ -100,7 +100,7 @@ export class Rebalancer implements Reconciler {
   /** Plans all moves that {@link start} would make. */
   async plan(serviceId: string): Promise<RebalancePlan> {
     const service = this.#store.view((read) => read.get("service", serviceId));
-    if (!service) return { moves: [], reason: "there is no such service" };
+    if (!service) return { moves: [], reason: "service not found" };
     return this.#planMoves(service, this.#clock.now(), Number.POSITIVE_INFINITY);
   }
 
@@ -208,7 +208,7 @@ function pinnedVolume(tasks: readonly Task[], read: StoreReader): string | undef
   return task && volumeDemand(read, task, false).volumes[0]?.pin.name;
 }
 
-const BUSY = "the scheduler is catching up with what has changed";
+const BUSY = "the scheduler is still processing recent changes";
 
 /** Whether the reason is temporary, so that the service is checked again when it no longer applies. */
 function isTemporary(reason: string | undefined): boolean {

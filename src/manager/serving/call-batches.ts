@@ -75,7 +75,7 @@ function serve(asked: BatchedCall, known: BatchableMethod | undefined, { stream,
     return;
   }
   if (active.size >= MAX_ACTIVE) {
-    results.add(failure(id, status.RESOURCE_EXHAUSTED, `${MAX_ACTIVE} calls are under way already`));
+    results.add(failure(id, status.RESOURCE_EXHAUSTED, `${MAX_ACTIVE} requests are already in progress`));
     return;
   }
   const call = new ServedCall(asked, stream.context);

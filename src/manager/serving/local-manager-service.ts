@@ -68,7 +68,7 @@ export function localManagerService(host: LocalManagerHost, log: Log) {
         return {};
       }, log),
       setAddress: unary(({ address }: SetAddressRequest) => {
-        if (!(portOf(address) > 0)) throw invalidArgument(`"${address}" is no address of a manager: HOST:PORT is due`);
+        if (!(portOf(address) > 0)) throw invalidArgument(`"${address}" is not a manager address (HOST:PORT)`);
         host.setAddress(address);
         return {};
       }, log),
@@ -86,7 +86,7 @@ function readKey(text: string): Buffer {
     if (!(error instanceof UnlockKeyError)) throw error;
     throw invalidArgument(error.message);
   }
-  throw invalidArgument("invalid key string: the unlock key has another length");
+  throw invalidArgument("invalid key string: the unlock key has the wrong length");
 }
 
 async function transfer(raft: Raft<unknown>, { nodeId }: TransferLeadershipRequest) {
@@ -94,11 +94,11 @@ async function transfer(raft: Raft<unknown>, { nodeId }: TransferLeadershipReque
   const { leader, role } = raft.leadership;
   const nodeOf = (id: string) => members.find(({ raftId }) => raftId === id)?.nodeId ?? "";
   if (role !== "leader") {
-    const where = nodeOf(leader) ? `manager ${nodeOf(leader)} does` : "nobody does";
-    throw failedPrecondition(`this manager does not lead, ${where}: leadership is handed over where it is`);
+    const where = nodeOf(leader) ? `the leader is ${nodeOf(leader)}` : "there is no leader";
+    throw failedPrecondition(`this manager is not the leader (${where}): only the leader can transfer leadership`);
   }
   const target = nodeId === "" ? undefined : members.find((member) => member.nodeId === nodeId);
-  if (nodeId !== "" && !target) throw notFound(`node ${nodeId} is no manager`);
+  if (nodeId !== "" && !target) throw notFound(`node ${nodeId} is not a manager`);
   if (target?.raftId === raft.id) return { leaderNodeId: nodeId };
   const now = await writing(() => raft.transferLeadership(target?.raftId));
   return { leaderNodeId: nodeOf(now) };

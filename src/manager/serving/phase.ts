@@ -17,7 +17,7 @@ export const LOCKED_TEXT =
   'Swarm is encrypted and needs to be unlocked before it can be used. Please use "tsctl unlock" to unlock it.';
 
 const REFUSALS: Readonly<Record<Exclude<Phase, "running">, StatusError>> = {
-  starting: unavailable("this manager is starting: it reads its log, or waits to be taken into the cluster"),
+  starting: unavailable("this manager is starting: it is reading its Raft log or waiting to join the cluster"),
   locked: failedPrecondition(LOCKED_TEXT),
   removed: unavailable("this manager was removed from the cluster"),
   stopping: unavailable("the manager is stopping"),

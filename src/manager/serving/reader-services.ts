@@ -5,7 +5,7 @@ import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { permissionDenied } from "../../rpc/status-error.js";
 import { refusing } from "./phase.js";
 
-const READ_ONLY = permissionDenied("this client certificate may look at the cluster, and change nothing");
+const READ_ONLY = permissionDenied("this client certificate is read-only");
 
 type Answer = (error: object | null, response?: object, trailer?: unknown) => void;
 type Handler = (call: unknown, answer: Answer) => void;

@@ -77,7 +77,7 @@ const SHUT_DOWN_MS = 500;
 
 const NO_CLIENTS: Pick<KnownClients, "admit"> = {
   admit: () => {
-    throw permissionDenied("there are no client certificates here");
+    throw permissionDenied("client certificates are not accepted here");
   },
 };
 
@@ -95,7 +95,7 @@ export class RemoteServer {
     const calls = new AttemptLimiter(options.anonymousCalls ?? ANONYMOUS_CALLS, () => performance.now());
     const admit = (context: CallContext) => {
       if (!context.certificate && !calls.take(context.peer)) {
-        throw resourceExhausted("too many calls without a certificate came from this address: try again in a while");
+        throw resourceExhausted("too many requests without a certificate from this address: try again later");
       }
       authorizer.admit(context);
     };
@@ -129,7 +129,7 @@ export class RemoteServer {
    */
   addService(definition: ServiceDefinition, implementation: UntypedServiceImplementation): void {
     for (const { path } of Object.values(definition)) {
-      if (allowedRoles(path) === AllowedRoles.ROLES_UNSPECIFIED) throw new Error(`no rule says who may call ${path}`);
+      if (allowedRoles(path) === AllowedRoles.ROLES_UNSPECIFIED) throw new Error(`no authorization rule for ${path}`);
     }
     for (const [kind, { server }] of Object.entries(this.#servers)) {
       if (!isClientKind(kind as PeerKind)) server.addService(definition, implementation);

@@ -62,7 +62,7 @@ export interface ServingManager extends LocalManagerHost {
 /** How long a call waits for a manager that is starting. Users call as soon as the host is up, but after this long they should get the reason instead. */
 const START_TIMEOUT_MS = 10_000;
 
-const MADE_ON_MANAGERS = permissionDenied("client certificates are made on a manager's own host");
+const MADE_ON_MANAGERS = permissionDenied("client certificates can be managed only on a manager's own host");
 
 /** A service host is a server to which services are added. */
 export type ServiceHost = Pick<Server, "addService">;

@@ -60,7 +60,7 @@ export function definitionProblem(
       ? `node ${nodes[0]}`
       : `nodes ${nodes.slice(0, 5).join(", ")}${nodes.length > 5 ? " and more" : ""}`;
   const removing = `tsctl volume rm --force --node ${nodes.length === 1 ? nodes[0] : "NODE"} ${name}`;
-  return `volume ${name} exists on ${where} with another ${first.differing.join(", ")}, and a volume cannot be changed: give the new one another name, or stop its users and run "${removing}"`;
+  return `volume ${name} exists on ${where} with a different ${first.differing.join(", ")}, and a volume cannot be changed: use another name, or stop the tasks that use it and run "${removing}"`;
 }
 
 /** Lists the labels that a mount asks for and an existing volume does not have. Those of tswarm take effect from the mount. */

@@ -121,7 +121,7 @@ export class MoveRun {
       const stopMs = drainAllowanceMs(task, drainTimeoutMs(service?.spec)) + stopGraceMs(task.spec);
       return nowMs > timestampMs(move.since) + stopMs + STOP_REPORT_MS;
     });
-    return late ? this.#fail(move, `task ${taskName(late)} has not stopped in time`) : STOP_POLL_MS;
+    return late ? this.#fail(move, `task ${taskName(late)} did not stop in time`) : STOP_POLL_MS;
   }
 
   /** Has the nodes put away the copies that are not the volume. One node that is out of reach does not keep the other from it. */
@@ -157,7 +157,7 @@ export class MoveRun {
       try {
         if (await this.#isLost(name)) return EXPIRY_RETRY_MS;
         await caller.ask(VolumeAccessService.remove, { nodeId: move.fromNodeId, name: oldCopyName }, EXPIRY_RETRY_MS);
-        log(`volume ${oldCopyName} on node ${move.fromNodeName}, the old copy of ${name}, has expired and is removed`);
+        log(`volume ${oldCopyName} on node ${move.fromNodeName}, the old copy of ${name}, expired: removing it`);
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
         if (error.code !== status.NOT_FOUND) return EXPIRY_RETRY_MS;

@@ -133,7 +133,7 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
     );
   }
   if (MOVES.all(read).filter(isUnderWay).length >= MAX_MOVES) {
-    throw resourceExhausted(`${MAX_MOVES} moves are under way already: try again when one has ended`);
+    throw resourceExhausted(`${MAX_MOVES} moves are already in progress: try again when one has finished`);
   }
   const node = read.get("node", nodeId);
   if (node?.status?.state !== NodeState.READY) {
@@ -166,7 +166,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
     // The tasks stay counted on the node, which matters to no other node.
     const refused = tasks.findIndex((task) => !placement.on(task, entry));
     if (refused < 0) return undefined;
-    return `does not take service ${serviceName(group.slots[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
+    return `cannot run service ${serviceName(group.slots[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
   };
   if (toNodeId !== "") {
     const entry = state.entry(toNodeId);
@@ -182,7 +182,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
     if (problem === undefined) return entry.node!;
     if (problems.length < 3) problems.push(`node ${hostnameOf(entry.node)} ${problem}`);
   }
-  throw failedPrecondition(`volume ${name} has nowhere to go: ${problems.join("; ") || "there is no other node"}`);
+  throw failedPrecondition(`volume ${name} cannot move anywhere: ${problems.join("; ") || "there is no other node"}`);
 }
 
 function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
@@ -191,5 +191,5 @@ function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): stri
   if (!knowsPins(node)) return "runs an older tswarm";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
-  return `has another copy of ${taken}: look at it, then run "tsctl volume rm --force --node ${hostnameOf(node)} ${taken}"`;
+  return `has another copy of ${taken}: check it, then run "tsctl volume rm --force --node ${hostnameOf(node)} ${taken}"`;
 }

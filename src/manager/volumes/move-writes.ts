@@ -47,8 +47,8 @@ function obstacle(tx: Transaction, next: VolumeMove, names: readonly string[]): 
   if (changed !== undefined) return `the pin of volume ${changed} was changed`;
   if (phase < Phase.STOPPING) return undefined;
   const target = tx.get("node", toNodeId);
-  if (!target || !acceptsTasks(target)) return `node ${toNodeName} takes no tasks any more`;
+  if (!target || !acceptsTasks(target)) return `node ${toNodeName} no longer accepts tasks`;
   if (phase === Phase.STOPPING) return stayingUser(tx, fromNodeId, names);
   const [user] = liveUsers(tx, fromNodeId, names);
-  return user && `task ${taskName(user)} has started on the volume meanwhile`;
+  return user && `task ${taskName(user)} started using the volume during the move`;
 }

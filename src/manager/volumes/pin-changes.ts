@@ -37,15 +37,15 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   const pin = unmoving(tx, name) ?? newPin(name);
   const copy = survey.found.get(nodeId);
   if (!copy) {
-    if (survey.silent.has(nodeId)) throw failedPrecondition(`${where} does not say whether it has volume ${name}`);
+    if (survey.silent.has(nodeId)) throw failedPrecondition(`${where} did not report whether it has volume ${name}`);
     throw notFound(
-      `${where} has no volume ${name}: to take the data there, run "tsctl volume move ${name} --to ${hostnameOf(node)}"`,
+      `${where} has no volume ${name}: to move the data there, run "tsctl volume move ${name} --to ${hostnameOf(node)}"`,
     );
   }
   if (copyKind(copy) !== CopyKind.LOCAL)
     throw failedPrecondition(`volume ${name} on ${where} is remote or per-node, and is never pinned`);
   if (isBeingPutAway(tx, name, nodeId)) {
-    throw failedPrecondition(`the copy of volume ${name} on ${where} is left from a move, and is being put away`);
+    throw failedPrecondition(`the copy of volume ${name} on ${where} is left over from a move and is being cleaned up`);
   }
   const users = tiedUsers(tx, pin).filter((task) => task.nodeId !== nodeId);
   const warnings = giveUpUnreachable(tx, users, change);
@@ -64,7 +64,7 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
   const { name, survey } = change;
   const pin = unmoving(tx, name);
   if (!pin || isUnpinned(pin) || (pin.nodeId === "" && pin.copies.length === 0 && !pin.isReleased)) {
-    throw notFound(`volume ${name} is not pinned: "tsctl volume ls" lists those that are`);
+    throw notFound(`volume ${name} is not pinned: "tsctl volume ls" lists pinned volumes`);
   }
   const users = tiedUsers(tx, pin);
   const wanted = users.filter((task) => isReachable(tx, task.nodeId) && isWanted(task));
@@ -130,7 +130,7 @@ function isReachable(read: StoreReader, nodeId: string): boolean {
 /** Declares the tasks on unreachable nodes ended, on the operator's word, so that their replacements can start. @returns warnings */
 function giveUpUnreachable(tx: Transaction, users: readonly Task[], { name, random, nowMs }: PinChange): string[] {
   const lost = users.filter(({ nodeId }) => !isReachable(tx, nodeId));
-  const message = `its copy of volume ${name} was given up`;
+  const message = `its copy of volume ${name} was abandoned`;
   for (const { id } of lost) {
     restartElsewhere(tx, id, message, random, nowMs);
     const task = tx.get("task", id)!;

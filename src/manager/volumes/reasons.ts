@@ -31,18 +31,18 @@ export function strandedReason(name: string, nodeName: string, node: Node | unde
   }
   const otherwise = `${moving(name)} moves it; ${releasing(name)}`;
   if (node.status?.state !== NodeState.READY) {
-    const state = node.status?.state === NodeState.DOWN ? "is down" : "does not answer";
+    const state = node.status?.state === NodeState.DOWN ? "is down" : "is not responding";
     return `${where}, which ${state}: once the node is back, the task starts there, or ${otherwise}`;
   }
   if (node.spec?.availability === Availability.DRAIN) return `${where}, which is drained: ${otherwise}`;
   if (node.spec?.availability === Availability.PAUSE) return `${where}, which is paused: ${otherwise}`;
-  return `${where}, which does not take the task (${refusal}): ${otherwise}`;
+  return `${where}, which cannot run the task (${refusal}): ${otherwise}`;
 }
 
 /** Lists the copies of a volume among which the operator has to choose. */
 export function undecidedReason({ name, copies }: VolumePin): string {
   const known = copies.filter(({ kind }) => kind !== CopyKind.UNKNOWN);
-  const what = known.length > 1 ? "has several copies" : "may be on a node that does not answer";
+  const what = known.length > 1 ? "has several copies" : "may be on a node that is not responding";
   const choice = known.length > 0 ? `choose one with ${choosing(name)}` : "the task starts once that is known";
   return `volume ${name} ${what}: ${copiesText(copies)}; ${choice}; ${releasing(name)}`;
 }
@@ -53,7 +53,7 @@ export function copiesText(copies: readonly VolumeCopy[]): string {
 }
 
 function copyText({ nodeName, kind, usage }: VolumeCopy): string {
-  if (kind === CopyKind.UNKNOWN) return `${nodeName} (no answer)`;
+  if (kind === CopyKind.UNKNOWN) return `${nodeName} (no response)`;
   if (!usage) return nodeName;
   const changed = new Date(timestampMs(usage.changedAt)).toISOString().replace(/\.\d+Z$/, "Z");
   return `${nodeName} (${formatBytes(usage.sizeBytes)}, last changed ${changed})`;
@@ -68,7 +68,7 @@ export function remoteReason({ name, copies }: VolumePin): string {
 
 export function releasedReason({ name, copies }: VolumePin): string {
   const removing = `"tsctl volume rm --force --node NODE ${name}"`;
-  return `volume ${name} is to start empty, but no node without an old copy takes the task: remove one with ${removing}, or use one with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
+  return `volume ${name} must start empty, but no node without an old copy can run the task: remove one with ${removing}, or use one with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
 }
 
 export function splitReason(one: string, other: string): string {
@@ -80,7 +80,7 @@ export function frozenReason(name: string, target: string): string {
 }
 
 export function formerTaskReason(taskId: string, nodeName: string): string {
-  return `waits for task ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is off for good, run "tsctl node rm --force ${nodeName}"`;
+  return `waits for task ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is permanently down, run "tsctl node rm --force ${nodeName}"`;
 }
 
 export function writerReason(name: string, taskId: string, nodeName: string): string {

@@ -116,7 +116,7 @@ function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordW
 function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | undefined {
   const [copy] = survey.found.has(pin.nodeId) ? [survey.found.get(pin.nodeId)] : survey.found.values();
   if (!copy) return undefined;
-  const kept = `volume ${use.name} exists, and keeps its labels`;
+  const kept = `volume ${use.name} already exists and keeps its labels`;
   if (earlier?.kind === "per-node" && use.kind === "local" && copy.labels[VOLUME_SCOPE_LABEL] === PER_NODE) {
     return `${kept}: it stays ${PER_NODE} until it is removed`;
   }
@@ -153,7 +153,7 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
     return `volume ${name} was removed from node ${before.nodeName}: ${start}`;
   if (before?.nodeId || before?.serviceIds.includes(service.id) || survey.silent.size === 0) return undefined;
   const nodes = [...survey.silent].slice(0, MAX_NODES).map((id) => nodeNameOf(read, id));
-  return `node ${nodes.join(", ")} does not say whether it has volume ${name}: ${start}`;
+  return `node ${nodes.join(", ")} did not report whether it has volume ${name}: ${start}`;
 }
 
 /** Lists why tasks would wait, once those that the service has now have made room. */

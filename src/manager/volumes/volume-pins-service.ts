@@ -72,7 +72,7 @@ export class VolumePins {
     const handlers = {
       listPins: this.#unary(() => this.listPins()),
       checkService: this.#unary(async ({ serviceId, spec }: CheckServiceRequest) => {
-        if (!spec?.task) throw invalidArgument("invalid argument: the specification of the service is missing");
+        if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
         return { warnings: await this.#options.checks.warnings(serviceId, spec) };
       }),
       pin: this.#unary(async ({ name, nodeId }: PinRequest) => ({ warnings: await this.pin(name, nodeId) })),
@@ -168,7 +168,7 @@ export class VolumePins {
     return store.update((tx) => {
       const move = MOVES.get(tx, PINS.get(tx, name)?.moveId ?? "");
       if (!move) throw failedPrecondition(`volume ${name} is not moving`);
-      const cancelled = failed(move, "the move was cancelled", store.clock.now());
+      const cancelled = failed(move, "the move was canceled", store.clock.now());
       writeMove(tx, move, cancelled, random, store.clock.now());
       return { move: cancelled };
     });
@@ -186,7 +186,7 @@ export class VolumePins {
       );
       if (warnings) return warnings;
     }
-    throw failedPrecondition(`volume ${name} keeps changing its place: try again`);
+    throw failedPrecondition(`volume ${name} keeps changing its location: try again`);
   }
 
   #unary<Request, Response>(handler: (request: Request, context: CallContext) => Response | Promise<Response>) {

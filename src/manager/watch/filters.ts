@@ -37,9 +37,9 @@ interface Filter {
  * @throws StatusError (INVALID_ARGUMENT) for what cannot be watched
  */
 export function compileWatchEntry({ kind: named, action, filters }: WatchRequest_WatchEntry): WatchMatcher {
-  if (named === "") throw invalidArgument("an entry of the watch names no kind of object");
+  if (named === "") throw invalidArgument("a watch entry does not specify an object kind");
   if ((action & ALL_ACTIONS) === 0) {
-    throw invalidArgument(`the entry for ${named} asks for no action: 1 create, 2 update, 4 remove, or their sum`);
+    throw invalidArgument(`the entry for ${named} specifies no action: use 1 create, 2 update, 4 remove, or their sum`);
   }
   // Any other word names a kind of resource, which users define.
   const kind = KINDS.find((one) => one === named) ?? "resource";

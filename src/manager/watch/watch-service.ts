@@ -38,7 +38,7 @@ export class StoreWatch {
 
   #accept(request: WatchRequest, stream: ResponseStream<WatchMessage>, isForClients: boolean): void {
     if (isForClients && request.entries.some(({ kind }) => kind === "cluster")) {
-      throw permissionDenied("the cluster itself is watched on its managers alone");
+      throw permissionDenied("the cluster object can be watched only on a manager");
     }
     const watch = new WatchStream(this.#store, stream, request, isForClients);
     this.#streams.add(stream);

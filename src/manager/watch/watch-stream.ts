@@ -38,7 +38,7 @@ export class WatchStream {
    */
   constructor(store: Store, stream: ResponseStream<WatchMessage>, request: WatchRequest, hidesSecrets = false) {
     const { entries, resumeFrom, includeOldObject } = request;
-    if (entries.length === 0) throw invalidArgument("the watch asks for nothing: it has no entries");
+    if (entries.length === 0) throw invalidArgument("the watch has no entries");
     if (entries.length > MAX_ENTRIES) throw invalidArgument(`the watch has more than ${MAX_ENTRIES} entries`);
     this.#store = store;
     this.#stream = stream;
@@ -101,7 +101,7 @@ export class WatchStream {
   }
 
   #cutOff(): void {
-    const text = `the watch takes changes more slowly than they come: what follows version ${this.#version} is compacted; list the objects anew`;
+    const text = `the watcher is too slow: changes after version ${this.#version} are compacted; list the objects again`;
     this.#stream.end(new StatusError(status.RESOURCE_EXHAUSTED, text));
   }
 }

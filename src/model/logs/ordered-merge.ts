@@ -124,8 +124,8 @@ class BufferedLane<T> implements MergeLane<T> {
   }
 
   offer(items: readonly T[]): void {
-    if (this.isFilled) throw new Error("a source offers before its last offer is used up");
-    if (this.#next === "closed") throw new Error("a source offers after its end");
+    if (this.isFilled) throw new Error("a source offered lines before its previous ones were consumed");
+    if (this.#next === "closed") throw new Error("a source offered lines after it ended");
     if (items.length === 0) return;
     this.#items = items;
     this.#at = 0;

@@ -70,7 +70,7 @@ export class Evaluation {
   }
 
   #statement(statement: Statement, dot: Value): Flow {
-    if (++this.#steps > MAX_STEPS) throw new TemplateError("the template does too much", 0, true);
+    if (++this.#steps > MAX_STEPS) throw new TemplateError("the template exceeds the execution limit", 0, true);
     switch (statement.kind) {
       case "text":
         this.#write(statement.text, 0);
@@ -135,8 +135,8 @@ export class Evaluation {
   /** Evaluates a template that another one calls; it sees only its own `$`. */
   #template({ name, pipeline, at }: Statement & { readonly kind: "template" }, dot: Value): void {
     const body = this.#syntax.definitions.get(name);
-    if (!body) throw new TemplateError(`there is no template ${JSON.stringify(name)}`, at, true);
-    if (this.#depth >= MAX_DEPTH) throw new TemplateError("templates name each other without an end", at, true);
+    if (!body) throw new TemplateError(`undefined template ${JSON.stringify(name)}`, at, true);
+    if (this.#depth >= MAX_DEPTH) throw new TemplateError("template calls are nested too deeply", at, true);
     const value = pipeline && this.#pipeline(pipeline, dot);
     if (this.#unreachedDepth > 0) {
       if (this.#checkedUnreached.has(name)) return;
@@ -186,7 +186,7 @@ export class Evaluation {
   #command({ operand, args }: Command, dot: Value, last: readonly Value[]): Value {
     if (operand.kind === "function") return this.#call(operand, args, dot, last);
     if (args.length + last.length > 0)
-      this.#fail(`${operandText(operand)} is no function: it takes no arguments`, operand, true);
+      this.#fail(`${operandText(operand)} is not a function: it takes no arguments`, operand, true);
     return this.#operand(operand, dot);
   }
 
@@ -196,7 +196,7 @@ export class Evaluation {
     dot: Value,
     last: readonly Value[],
   ): Value {
-    if (++this.#steps > MAX_STEPS) this.#fail("the template does too much", operand, true);
+    if (++this.#steps > MAX_STEPS) this.#fail("the template exceeds the execution limit", operand, true);
     const { name } = operand;
     const { least, most, call } = this.#functions[name]!;
     const count = args.length + last.length;
@@ -221,7 +221,7 @@ export class Evaluation {
       if (error instanceof TemplateError) throw error;
       this.#fail(`${name}: ${(error as Error).message}`, operand, false);
     }
-    return this.#fail(`${name}: the text gets too long`, operand, true);
+    return this.#fail(`${name}: the output is too long`, operand, true);
   }
 
   #operand(operand: Operand, dot: Value): Value {
@@ -246,15 +246,15 @@ export class Evaluation {
     const owner = operandText(of);
     if (isMap(value)) {
       if (value.has(name)) return value.get(name);
-      return this.#fail(`${owner} has no entry ${name} (index ${owner} "${name}" is empty then)`, operand, false);
+      return this.#fail(`${owner} has no key ${name} (index ${owner} "${name}" gives an empty value)`, operand, false);
     }
     if (isStruct(value)) {
       if (Object.hasOwn(value, name)) return value[name];
       const names = Object.keys(value).map((one) => `.${one}`);
-      return this.#fail(`there is no ${operandText(operand)}: ${owner} has ${names.join(", ")}`, operand, true);
+      return this.#fail(`unknown field ${operandText(operand)}: ${owner} has ${names.join(", ")}`, operand, true);
     }
     const isCertain = value !== null && value !== undefined;
-    return this.#fail(`there is no ${operandText(operand)}: ${owner} is ${kindOf(value)}`, operand, isCertain);
+    return this.#fail(`unknown field ${operandText(operand)}: ${owner} is ${kindOf(value)}`, operand, isCertain);
   }
 
   #set(name: string, value: Value): void {
@@ -264,7 +264,7 @@ export class Evaluation {
 
   #write(text: string, at: number): void {
     if (this.#written.length + text.length > MAX_TEXT_LENGTH)
-      throw new TemplateError("the text gets too long", at, true);
+      throw new TemplateError("the output is too long", at, true);
     this.#written += text;
   }
 

@@ -73,13 +73,13 @@ function print(...args: readonly Value[]): string {
 }
 
 function text(value: Value): string {
-  if (typeof value !== "string") throw new Error(`a text is needed, not ${kindOf(value)}`);
+  if (typeof value !== "string") throw new Error(`expected a string, got ${kindOf(value)}`);
   return value;
 }
 
 function whole(value: Value): number {
   if (typeof value === "number" && Number.isInteger(value) && value >= 0) return value;
-  throw new Error(`a whole number is needed, not ${typeof value === "number" ? value : kindOf(value)}`);
+  throw new Error(`expected an integer, got ${typeof value === "number" ? value : kindOf(value)}`);
 }
 
 function spaces(count: Value): string {
@@ -97,7 +97,7 @@ function isEqual(a: Value, b: Value): boolean {
 
 function compare(a: Value, b: Value): number {
   checkComparable(a, b);
-  if (typeof a === "boolean") throw new Error("true and false have no order");
+  if (typeof a === "boolean") throw new Error("booleans cannot be ordered");
   return a === b ? 0 : a! < b! ? -1 : 1;
 }
 
@@ -116,17 +116,17 @@ function lengthOf(value: Value): number {
 /** Returns an entry of a map or list. A missing entry of a map is an empty string, since Docker's maps hold strings. */
 function entryOf(value: Value, key: Value): Value {
   if (isMap(value)) return value.get(text(key)) ?? "";
-  if (!isList(value)) throw new Error(`${kindOf(value)} has no entries`);
+  if (!isList(value)) throw new Error(`${kindOf(value)} cannot be indexed`);
   const at = whole(key);
-  if (at >= value.length) throw new Error(`there is no entry ${at}: the list has ${value.length}`);
+  if (at >= value.length) throw new Error(`index ${at} out of range: the length is ${value.length}`);
   return value[at];
 }
 
 /** Returns a part of a text or list. Positions in a text count bytes, as its length does. */
 function slice(value: Value, from: Value = 0, to?: Value): Value {
-  if (typeof value !== "string" && !isList(value)) throw new Error(`${kindOf(value)} has no parts`);
+  if (typeof value !== "string" && !isList(value)) throw new Error(`${kindOf(value)} cannot be sliced`);
   const length = lengthOf(value);
   const [start, end] = [whole(from), to === undefined ? length : whole(to)];
-  if (start > end || end > length) throw new Error(`there is no part ${start} to ${end}: the length is ${length}`);
+  if (start > end || end > length) throw new Error(`slice ${start} to ${end} out of range: the length is ${length}`);
   return isList(value) ? value.slice(start, end) : Buffer.from(value).subarray(start, end).toString();
 }

@@ -34,7 +34,7 @@ class Parser {
 
   template(): readonly Statement[] {
     const { statements, end } = this.#statements();
-    if (end !== "end of template") this.#fail(`{{${end}}} ends nothing`, this.#tokens[this.#next - 1]!);
+    if (end !== "end of template") this.#fail(`unexpected {{${end}}}`, this.#tokens[this.#next - 1]!);
     return statements;
   }
 
@@ -66,7 +66,7 @@ class Parser {
         return this.#control(keyword, token);
       case "break":
       case "continue":
-        if (this.#ranges === 0) this.#fail(`{{${keyword}}} stands outside of a {{range}}`, token);
+        if (this.#ranges === 0) this.#fail(`{{${keyword}}} outside {{range}}`, token);
         this.#endAction();
         return { kind: keyword };
       case "define":
@@ -209,30 +209,30 @@ class Parser {
       if (text === "nil") return { kind: "constant", value: null, at };
       if (text === "true" || text === "false") return { kind: "constant", value: text === "true", at };
       if (this.#functions.has(text)) return { kind: "function", name: text, at };
-      return this.#fail(`there is no function ${text}: there are ${[...this.#functions].sort().join(", ")}`, token);
+      return this.#fail(`function ${text} not defined: use ${[...this.#functions].sort().join(", ")}`, token);
     }
     if (kind === "mark" && text === ".") return { kind: "dot", at };
     if (kind === "mark" && text === "(") {
       const pipeline = this.#pipeline(false);
-      if (!this.#takeMark(")")) this.#fail("( is never closed", token);
+      if (!this.#takeMark(")")) this.#fail("unclosed (", token);
       return { kind: "pipeline", pipeline, at };
     }
-    return this.#fail(kind === "end of action" ? "a value is missing before }}" : `${text} has no place here`, token);
+    return this.#fail(kind === "end of action" ? "a value is missing before }}" : `unexpected ${text}`, token);
   }
 
   #number(token: Token): number {
     const sign = token.text.startsWith("-") ? -1 : 1;
     const value = Number(token.text.replace(/^[+-]/, "").replaceAll("_", ""));
-    return Number.isNaN(value) ? this.#fail(`${token.text} is no number`, token) : sign * value;
+    return Number.isNaN(value) ? this.#fail(`${token.text} is not a number`, token) : sign * value;
   }
 
   #checkVariable(name: string, token: Token): void {
-    if (!this.#variables.includes(name)) this.#fail(`there is no variable ${name} here`, token);
+    if (!this.#variables.includes(name)) this.#fail(`undefined variable ${name}`, token);
   }
 
   #endAction(): void {
     const token = this.#take();
-    if (token.kind !== "end of action") this.#fail(`${token.text} has no place here`, token);
+    if (token.kind !== "end of action") this.#fail(`unexpected ${token.text}`, token);
   }
 
   #takeMark(text: string): boolean {

@@ -20,7 +20,7 @@ export function printf(format: string, ...args: readonly Value[]): string {
     if (next >= args.length) return `%!${verb}(MISSING)`;
     const text = oneText(verb, args[next++], flags, digits);
     length += Math.max(text.length, Math.abs(room));
-    if (length > MAX_TEXT_LENGTH) throw new Error("the text gets too long");
+    if (length > MAX_TEXT_LENGTH) throw new Error("the output is too long");
     return pad(text, Math.abs(room), flags + (room < 0 ? "-" : ""));
   });
   const extra = args.slice(next).map((value) => `${typeName(value)}=${textOf(value)}`);

@@ -68,7 +68,7 @@ function readAction(template: string, open: number, start: number, tokens: Token
       if (comment === undefined) tokens.push({ kind: "end of action", text: "}}", at, isApart });
       return { at: at + close.length, trims: close.length > 2 };
     }
-    if (comment !== undefined) fail("a comment stands alone between its braces", start);
+    if (comment !== undefined) fail("a comment must be alone between its braces", start);
     const space = match(SPACE, template, at);
     if (space !== undefined) {
       at += space.length;
@@ -77,7 +77,7 @@ function readAction(template: string, open: number, start: number, tokens: Token
       if (match(CLOSE, template, at - 1) !== undefined) at--;
       continue;
     }
-    if (at >= template.length) fail("{{ is never closed", open);
+    if (at >= template.length) fail("unclosed {{", open);
     const found = PATTERNS.map(([kind, pattern]) => [kind, match(pattern, template, at)] as const);
     const [kind, word] = found.find(([, text]) => text !== undefined) ?? fail(unreadable(template, at), at);
     tokens.push({ kind, text: tokenValue(kind, word!, at), at, isApart });
@@ -100,10 +100,8 @@ function match(pattern: RegExp, text: string, at: number): string | undefined {
 
 function unreadable(template: string, at: number): string {
   const character = String.fromCodePoint(template.codePointAt(at)!);
-  if (character === "'") return "a text stands between double quotes, not between single ones";
-  return '"`'.includes(character)
-    ? `a text that begins with ${character} never ends`
-    : `${character} has no place here`;
+  if (character === "'") return "strings must be in double quotes, not single quotes";
+  return '"`'.includes(character) ? `unterminated string: missing closing ${character}` : `unexpected ${character}`;
 }
 
 function tokenValue(kind: TokenKind, word: string, at: number): string {
@@ -132,7 +130,7 @@ function unquote(text: string, at: number): string {
     const code = Number.parseInt(short ?? long ?? "", 16);
     if (code <= 0x10ffff) return String.fromCodePoint(code);
     const plain = letter !== undefined && Object.hasOwn(LETTERS, letter) ? LETTERS[letter] : undefined;
-    if (plain === undefined) throw new TemplateError(`${whole} in a text stands for nothing`, at, true);
+    if (plain === undefined) throw new TemplateError(`invalid escape sequence ${whole} in a string`, at, true);
     return plain;
   });
 }

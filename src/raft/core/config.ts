@@ -14,7 +14,7 @@ export interface Ticks {
 export function checkTicks({ electionTicks, heartbeatTicks }: Ticks): void {
   if (heartbeatTicks > 0 && electionTicks > heartbeatTicks) return;
   throw new RangeError(
-    `an election timeout of ${electionTicks} ticks must be longer than ${heartbeatTicks}, and that more than 0`,
+    `election ticks (${electionTicks}) must be greater than heartbeat ticks (${heartbeatTicks}), which must be greater than 0`,
   );
 }
 

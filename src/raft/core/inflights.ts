@@ -30,8 +30,7 @@ export class Inflights {
 
   /** Adds a message that was sent. @param lastIndex the index of its last entry, greater than those of all earlier messages */
   add(lastIndex: number, bytes: number): void {
-    if (this.full)
-      throw new RangeError(`${this.#count} messages are on their way, and the limit is ${this.maxMessages}`);
+    if (this.full) throw new RangeError(`${this.#count} messages are in flight, and the limit is ${this.maxMessages}`);
     const capacity = this.#indexes.length;
     if (this.#count === capacity) this.#grow(Math.min(Math.max(2 * capacity, 4), this.maxMessages));
     const at = (this.#start + this.#count) % this.#indexes.length;

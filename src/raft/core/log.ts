@@ -42,12 +42,12 @@ export class RaftLog {
   constructor(snapshot: SnapshotMetadata, entries: readonly Entry[], committed: number, applied: number) {
     for (let i = 1; i < entries.length; i++) {
       if (entries[i]!.Index !== entries[0]!.Index + i) {
-        throw new RangeError(`the log goes from entry ${entries[i - 1]!.Index} to entry ${entries[i]!.Index}`);
+        throw new RangeError(`the log jumps from entry ${entries[i - 1]!.Index} to entry ${entries[i]!.Index}`);
       }
     }
     const start = entries[0]?.Index ?? snapshot.index + 1;
     if (start > snapshot.index + 1) {
-      throw new RangeError(`the log begins at entry ${start}, and the snapshot ends at ${snapshot.index}`);
+      throw new RangeError(`the log begins at entry ${start}, but the snapshot ends at ${snapshot.index}`);
     }
     // The snapshot has replaced entries that contradict it or that end before it.
     const atSnapshot = snapshot.index < start ? undefined : entries[snapshot.index - start];
@@ -59,7 +59,7 @@ export class RaftLog {
     this.snapshot = snapshot;
     this.#persisted = this.last;
     this.#written = this.last;
-    if (applied > this.last) throw new RangeError(`entry ${applied} is applied, and the log ends at ${this.last}`);
+    if (applied > this.last) throw new RangeError(`entry ${applied} is applied, but the log ends at ${this.last}`);
     this.applied = Math.max(applied, snapshot.index);
     this.#handedOut = this.applied;
     // A commit index is written without a sync, and a torn write may have lost the entries that it refers to.
@@ -146,7 +146,7 @@ export class RaftLog {
   /** Removes all entries from an index on. @throws RangeError when the entry at that index is committed */
   truncate(from: number): void {
     if (from <= this.committed)
-      throw new RangeError(`entry ${from} is to be dropped, and ${this.committed} is committed`);
+      throw new RangeError(`cannot truncate at entry ${from}: ${this.committed} is committed`);
     if (from > this.last) return;
     const kept = from - this.#first;
     for (let i = kept; i < this.#entries.length; i++) this.#bytes -= entryBytes(this.#entries[i]!);
@@ -178,7 +178,7 @@ export class RaftLog {
   /** Records a snapshot that the caller has made, and discards the entries before keepFrom, as far as the snapshot covers them. */
   compact(snapshot: SnapshotMetadata, keepFrom: number): void {
     if (snapshot.index > this.applied) {
-      throw new RangeError(`a snapshot of entry ${snapshot.index}, and ${this.applied} is applied`);
+      throw new RangeError(`cannot compact to entry ${snapshot.index}: only ${this.applied} is applied`);
     }
     if (snapshot.index > this.snapshot.index) this.snapshot = snapshot;
     const from = Math.min(keepFrom, this.snapshot.index + 1);
@@ -246,7 +246,7 @@ export class RaftLog {
   /** Records that the state machine has applied all entries up to an index. @throws RangeError when that entry was never handed out */
   appliedTo(index: number): void {
     if (index > this.#handedOut) {
-      throw new RangeError(`entry ${index} is said to be applied, and only ${this.#handedOut} was handed out`);
+      throw new RangeError(`entry ${index} is reported as applied, but only ${this.#handedOut} was delivered`);
     }
     this.applied = Math.max(this.applied, index);
     this.#settleSnapshot();

@@ -74,15 +74,15 @@ export function enterJoint(
   autoLeave: boolean,
   changes: readonly ConfChangeSingle[],
 ): Membership {
-  if (isJoint(membership)) throw new InvalidMembershipError("the group is in a joint configuration already");
+  if (isJoint(membership)) throw new InvalidMembershipError("the group is already in a joint configuration");
   if (membership.voters.length === 0)
-    throw new InvalidMembershipError("a group without voters has no joint configuration");
+    throw new InvalidMembershipError("a group without voters cannot enter a joint configuration");
   return { ...changedBy(membership, membership.voters, changes), autoLeave };
 }
 
 /** Leaves the joint configuration: the outgoing voters become learners or are removed. */
 export function leaveJoint(membership: Membership): Membership {
-  if (!isJoint(membership)) throw new InvalidMembershipError("the group is in no joint configuration");
+  if (!isJoint(membership)) throw new InvalidMembershipError("the group is not in a joint configuration");
   const { voters, learners, learnersNext } = membership;
   return checked({
     voters,
@@ -135,7 +135,7 @@ function changedBy(
       case ConfChangeType.ConfChangeUpdateNode:
         break;
       default:
-        throw new InvalidMembershipError(`nobody knows a membership change of kind ${type}`);
+        throw new InvalidMembershipError(`unknown membership change type ${type}`);
     }
   }
   if (voters.size === 0) throw new InvalidMembershipError("no voter would be left");
@@ -153,18 +153,19 @@ function checked(membership: Membership): Membership {
   const { voters, outgoing, learners, learnersNext, autoLeave } = membership;
   for (const id of learners) {
     if (voters.includes(id) || outgoing.includes(id)) {
-      throw new InvalidMembershipError(`member ${id} is a learner and a voter`);
+      throw new InvalidMembershipError(`member ${id} is both a learner and a voter`);
     }
   }
   for (const id of learnersNext) {
-    if (!outgoing.includes(id)) throw new InvalidMembershipError(`member ${id} is to become a learner and does not go`);
-    if (voters.includes(id)) throw new InvalidMembershipError(`member ${id} is to become a learner and a voter`);
+    if (!outgoing.includes(id))
+      throw new InvalidMembershipError(`member ${id} is a pending learner but not an outgoing voter`);
+    if (voters.includes(id)) throw new InvalidMembershipError(`member ${id} is both a pending learner and a voter`);
   }
   if (outgoing.length === 0 && (learnersNext.length > 0 || autoLeave)) {
-    throw new InvalidMembershipError("a joint configuration is to end, and there is none");
+    throw new InvalidMembershipError("auto-leave or pending learners are set without a joint configuration");
   }
   if (voters.length === 0 && (outgoing.length > 0 || learners.length > 0)) {
-    throw new InvalidMembershipError("a group has members and no voter");
+    throw new InvalidMembershipError("the group has members but no voter");
   }
   return membership;
 }

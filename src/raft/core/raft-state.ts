@@ -70,10 +70,10 @@ export class RaftState {
     initial: InitialState,
   ) {
     const { id, maxInflightMessages, readOnly, checkQuorum } = config;
-    if (id === NOBODY) throw new RangeError("a member needs an id");
+    if (id === NOBODY) throw new RangeError("a member needs an ID");
     checkTicks(config);
-    if (maxInflightMessages < 1) throw new RangeError("at least one message must be allowed on the way to a follower");
-    if (readOnly === "lease" && !checkQuorum) throw new RangeError("reads by lease need the check of the quorum");
+    if (maxInflightMessages < 1) throw new RangeError("at least one message must be allowed in flight to a follower");
+    if (readOnly === "lease" && !checkQuorum) throw new RangeError("lease-based reads need the quorum check");
     this.id = id;
     const { hardState, snapshot, entries, applied } = initial;
     this.term = hardState.term;

@@ -64,7 +64,7 @@ export class ReadyAssembly {
   /** Records that the writes of all Readys up to a sequence are durable. */
   persisted(sequence: number): void {
     if (sequence > this.#sequence) {
-      throw new RangeError(`Ready ${sequence} is said to be durable, and only ${this.#sequence} were handed out`);
+      throw new RangeError(`Ready ${sequence} is reported as durable, but only ${this.#sequence} were delivered`);
     }
     const { raft } = this;
     const { log } = raft;

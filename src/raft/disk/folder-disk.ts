@@ -82,7 +82,7 @@ export class FolderDisk implements Disk {
   }
 
   #refuseChange(name: string): void {
-    if (this.#readOnly) throw new DiskError("io", name, `${join(this.#folder, name)} is opened for reading alone`);
+    if (this.#readOnly) throw new DiskError("io", name, `${join(this.#folder, name)} is open read-only`);
   }
 
   #attempt<Result>(what: string, name: string, action: () => Promise<Result>): Promise<Result> {
@@ -197,6 +197,6 @@ const CODES: Readonly<Record<string, DiskErrorCode>> = {
 function diskError(what: string, name: string, path: string, cause: NodeJS.ErrnoException): DiskError {
   if (cause instanceof DiskError) return cause;
   const code = CODES[cause.code ?? ""] ?? "io";
-  const advice = code === "no-space" ? ": free some space, then start again" : "";
+  const advice = code === "no-space" ? ": free some space, then restart" : "";
   return new DiskError(code, name, `cannot ${what} ${path} (${cause.code ?? cause.message})${advice}`);
 }

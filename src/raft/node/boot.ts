@@ -83,7 +83,7 @@ async function startNewMember<Local>(options: RaftNodeOptions<Local>, { entries 
     return { identity, foundation, initial: { ...log, snapshot, applied: 0 } };
   }
   if (start.kind !== "join") {
-    throw new RaftStartError("there is no log to start from: this manager was never a member, or its folder is empty");
+    throw new RaftStartError("no Raft log found: this manager was never a member, or its directory is empty");
   }
   const identity = await start.request();
   checkNode(identity, options.nodeId);
@@ -141,7 +141,7 @@ async function forceNewCluster<Local>(
   await storage.append(batch);
   const from = batch.entries[0]?.Index ?? Number.POSITIVE_INFINITY;
   const changes = batch.entries.length > 0 ? `: ${batch.entries.length} membership changes from entry ${from} on` : "";
-  log(`raft: this manager is a cluster of its own from now on${changes}`);
+  log(`raft: forced a new cluster with this manager as its only member${changes}`);
   return {
     hardState: batch.hardState,
     entries: [...found.entries.filter(({ Index }) => Index < from), ...batch.entries],
@@ -161,6 +161,6 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
 function checkNode({ id, members }: Identity, nodeId: string): void {
   const own = members.find(({ raftId }) => raftId === id);
   if (own && own.nodeId !== nodeId) {
-    throw new RaftStartError(`the log in this folder is that of node ${own.nodeId}, and this is node ${nodeId}`);
+    throw new RaftStartError(`this Raft log belongs to node ${own.nodeId}, but this is node ${nodeId}`);
   }
 }

@@ -10,16 +10,16 @@ export const noLeader = () => new RaftError("not-leader", LOST_QUORUM_TEXT);
 export const notLeader = () => new RaftError("not-leader", "this manager is not the leader");
 
 export const proposalDropped = () =>
-  new RaftError("not-leader", "another manager took over before the change was safe: nothing has happened");
+  new RaftError("not-leader", "another manager took over before the change was committed: it was not applied");
 
 export const outcomeUnknown = () =>
-  new RaftError("outcome-unknown", "this manager ceased to be the leader: the change may have happened, or not");
+  new RaftError("outcome-unknown", "this manager is no longer the leader: the change may or may not have been applied");
 
 export const stopped = () => new RaftError("stopped", "this manager has stopped");
 
 export const wasRemoved = () => new RaftError("removed", "this manager was removed from the cluster's managers");
 
-export const timedOut = (what: string) => new RaftError("timeout", `${what} took too long: try again`);
+export const timedOut = (what: string) => new RaftError("timeout", `${what} timed out: try again`);
 
 /** Converts the reason why the core has rejected a proposal to an error. */
 export function refusal(reason: ProposalRefusal): RaftError {
@@ -27,14 +27,14 @@ export function refusal(reason: ProposalRefusal): RaftError {
     case "not-leader":
       return notLeader();
     case "transferring":
-      return new RaftError("busy", "leadership is being handed over: try again");
+      return new RaftError("busy", "a leadership transfer is in progress: try again");
     case "busy":
-      return new RaftError("busy", "too many changes are under way: try again");
+      return new RaftError("busy", "too many changes in progress: try again");
     case "too-large":
-      return new RaftError("too-large", "the change is too large for one entry of the log");
+      return new RaftError("too-large", "the change is too large for one Raft log entry");
     case "membership-change-pending":
-      return new RaftError("membership-refused", "another change of the managers is under way: try again");
+      return new RaftError("membership-refused", "another membership change is in progress: try again");
     case "membership-change-invalid":
-      return new RaftError("membership-refused", "the change does not fit the present managers");
+      return new RaftError("membership-refused", "the change is not valid for the current set of managers");
   }
 }

@@ -47,8 +47,8 @@ export function transferStalledLeadership(
   transfer: () => Promise<unknown>,
   log: RaftNodeOptions<unknown>["log"],
 ): void {
-  log("raft: nothing gets through from this member: leadership goes to another", "warning");
-  transfer().catch((error: unknown) => log(`raft: leadership stays: ${(error as Error).message}`, "warning"));
+  log("raft: this member cannot reach its peers: transferring leadership", "warning");
+  transfer().catch((error: unknown) => log(`raft: leadership transfer failed: ${(error as Error).message}`, "warning"));
 }
 
 export interface LeadershipDependencies {

@@ -27,10 +27,10 @@ export class LeadershipTransfer {
   begin(to: MemberId | undefined, isReachable: (id: MemberId) => boolean, timeoutTicks: number): Promise<MemberId> {
     const target = to ?? this.#mostUpToDate(isReachable);
     if (target === undefined) {
-      return Promise.reject(new RaftError("busy", "no other manager that votes can be reached: none can take over"));
+      return Promise.reject(new RaftError("busy", "no other voting manager is reachable to take over"));
     }
     if (!this.#core.transferLeadership(target)) {
-      return Promise.reject(new RaftError("busy", `member ${target} cannot lead: it does not vote, or leads already`));
+      return Promise.reject(new RaftError("busy", `member ${target} is not a voter, or is already the leader`));
     }
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject, ticksLeft: timeoutTicks }));
   }
@@ -47,7 +47,7 @@ export class LeadershipTransfer {
     const isAbandoned = this.#core.role === "leader" && this.#core.status().transferee === NOBODY;
     const expired = this.#waiters.filter((waiter) => isAbandoned || --waiter.ticksLeft <= 0);
     this.#waiters = this.#waiters.filter((waiter) => !expired.includes(waiter));
-    for (const waiter of expired) waiter.reject(timedOut("handing leadership over"));
+    for (const waiter of expired) waiter.reject(timedOut("the leadership transfer"));
   }
 
   end(reason: () => RaftError): void {

@@ -59,7 +59,7 @@ export class Lifecycle {
   failed(error: unknown): void {
     if (this.#reason) return;
     const cause = error instanceof Error ? error : new Error(String(error));
-    this.#log(`raft: member ${this.#self} ends, because it cannot rely on what it has: ${stackOf(cause)}`, "warning");
+    this.#log(`raft: member ${this.#self} is stopping after a fatal error: ${stackOf(cause)}`, "warning");
     this.#end(stopped);
     void this.#close();
     this.#failureListeners.tell(cause);

@@ -24,7 +24,7 @@ export class Listeners<T extends readonly unknown[]> {
       try {
         listener(...args);
       } catch (error) {
-        this.#log(`raft: a listener to ${this.#what} failed: ${stackOf(error)}`, "warning");
+        this.#log(`raft: a listener for ${this.#what} failed: ${stackOf(error)}`, "warning");
       }
     }
   }

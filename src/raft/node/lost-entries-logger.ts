@@ -17,10 +17,10 @@ export class LostEntriesLogger {
     if (lostUpTo === this.#lostUpTo) return;
     if (lostUpTo > 0) {
       this.#log(
-        `raft: the disk has lost entries ${lastIndex + 1} to ${lostUpTo}, which this manager had acknowledged: it does not vote until the leader has given them back`,
+        `raft: the disk has lost entries ${lastIndex + 1} to ${lostUpTo}, which this manager had acknowledged: it will not vote until the leader has resent them`,
         "warning",
       );
-    } else this.#log(`raft: all entries up to ${this.#lostUpTo}, which the disk had lost, are here again`);
+    } else this.#log(`raft: all entries up to ${this.#lostUpTo}, which the disk had lost, are restored`);
     this.#lostUpTo = lostUpTo;
   }
 }

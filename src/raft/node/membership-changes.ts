@@ -59,7 +59,7 @@ export class MembershipChanges {
       if (known?.raftId === this.#deps.self) {
         throw new RaftError(
           "membership-refused",
-          `node ${nodeId} is the leader: a node without its log cannot join as it`,
+          `node ${nodeId} is the leader: a node without its Raft log cannot join with that ID`,
         );
       }
       // A member without its log does not know its votes and acknowledgements any more. Under its old id it could contradict them.
@@ -101,7 +101,7 @@ export class MembershipChanges {
       () => this.#deps.log(`raft: ${what}`),
       (error: unknown) => {
         this.#backoffTicks = this.#deps.settings.electionTicks;
-        this.#deps.log(`raft: ${what}: not done: ${(error as Error).message}`, "warning");
+        this.#deps.log(`raft: ${what}: failed: ${(error as Error).message}`, "warning");
       },
     );
   }
@@ -118,7 +118,7 @@ export class MembershipChanges {
       );
     const member = ready && roster.get(ready.id);
     if (!member) return undefined;
-    const what = `member ${member.raftId} (node ${member.nodeId}) has caught up and votes from now on`;
+    const what = `member ${member.raftId} (node ${member.nodeId}) has caught up and is now a voter`;
     return { member, type: ConfChangeType.ConfChangeAddNode, what };
   }
 
@@ -127,7 +127,7 @@ export class MembershipChanges {
     for (const member of roster.raftMembers()) {
       const address = learnedAddress(member.raftId);
       if (address === undefined || address === member.addr) continue;
-      const what = `member ${member.raftId} (node ${member.nodeId}) is at ${address} now, and was at ${member.addr}`;
+      const what = `member ${member.raftId} (node ${member.nodeId}) changed its address to ${address}, from ${member.addr}`;
       return { member: { ...member, addr: address }, type: ConfChangeType.ConfChangeUpdateNode, what };
     }
     return undefined;
@@ -138,19 +138,19 @@ export class MembershipChanges {
     const member = roster.get(id);
     if (!member) {
       if (roster.isRemoved(id)) return;
-      throw new RaftError("membership-refused", `there is no manager with the raft id ${id}`);
+      throw new RaftError("membership-refused", `no manager has the Raft ID ${id}`);
     }
     if (roster.isVoter(id) && roster.confState.voters.length === 1) {
-      throw new RaftError("membership-refused", "it is the last manager: without it there would be no cluster");
+      throw new RaftError("membership-refused", "the last manager cannot be removed");
     }
     if (id === self) {
       const next = await this.#deps.transferLeadership();
-      throw new RaftError("not-leader", `leadership was handed to member ${next}, which can remove this manager`);
+      throw new RaftError("not-leader", `leadership was transferred to member ${next}, which can remove this manager`);
     }
     if (!force && !this.canRemove(id)) {
       throw new RaftError(
         "membership-refused",
-        "of the managers that would be left, more than half cannot be reached: the cluster would have no quorum",
+        "too few of the remaining managers are reachable: the cluster would lose its quorum",
       );
     }
     await this.#propose(ConfChangeType.ConfChangeRemoveNode, member);
@@ -162,7 +162,7 @@ export class MembershipChanges {
     let cancel: (() => void) | undefined;
     const timeout = new Promise<never>((_, reject) => {
       cancel = clock.after(settings.probeTimeoutMs, () =>
-        reject(new Error(`no answer within ${settings.probeTimeoutMs} ms`)),
+        reject(new Error(`no response within ${settings.probeTimeoutMs} ms`)),
       );
     });
     try {
@@ -170,7 +170,7 @@ export class MembershipChanges {
     } catch (error) {
       throw new RaftError(
         "membership-refused",
-        `the joining manager cannot be reached at ${address}: ${(error as Error).message}; check its advertised address and what filters packets`,
+        `the joining manager cannot be reached at ${address}: ${(error as Error).message}; check its advertised address and the firewall`,
       );
     } finally {
       cancel?.();
@@ -192,7 +192,7 @@ export class MembershipChanges {
     if (await this.#withinElectionTimeout(fits)) return;
     throw new RaftError(
       "membership-refused",
-      `of ${voters().length} managers only ${reachable()} can be reached: with one more that does not answer, the cluster would have no quorum; bring the others back or remove them first`,
+      `only ${reachable()} of ${voters().length} managers are reachable: if the new one failed, the cluster would lose its quorum; bring the others back or remove them first`,
     );
   }
 
@@ -221,7 +221,7 @@ export class MembershipChanges {
   #enqueue<T>(body: () => Promise<T>): Promise<T> {
     this.#deps.assertLeading();
     if (this.#waiting >= MAX_WAITING) {
-      throw new RaftError("busy", "too many membership changes are asked for at once: try again");
+      throw new RaftError("busy", "too many concurrent membership changes: try again");
     }
     this.#waiting++;
     const done = this.#last.then(() => {

@@ -100,11 +100,11 @@ export class RaftNode<Local> implements Raft<Local> {
       ...common,
       newestSnapshot: () => this.#snapshots.newest,
       wake: () => this.#replication.wakeNow(),
-      removed: () => this.#lifecycle.removed("the other managers say so"),
+      removed: () => this.#lifecycle.removed("reported by the other managers"),
       failed,
     });
     const inUse = () => this.#peers.openSnapshots;
-    const missed = (error: unknown) => log(`raft: no snapshot was made: ${(error as Error).message}`, "warning");
+    const missed = (error: unknown) => log(`raft: failed to create a snapshot: ${(error as Error).message}`, "warning");
     this.#snapshots = new StateSnapshots({ ...common, inUse, missed }, initial.snapshot, initial.entries);
     this.#replication = new Replication<Local>(
       {
@@ -232,7 +232,7 @@ export class RaftNode<Local> implements Raft<Local> {
 
   async takeSnapshot(): Promise<SnapshotResult> {
     this.#lifecycle.assertRunning();
-    if (this.#replication.isRestoring) throw new RaftError("busy", "a snapshot of the leader's is being taken in");
+    if (this.#replication.isRestoring) throw new RaftError("busy", "a snapshot from the leader is being restored");
     return this.#snapshots.take();
   }
 
@@ -320,7 +320,7 @@ export class RaftNode<Local> implements Raft<Local> {
         continue;
       }
       this.#peers.remove(member.raftId);
-      if (member.raftId === this.id) this.#lifecycle.removed("it is in the log");
+      if (member.raftId === this.id) this.#lifecycle.removed("recorded in the log");
     }
   }
 
@@ -337,7 +337,7 @@ export class RaftNode<Local> implements Raft<Local> {
 
   #membershipRestored(): void {
     this.#peers.replace(this.#roster.raftMembers());
-    if (this.#roster.isRemoved(this.id)) this.#lifecycle.removed("it is in a snapshot of the leader's");
+    if (this.#roster.isRemoved(this.id)) this.#lifecycle.removed("recorded in a snapshot from the leader");
   }
 
   async #stop(): Promise<void> {
@@ -347,7 +347,7 @@ export class RaftNode<Local> implements Raft<Local> {
         // The next leader commits the pending proposals shortly.
         await this.whenApplied(this.#core.lastIndex, this.#settings.electionTicks * this.#ticker.tickMs);
       } catch (error) {
-        this.#options.log(`raft: stops without a successor: ${(error as Error).message}`, "warning");
+        this.#options.log(`raft: stopping without transferring leadership: ${(error as Error).message}`, "warning");
       }
     }
     await this.#lifecycle.stop();

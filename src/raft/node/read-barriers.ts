@@ -51,7 +51,7 @@ export class ReadBarriers {
 
   wait(): Promise<void> {
     if (this.#count >= MAX_READERS) {
-      return Promise.reject(new RaftError("busy", `${MAX_READERS} reads wait already: try again`));
+      return Promise.reject(new RaftError("busy", `${MAX_READERS} reads are already waiting: try again`));
     }
     this.#count++;
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, ageTicks: 0 }));
@@ -124,7 +124,7 @@ export class ReadBarriers {
     return readers.filter((reader) => {
       if (++reader.ageTicks < this.#timeoutTicks) return true;
       this.#count--;
-      reader.reject(this.#core.leader === NOBODY ? noLeader() : timedOut("finding out what has been written"));
+      reader.reject(this.#core.leader === NOBODY ? noLeader() : timedOut("the linearizable read"));
       return false;
     });
   }

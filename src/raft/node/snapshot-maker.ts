@@ -80,7 +80,7 @@ export class SnapshotMaker {
         bytes += part.length;
         await sink.write(part);
         if (this.#ended) throw stopped();
-        if (this.#superseded) throw new Error("a newer state came from the leader meanwhile");
+        if (this.#superseded) throw new Error("superseded by a newer snapshot from the leader");
         await timeSlice.rest();
       }
       return bytes;

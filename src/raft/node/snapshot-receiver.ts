@@ -41,7 +41,7 @@ export class SnapshotReceiver {
     const metadata = message.snapshot?.metadata;
     if (message.to !== this.#core.id) throw new SnapshotRefusedError(`the snapshot is for member ${message.to}`);
     if (!metadata || metadata.index === 0 || message.from === NOBODY) {
-      throw new SnapshotRefusedError("the snapshot does not say what it is of");
+      throw new SnapshotRefusedError("the snapshot has no metadata");
     }
     if (!this.#isWanted(message)) {
       // The core's response tells the sender how far this member's log reaches.

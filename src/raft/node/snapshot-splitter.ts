@@ -76,7 +76,7 @@ export class SnapshotSplitter {
 
   /** Marks the end of the data. @throws SnapshotFormatError when the snapshot is truncated */
   end(): void {
-    if (this.#length > 0 || this.#storeLeft > 0) throw new SnapshotFormatError("the snapshot ends in the middle");
+    if (this.#length > 0 || this.#storeLeft > 0) throw new SnapshotFormatError("the snapshot is truncated");
   }
 
   /** Yields the complete pieces in a buffer. @returns the number of bytes that were consumed; it also sets how many are needed to continue */
@@ -96,7 +96,7 @@ export class SnapshotSplitter {
           at = field.end;
           continue;
         }
-        if (field.wire !== Wire.Bytes) throw new SnapshotFormatError("the store of the snapshot is no message");
+        if (field.wire !== Wire.Bytes) throw new SnapshotFormatError("the snapshot's store field is not a message");
         this.#storeLeft = field.end - field.bodyStart;
         fieldStart = at;
         at = field.bodyStart;
@@ -106,7 +106,7 @@ export class SnapshotSplitter {
       const object = readField(buffer, at, undefined);
       const end = typeof object === "number" ? object : object.end;
       if (end - at > this.#storeLeft)
-        throw new SnapshotFormatError("an object of the snapshot is longer than its place");
+        throw new SnapshotFormatError("an object in the snapshot exceeds its enclosing field");
       if (typeof object === "number" || end > buffer.length) {
         if (at > groupStart) yield storePiece(buffer, fieldStart, groupStart, at, false);
         return this.#stop(at, end);
@@ -125,7 +125,7 @@ export class SnapshotSplitter {
 
   #stop(at: number, end: number): number {
     this.#needed = end - at;
-    if (this.#needed > MAX_FIELD_BYTES) throw new SnapshotFormatError(`a field of ${this.#needed} bytes`);
+    if (this.#needed > MAX_FIELD_BYTES) throw new SnapshotFormatError(`a field of ${this.#needed} bytes is too large`);
     return at;
   }
 }
@@ -139,15 +139,15 @@ export async function* splitSnapshot(chunks: AsyncIterable<Uint8Array>): AsyncGe
 
 function* piecesOf(field: Field, buffer: Uint8Array): Generator<SnapshotPiece> {
   if (field.number === VERSION && field.value !== 0) {
-    throw new SnapshotFormatError(`a snapshot of version ${field.value}, which is not known here`);
+    throw new SnapshotFormatError(`unsupported snapshot version ${field.value}`);
   }
   if (field.number !== MEMBERSHIP) return;
-  if (field.wire !== Wire.Bytes) throw new SnapshotFormatError("the membership of the snapshot is no message");
+  if (field.wire !== Wire.Bytes) throw new SnapshotFormatError("the snapshot's membership field is not a message");
   let membership: ClusterSnapshot;
   try {
     membership = ClusterSnapshot.decode(buffer.subarray(field.bodyStart, field.end));
   } catch (error) {
-    throw new SnapshotFormatError(`the membership of the snapshot: ${(error as Error).message}`);
+    throw new SnapshotFormatError(`invalid snapshot membership: ${(error as Error).message}`);
   }
   yield { kind: "membership", membership };
 }
@@ -196,12 +196,12 @@ function readField(buffer: Uint8Array, at: number, open: number | undefined): Fi
       const length = readVarint(buffer, tag.end);
       if (!length) return buffer.length + 1;
       if (number !== open && length.value > MAX_FIELD_BYTES) {
-        throw new SnapshotFormatError(`a field of ${length.value} bytes`);
+        throw new SnapshotFormatError(`a field of ${length.value} bytes is too large`);
       }
       return { number, wire, value: 0, bodyStart: length.end, end: length.end + length.value };
     }
     default:
-      throw new SnapshotFormatError(`a field of wire type ${wire}`);
+      throw new SnapshotFormatError(`unsupported wire type ${wire}`);
   }
 }
 
@@ -216,5 +216,5 @@ function readVarint(buffer: Uint8Array, at: number): { readonly value: number; r
     if (byte < 0x80) return { value, end: at + i + 1 };
     scale *= 128;
   }
-  throw new SnapshotFormatError("a number of more than ten bytes");
+  throw new SnapshotFormatError("a varint longer than ten bytes");
 }

@@ -89,7 +89,7 @@ export class StateSnapshots {
       clock,
       settings.sliceMs,
     );
-    if (!metadata.confState) throw new Error(`the snapshot of entry ${metadata.index} does not say who votes`);
+    if (!metadata.confState) throw new Error(`the snapshot of entry ${metadata.index} lists no voters`);
     roster.restore(members, metadata.confState);
     this.#schedule.replaced(metadata, storage.stats().snapshotBytes);
   }

@@ -59,7 +59,7 @@ export class SnapshotFolder {
     });
     let isOver = false;
     const finish = () => {
-      if (isOver) throw new Error(`snapshot ${metadata.index} was committed or aborted before`);
+      if (isOver) throw new Error(`snapshot ${metadata.index} was already committed or aborted`);
       isOver = true;
     };
     return {
@@ -85,7 +85,7 @@ export class SnapshotFolder {
   /** Reads the chunks of a snapshot. @throws SnapshotMissingError, LogDamagedError */
   async *read(index: number): AsyncGenerator<Uint8Array, void, undefined> {
     const stored = this.#stored.findLast((one) => one.index === index);
-    if (!stored) throw new SnapshotMissingError(`there is no snapshot ${index}`);
+    if (!stored) throw new SnapshotMissingError(`snapshot ${index} not found`);
     const reader = await SnapshotReader.open(this.#options.disk, stored.name, this.#options.keyRing).catch((error) => {
       const isGone = error instanceof DiskError && error.code === "not-found";
       throw isGone ? new SnapshotMissingError(`snapshot ${index} was just removed`) : error;

@@ -90,14 +90,14 @@ export interface SealedSnapshotHeader {
 
 /** Parses the header of a snapshot file. @param bytes the start of the file @returns the header, or a reason when there is no complete one */
 export function parseHeader(bytes: Buffer): SealedSnapshotHeader | string {
-  if (bytes.length < OFFSET.sealed + TAG_BYTES + CRC_BYTES) return "the file is too short for a snapshot's header";
-  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "the file does not begin as a snapshot does";
+  if (bytes.length < OFFSET.sealed + TAG_BYTES + CRC_BYTES) return "the file is too short for a snapshot header";
+  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "not a snapshot file (wrong magic number)";
   const sealedBytes = bytes.readUInt32LE(OFFSET.sealedBytes);
   const end = OFFSET.sealed + sealedBytes;
-  if (sealedBytes < TAG_BYTES || end + CRC_BYTES > bytes.length) return "the header has a wrong length";
-  if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end)) return "the header fails its checksum";
+  if (sealedBytes < TAG_BYTES || end + CRC_BYTES > bytes.length) return "invalid header length";
+  if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end)) return "header checksum mismatch";
   const version = bytes.readUInt32LE(OFFSET.version);
-  if (version !== VERSION) return `the snapshot is of version ${version}, and only ${VERSION} is known`;
+  if (version !== VERSION) return `unsupported snapshot version ${version}, expected ${VERSION}`;
   return {
     salt: bytes.subarray(OFFSET.salt, OFFSET.salt + SALT_BYTES),
     keyId: bytes.toString("latin1", OFFSET.keyId, OFFSET.keyId + KEY_ID_BYTES),

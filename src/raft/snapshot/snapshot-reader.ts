@@ -47,17 +47,17 @@ export class SnapshotReader {
       const dataKey = keyRing.get(header.keyId);
       if (!dataKey) {
         throw new LogLockedError(
-          `${name} is sealed with key ${header.keyId}, which the key file does not hold`,
+          `${name} is encrypted with key ${header.keyId}, which is not in the key file`,
           "data-key-unknown",
           header.keyId,
         );
       }
       const key = snapshotKey(dataKey, header.salt);
       const metadata = openHeader(header, key);
-      if (!metadata) throw new LogDamagedError(name, 0, `the header cannot be opened with key ${header.keyId}`);
+      if (!metadata) throw new LogDamagedError(name, 0, `the header cannot be decrypted with key ${header.keyId}`);
       const id = parseSnapshotName(name);
       if (id && (id.index !== metadata.index || id.term !== metadata.term)) {
-        throw new LogDamagedError(name, 0, `the file holds snapshot ${metadata.index}: it was renamed or swapped`);
+        throw new LogDamagedError(name, 0, `the file contains snapshot ${metadata.index}: it was renamed or swapped`);
       }
       return new SnapshotReader(file, metadata, await file.size(), header, key);
     } catch (error) {
@@ -73,16 +73,16 @@ export class SnapshotReader {
     for (let number = 0; ; number++) {
       const damaged = (reason: string) => new LogDamagedError(name, offset, reason);
       const header = parseFrameHeader(asBuffer(await this.#file.read(offset, FRAME_HEADER_BYTES)));
-      if (!header) throw damaged(offset < this.sizeBytes ? "a frame has a wrong length" : "the file ends too early");
+      if (!header) throw damaged(offset < this.sizeBytes ? "invalid frame length" : "the file is truncated");
       const sealed = asBuffer(await this.#file.read(offset + FRAME_HEADER_BYTES, header.sealedBytes));
       if (sealed.length < header.sealedBytes) throw damaged("the file ends within a frame");
-      if (!isIntactFrame(header, sealed)) throw damaged("a frame fails its checksum");
+      if (!isIntactFrame(header, sealed)) throw damaged("frame checksum mismatch");
       const content = openFrame(header, sealed, this.#key, number);
-      if (!content) throw damaged(`frame ${number} cannot be opened with key ${this.keyId}`);
+      if (!content) throw damaged(`frame ${number} cannot be decrypted with key ${this.keyId}`);
       for (const reader = new ByteReader(content); !reader.isAtEnd; ) yield reader.bytes(reader.varint());
       offset += FRAME_HEADER_BYTES + header.sealedBytes;
       if (!header.isLast) continue;
-      if (offset !== this.sizeBytes) throw damaged("the file goes on after the last frame");
+      if (offset !== this.sizeBytes) throw damaged("unexpected data after the last frame");
       return;
     }
   }

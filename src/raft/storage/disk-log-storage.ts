@@ -65,7 +65,7 @@ class DiskLogStorage implements SealedLogStorage {
   }
 
   async load(): Promise<StoredState> {
-    if (this.#writer) throw new Error("the log was loaded before");
+    if (this.#writer) throw new Error("the log is already loaded");
     const { disk, keyRing } = this.#options;
     const recovered = await recover(disk, keyRing);
     await this.#repair(recovered);
@@ -199,7 +199,7 @@ class DiskLogStorage implements SealedLogStorage {
 
   #requireSnapshot(snapshot: SnapshotMetadata): void {
     if (this.#folder.has(snapshot)) return;
-    throw new SnapshotMissingError(`there is no snapshot ${snapshot.index} of term ${snapshot.term}`);
+    throw new SnapshotMissingError(`snapshot ${snapshot.index} of term ${snapshot.term} not found`);
   }
 
   #enqueueCleanup(action: () => Promise<void>): Promise<void> {

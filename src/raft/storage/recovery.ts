@@ -30,7 +30,7 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
     return id ? [{ name, ...id }] : [];
   });
   if (found[0] && log.segments.length === 0) {
-    throw new LogDamagedError(found[0].name, 0, "it is a snapshot without a log: the segments are missing");
+    throw new LogDamagedError(found[0].name, 0, "a snapshot without a log: the segments are missing");
   }
   // A snapshot is valid when the log refers to it, or contains its last entry. Any other one came from a leader and was not installed.
   const valid = found
@@ -50,10 +50,10 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
   checkConnected(log, snapshot);
   if (log.tornBytes > 0) {
     const { name, position } = log.last!;
-    notes.push(`torn tail of ${log.tornBytes} bytes dropped: ${name} at ${position.endOffset}`);
+    notes.push(`dropped a torn write of ${log.tornBytes} bytes: ${name} at ${position.endOffset}`);
   }
-  for (const name of orphaned) notes.push(`snapshot that was never installed removed: ${name}`);
-  for (const name of log.leftovers) notes.push(`segment that was compacted away removed: ${name}`);
+  for (const name of orphaned) notes.push(`removed a snapshot that was never installed: ${name}`);
+  for (const name of log.leftovers) notes.push(`removed a compacted segment: ${name}`);
   const { identity, hardState, entries } = replay;
   return {
     log,
@@ -72,7 +72,7 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
 function checkNewest(newest: SnapshotId | undefined, needed: SnapshotId): void {
   if (needed.index === 0 || (newest && newest.index > needed.index)) return;
   if (newest?.index === needed.index && newest.term === needed.term) return;
-  throw new LogDamagedError(snapshotName(needed), 0, "the snapshot that the log leans on is missing");
+  throw new LogDamagedError(snapshotName(needed), 0, "the snapshot that the log depends on is missing");
 }
 
 /** Reads a stored snapshot. The newest one is read to its end. Older ones are not needed, so damage to them is only noted. */
@@ -94,7 +94,7 @@ async function readSnapshot(
     }
   } catch (error) {
     if (isNewest || !(error instanceof LogDamagedError)) throw error;
-    notes.push(`${error.message}; a newer snapshot stands in for it`);
+    notes.push(`${error.message}; using a newer snapshot instead`);
     return { stored: { name, index, term, sizeBytes: 0, keyId: undefined } };
   }
 }
@@ -104,15 +104,15 @@ function checkConnected({ replay, segments }: RecoveredLog, snapshot: SnapshotId
   const [first] = replay.entries;
   const damaged = (reason: string) => new LogDamagedError(segments[0]!.name, 0, reason);
   if (first && first.Index > snapshot.index + 1) {
-    throw damaged(`the log begins at index ${first.Index}, and the newest snapshot ends at ${snapshot.index}`);
+    throw damaged(`the log begins at index ${first.Index}, but the newest snapshot ends at ${snapshot.index}`);
   }
   const { lastIndex, hardState } = replay;
   if (!first && lastIndex > snapshot.index) throw damaged(`entries up to index ${lastIndex} are missing`);
   if (lastIndex < snapshot.index) {
-    throw damaged(`the log ends at index ${lastIndex}, and the snapshot that it leans on at ${snapshot.index}`);
+    throw damaged(`the log ends at index ${lastIndex}, but the snapshot that it depends on ends at ${snapshot.index}`);
   }
   if (hardState.commit > lastIndex) {
-    throw damaged(`index ${hardState.commit} is committed, and the log ends at ${lastIndex}`);
+    throw damaged(`index ${hardState.commit} is committed, but the log ends at ${lastIndex}`);
   }
   checkSnapshotTerm(replay, snapshot, damaged);
 }
@@ -120,6 +120,6 @@ function checkConnected({ replay, segments }: RecoveredLog, snapshot: SnapshotId
 function checkSnapshotTerm(replay: Replay, { index, term }: SnapshotId, damaged: (reason: string) => Error): void {
   const entryTerm = replay.termAt(index);
   if (entryTerm !== undefined && entryTerm !== term) {
-    throw damaged(`entry ${index} is of term ${entryTerm}, and the snapshot there of term ${term}`);
+    throw damaged(`entry ${index} has term ${entryTerm}, but the snapshot at that index has term ${term}`);
   }
 }

@@ -66,7 +66,7 @@ function readMessage(cursor: Cursor, end: number): Message {
     else if (tag === 0x4a || tag === 0x72) return cursor.generated(start, end);
     else cursor.skip(tag, end);
   }
-  if (cursor.at !== end) throw new RangeError("a message ends too early");
+  if (cursor.at !== end) throw new RangeError("truncated message");
   return {
     type,
     to,
@@ -98,7 +98,7 @@ function readEntry(cursor: Cursor, end: number): Entry {
     else if (tag === 0x22) Data = cursor.view(end);
     else cursor.skip(tag, end);
   }
-  if (cursor.at !== end) throw new RangeError("an entry ends too early");
+  if (cursor.at !== end) throw new RangeError("truncated entry");
   return { Term, Index, Type, Data };
 }
 
@@ -123,7 +123,7 @@ class Cursor {
       if (byte < LOW_BITS) return value;
       byte = bytes[this.at++];
     }
-    throw new RangeError("a number ends too early");
+    throw new RangeError("truncated varint");
   }
 
   member(): MemberId {
@@ -135,7 +135,7 @@ class Cursor {
   /** Reads the length of a field. @returns the offset at which the field ends */
   end(limit: number): number {
     const end = this.number() + this.at;
-    if (end > limit) throw new RangeError("a part ends too early");
+    if (end > limit) throw new RangeError("truncated part");
     return end;
   }
 
@@ -152,8 +152,8 @@ class Cursor {
     else if (wire === 1) this.at += 8;
     else if (wire === 2) this.at = this.end(limit);
     else if (wire === 5) this.at += 4;
-    else throw new RangeError(`no field has the tag ${tag}`);
-    if (this.at > limit || tag < 8) throw new RangeError("a field ends too early");
+    else throw new RangeError(`unknown field tag ${tag}`);
+    if (this.at > limit || tag < 8) throw new RangeError("truncated field");
   }
 
   generated(start: number, end: number): Message {
@@ -165,7 +165,7 @@ class Cursor {
     const start = this.at;
     for (;;) {
       const byte = this.#bytes[this.at++];
-      if (byte === undefined || this.at - start > 10) throw new RangeError("a number does not end");
+      if (byte === undefined || this.at - start > 10) throw new RangeError("unterminated varint");
       if (byte < LOW_BITS) return;
     }
   }

@@ -18,7 +18,7 @@ export function idBytes(id: MemberId): Buffer {
   const known = bytesOf.get(id);
   if (known) return known;
   let rest = BigInt(id);
-  if (rest < 0n || rest > MAX_ID) throw new RangeError(`${id} is no member's id`);
+  if (rest < 0n || rest > MAX_ID) throw new RangeError(`${id} is not a valid member ID`);
   const bytes: number[] = [];
   for (; rest >= LOW_BITS; rest /= LOW_BITS) bytes.push(Number(rest % LOW_BITS) | 0x80);
   bytes.push(Number(rest));

@@ -52,7 +52,7 @@ export class IncomingMessages implements RequestListener<Buffer> {
   received(bytes: Buffer): void {
     if (!this.#stream.open) return;
     const { from, address, instance, messages } = decode(bytes);
-    if (from === NOBODY) throw invalidArgument("a batch does not say which member it is from");
+    if (from === NOBODY) throw invalidArgument("a batch has no sender ID");
     if (this.#handler.isRemoved(from)) throw memberRemoved();
     if (from !== this.#sender) {
       this.#admit({ id: from, address, instance });
@@ -60,9 +60,9 @@ export class IncomingMessages implements RequestListener<Buffer> {
     }
     for (const message of messages) {
       if (message.from !== from) {
-        throw invalidArgument(`a batch of member ${from} holds a message of member ${message.from}`);
+        throw invalidArgument(`a batch from member ${from} contains a message from member ${message.from}`);
       }
-      if (message.type === MessageType.MsgSnap) throw invalidArgument("a snapshot came without its data");
+      if (message.type === MessageType.MsgSnap) throw invalidArgument("received a snapshot without data");
     }
     this.#batches++;
     if (!this.#isReceiptDue) {
@@ -93,6 +93,6 @@ function decode(bytes: Buffer): ReceivedBatch {
   try {
     return readBatch(bytes);
   } catch (error) {
-    throw new StatusError(status.INTERNAL, `a batch cannot be read: ${(error as Error).message}`);
+    throw new StatusError(status.INTERNAL, `cannot decode a batch: ${(error as Error).message}`);
   }
 }

@@ -56,7 +56,7 @@ export class MessageStream {
     this.#stream.on("error", () => this.#stream.resume());
     this.#stream.on("status", ({ code, details }: StatusObject) => this.#end({ code, details }));
     this.#stopTimer = clock.after(limits.connectTimeoutMs, () =>
-      this.#end({ code: status.DEADLINE_EXCEEDED, details: `no greeting within ${limits.connectTimeoutMs} ms` }),
+      this.#end({ code: status.DEADLINE_EXCEEDED, details: `no handshake within ${limits.connectTimeoutMs} ms` }),
     );
   }
 
@@ -123,7 +123,7 @@ export class MessageStream {
       this.#isWatching = false;
       if (this.batchesOut <= 0) return;
       if (this.#batchesReceived > before.batches || bytesRead() > before.bytes) this.#watch();
-      else this.#end({ code: status.DEADLINE_EXCEEDED, details: `no receipt within ${receiptTimeoutMs} ms` });
+      else this.#end({ code: status.DEADLINE_EXCEEDED, details: `no acknowledgment within ${receiptTimeoutMs} ms` });
     });
   }
 

@@ -164,14 +164,14 @@ export class Peer {
       return;
     }
     const { limits, log } = this.#settings;
-    log(`raft: ${this.#name} is no manager of tswarm: it gets SwarmKit's calls`);
+    log(`raft: ${this.#name} is not a tswarm manager: falling back to SwarmKit's RPCs`);
     this.#stream = undefined;
     this.#calls = new SwarmKitCalls(
       { client: this.#channel!.client, outbox: this.#outbox, limits },
       {
         answered: () => this.#answered(),
         refused: (error) => {
-          log(`raft: ${this.#name} refuses a message: ${error.details}`, "warning");
+          log(`raft: ${this.#name} rejected a message: ${error.details}`, "warning");
           this.#unreachable.report();
         },
         drained: () => this.#drained(),
@@ -196,7 +196,7 @@ export class Peer {
     }
     // A broken connection and an unreachable peer are logged once, not at every attempt.
     const shouldLog = !isRepeated && (wasConnected || this.#attempt === 0);
-    const what = wasConnected ? `the connection to ${this.#name} broke` : `${this.#name} cannot be reached`;
+    const what = wasConnected ? `lost the connection to ${this.#name}` : `${this.#name} is unreachable`;
     if (shouldLog) log(`raft: ${what}: ${end.details}`, "warning");
     if (wasConnected && clock.now() - this.#openedAt > limits.lastPauseMs) this.#attempt = 0;
     this.#disconnect();

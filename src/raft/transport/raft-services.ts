@@ -158,7 +158,7 @@ export class RaftServices {
       await handler.receiveSnapshot(withoutData(message), chunks);
     } catch (error) {
       if (error instanceof StatusError) throw error;
-      throw aborted(`the snapshot was not taken: ${(error as Error).message}`);
+      throw aborted(`the snapshot was rejected: ${(error as Error).message}`);
     }
   }
 }
@@ -177,7 +177,7 @@ export function memberAuthorizer(
     if (role !== NodeRole.MANAGER || forwardedBy !== undefined) throw unauthorizedRole("[swarm-manager]");
     const member = members().find(({ raftId }) => raftId === from);
     if (!member || member.nodeId === nodeId) return;
-    throw permissionDenied(`Permission denied: node ${nodeId} does not speak for member ${BigInt(from).toString(16)}`);
+    throw permissionDenied(`Permission denied: node ${nodeId} cannot send as member ${BigInt(from).toString(16)}`);
   };
 }
 
@@ -206,10 +206,10 @@ function decodeMessage(bytes: Buffer): Message | undefined {
   try {
     ({ message } = ProcessRaftMessageRequest.decode(bytes));
   } catch (error) {
-    throw new StatusError(status.INTERNAL, `a message cannot be read: ${(error as Error).message}`);
+    throw new StatusError(status.INTERNAL, `cannot decode a message: ${(error as Error).message}`);
   }
   if (message?.type === MessageType.MsgSnap && !message.snapshot?.metadata) {
-    throw invalidArgument("a MsgSnap came without the metadata of its snapshot");
+    throw invalidArgument("received a MsgSnap without snapshot metadata");
   }
   return message;
 }

@@ -54,7 +54,7 @@ export class Senders {
     const known = resolveAddress(id);
     const isEarly = this.#clock.now() - this.#startedMs < STARTUP_GRACE_MS && !isAway(id);
     if (!first && isEarly && address !== "" && known !== undefined && known !== address) {
-      throw unavailable(`member ${id} was at ${known}, and may come from there: try again in some seconds`);
+      throw unavailable(`member ${id} was at ${known} and may reconnect from there: try again in a few seconds`);
     }
     this.#present.set(id, sender);
     return () => {

@@ -21,7 +21,7 @@ export async function openDownload(requests: AsyncIterable<Buffer>): Promise<Dow
   const parts = requests[Symbol.asyncIterator]();
   const first = await nextChunk(parts);
   if (first?.message?.type !== MessageType.MsgSnap || !first.message.snapshot?.metadata) {
-    throw invalidArgument("a snapshot's stream begins with its MsgSnap");
+    throw invalidArgument("a snapshot stream must begin with a MsgSnap");
   }
   return { message: withoutData(first.message), chunks: restOf(first, parts) };
 }
@@ -51,7 +51,7 @@ export async function openSwarmKitDownload(requests: AsyncIterable<Buffer>): Pro
   const first = await nextMessage(parts);
   if (!first) return undefined;
   if (first.type === MessageType.MsgSnap) {
-    if (!first.snapshot?.metadata) throw invalidArgument("a MsgSnap came without the metadata of its snapshot");
+    if (!first.snapshot?.metadata) throw invalidArgument("received a MsgSnap without snapshot metadata");
     return { message: withoutData(first), chunks: restOfSwarmKit(first, parts) };
   }
   if (await nextMessage(parts)) throw invalidArgument(`Raft message chunk is not of type ${MessageType.MsgSnap}`);
@@ -82,7 +82,7 @@ async function nextBytes(parts: AsyncIterator<Buffer>): Promise<Buffer | undefin
   try {
     next = await parts.next();
   } catch (error) {
-    throw aborted(`the sender of the snapshot went away: ${(error as Error).message}`);
+    throw aborted(`the sender of the snapshot disconnected: ${(error as Error).message}`);
   }
   if (next.done) return undefined;
   if (next.value.length > MAX_CHUNK_BYTES + FRAME_BYTES) {
@@ -98,7 +98,7 @@ function decode<T>(bytes: Buffer, decoder: (bytes: Buffer) => T): T {
   try {
     return decoder(bytes);
   } catch (error) {
-    throw new StatusError(status.INTERNAL, `a chunk of a snapshot cannot be read: ${(error as Error).message}`);
+    throw new StatusError(status.INTERNAL, `cannot decode a snapshot chunk: ${(error as Error).message}`);
   }
 }
 

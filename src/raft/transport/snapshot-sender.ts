@@ -42,7 +42,7 @@ export class SnapshotSender {
     const id = message.to;
     const present = this.#deliveries.get(id);
     if (this.#isStopped || (present?.isUnderWay && present.message.term >= message.term)) return;
-    present?.abort.abort(new Error("another snapshot takes its place"));
+    present?.abort.abort(new Error("superseded by another snapshot"));
     // The new delivery goes to the end of the queue.
     this.#deliveries.delete(id);
     this.#deliveries.set(id, { id, message, abort: new AbortController(), isUnderWay: false });
@@ -53,7 +53,7 @@ export class SnapshotSender {
   cancel(id: MemberId): void {
     const present = this.#deliveries.get(id);
     if (!present) return;
-    const reason = new Error("the member is gone, or moved");
+    const reason = new Error("the member was removed or changed its address");
     present.abort.abort(reason);
     if (present.isUnderWay) return;
     this.#deliveries.delete(id);
@@ -107,7 +107,7 @@ export class SnapshotSender {
 
   async #deliver({ id, message, abort }: Delivery): Promise<void> {
     const to = this.#destinationOf(id);
-    if (!to) throw new Error("the member is not known");
+    if (!to) throw new Error("unknown member");
     const { credentials, clock, limits } = this.#settings;
     const channel = new PeerChannel(to.address, credentials());
     const options: UploadOptions = {
@@ -133,7 +133,7 @@ export class SnapshotSender {
 
   #open(): NonNullable<ReturnType<TransportHandler["openSnapshot"]>> {
     const snapshot = this.#handler.openSnapshot();
-    if (!snapshot) throw new Error("there is none");
+    if (!snapshot) throw new Error("no snapshot is available");
     return snapshot;
   }
 }

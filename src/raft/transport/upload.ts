@@ -51,7 +51,7 @@ export class Upload {
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject, isForAnswer };
       this.#stopTimer = this.#clock.after(this.#stallMs, () =>
-        this.cancel(unavailable(`nothing moved for ${this.#stallMs} ms`)),
+        this.cancel(unavailable(`no progress for ${this.#stallMs} ms`)),
       );
       if (this.#answer) this.#proceed();
       else begin();

@@ -78,7 +78,7 @@ export class ByteReader {
   }
 
   byte(): number {
-    if (this.#at >= this.#end) throw new RangeError("ends too early");
+    if (this.#at >= this.#end) throw new RangeError("truncated entry");
     return this.#bytes[this.#at++]!;
   }
 
@@ -94,7 +94,7 @@ export class ByteReader {
 
   /** Reads bytes and returns a view of them. */
   bytes(length: number): Buffer {
-    if (length > this.#end - this.#at) throw new RangeError("ends too early");
+    if (length > this.#end - this.#at) throw new RangeError("truncated entry");
     this.#at += length;
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
@@ -118,7 +118,7 @@ export function readEntry(reader: ByteReader): Entry {
     else if (tag === TAG.index) Index = reader.varint();
     else if (tag === TAG.type) Type = reader.varint();
     else if (tag === TAG.data) Data = reader.bytes(reader.varint());
-    else throw new RangeError(`an entry has no field with tag ${tag}`);
+    else throw new RangeError(`unknown entry field tag ${tag}`);
   }
   return { Term, Index, Type, Data };
 }

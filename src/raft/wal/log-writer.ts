@@ -220,7 +220,7 @@ export class LogWriter {
   }
 
   #fail(cause: Error): void {
-    const advice = "the log takes no more writes, because its state on the disk is not known; start again";
+    const advice = "the log accepts no more writes because its state on disk is unknown; restart the manager";
     this.#failure = new Error(`${advice}: ${cause.message}`, { cause });
     this.#queue.rejectAll(cause);
   }

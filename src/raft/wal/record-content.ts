@@ -88,7 +88,7 @@ export function decodeContent(bytes: Buffer): RecordContent {
     else if (kind === KIND.restart) content.restart = SnapshotMetadata.decode(reader.bytes(length));
     else if (kind === KIND.continued) content.mark = "continued";
     else if (kind === KIND.closed) content.mark = "closed";
-    else throw new RangeError(`no item is of kind ${kind}`);
+    else throw new RangeError(`unknown item kind ${kind}`);
   }
   return content;
 }

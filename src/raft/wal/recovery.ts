@@ -104,7 +104,7 @@ export function segmentsAmong(names: readonly string[]): SegmentFile[] {
     })
     .sort((a, b) => a.sequence - b.sequence);
   for (const [at, { name, sequence }] of all.entries()) {
-    if (sequence === all[at - 1]?.sequence) throw new LogDamagedError(name, 0, `there are two segments ${sequence}`);
+    if (sequence === all[at - 1]?.sequence) throw new LogDamagedError(name, 0, `duplicate segment ${sequence}`);
   }
   return all;
 }

@@ -27,7 +27,7 @@ export class Replay {
     }
     for (const entry of entries) {
       if (entry.Index > this.lastIndex + 1) {
-        return `the log goes on at index ${entry.Index} after a gap: ${this.lastIndex} was the last`;
+        return `the log continues at index ${entry.Index} after a gap: ${this.lastIndex} was the last`;
       }
       const [first] = this.entries;
       const keep = first ? entry.Index - first.Index : 0;

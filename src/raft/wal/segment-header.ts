@@ -107,16 +107,16 @@ export function encodeHeader(
 
 /** Parses the header of a segment. @param bytes the start of the file @returns the header, or a reason when there is no complete one */
 export function parseHeader(bytes: Buffer): SealedHeader | string {
-  if (bytes.length < OFFSET.sealed + TAG_BYTES + CRC_BYTES) return "the file is too short for a segment's header";
-  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "the file does not begin as a segment does";
+  if (bytes.length < OFFSET.sealed + TAG_BYTES + CRC_BYTES) return "the file is too short for a segment header";
+  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "not a log segment (wrong magic number)";
   const sealedBytes = bytes.readUInt32LE(OFFSET.sealedBytes);
   const coveredBytes = OFFSET.sealed + sealedBytes;
   const end = alignedToSector(coveredBytes + CRC_BYTES);
-  if (sealedBytes < TAG_BYTES || end > Math.min(bytes.length, MAX_HEADER_BYTES)) return "the header has a wrong length";
+  if (sealedBytes < TAG_BYTES || end > Math.min(bytes.length, MAX_HEADER_BYTES)) return "invalid header length";
   const covered = bytes.subarray(0, coveredBytes);
-  if (crc32(covered) !== bytes.readUInt32LE(coveredBytes)) return "the header fails its checksum";
+  if (crc32(covered) !== bytes.readUInt32LE(coveredBytes)) return "header checksum mismatch";
   const version = bytes.readUInt32LE(OFFSET.version);
-  if (version !== VERSION) return `the segment is of version ${version}, and only ${VERSION} is known`;
+  if (version !== VERSION) return `unsupported segment version ${version}, expected ${VERSION}`;
   return {
     sequence: Number(bytes.readBigUInt64LE(OFFSET.sequence)),
     salt: bytes.subarray(OFFSET.salt, OFFSET.salt + SALT_BYTES),

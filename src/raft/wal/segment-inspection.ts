@@ -68,10 +68,10 @@ export function* inspectSegment(
   const state = key && openHeader(header, key);
   yield { kind: "segment", file, sizeBytes: bytes.length, sequence, keyId, state };
   if (!key) yield { kind: "locked", file, keyId };
-  else if (!state) yield damage(0, `the header cannot be opened with key ${keyId}`);
+  else if (!state) yield damage(0, `the header cannot be decrypted with key ${keyId}`);
   const named = parseSegmentName(file);
   if (named?.sequence !== sequence || (state && file !== segmentName(sequence, state.lastIndex + 1))) {
-    yield damage(0, `the file holds segment ${sequence}: it was renamed or swapped`);
+    yield damage(0, `the file contains segment ${sequence}: it was renamed or swapped`);
   }
 
   const hash = createHash("sha256").update(header.covered);
@@ -124,10 +124,10 @@ function describe(file: string, offset: number, header: RecordHeader, content: R
 /** Decodes the content of a record. @returns the content, or a reason when it cannot be read */
 function contentOf(bytes: Buffer, offset: number, header: RecordHeader, key: Uint8Array): RecordContent | string {
   const plain = openRecord(bytes, offset, header, key);
-  if (!plain) return "a record cannot be opened with its key";
+  if (!plain) return "a record cannot be decrypted with its key";
   try {
     return decodeContent(plain);
   } catch (error) {
-    return `a record holds what no record holds: ${(error as Error).message}`;
+    return `invalid record content: ${(error as Error).message}`;
   }
 }

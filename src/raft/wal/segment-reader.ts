@@ -51,7 +51,7 @@ export class OpenedSegment {
   /** Reads the record that {@link scan} has found. @throws LogDamagedError */
   take(header: RecordHeader): RecordContent {
     const plain = openRecord(this.bytes, this.offset, header, this.key);
-    if (!plain) throw this.damaged(`a record cannot be opened with key ${this.header.keyId}`);
+    if (!plain) throw this.damaged(`a record cannot be decrypted with key ${this.header.keyId}`);
     const content = this.#decode(plain);
     this.#hash.update(tagOf(this.bytes, this.offset, header));
     this.offset += header.bytes;
@@ -63,7 +63,7 @@ export class OpenedSegment {
     try {
       return decodeContent(plain);
     } catch (error) {
-      throw this.damaged(`a record holds what no record holds: ${(error as Error).message}`);
+      throw this.damaged(`invalid record content: ${(error as Error).message}`);
     }
   }
 
@@ -83,18 +83,18 @@ export async function openSegment(disk: Disk, name: string, keyRing: Pick<KeyRin
   const header = parseHeader(bytes);
   if (typeof header === "string") throw new LogDamagedError(name, 0, header);
   if (header.sequence !== parseSegmentName(name)?.sequence) {
-    throw new LogDamagedError(name, 0, `the file holds segment ${header.sequence}: it was renamed or swapped`);
+    throw new LogDamagedError(name, 0, `the file contains segment ${header.sequence}: it was renamed or swapped`);
   }
   const dataKey = keyRing.get(header.keyId);
   if (!dataKey)
     throw new LogLockedError(
-      `${name} is sealed with key ${header.keyId}, which the key file does not hold`,
+      `${name} is encrypted with key ${header.keyId}, which is not in the key file`,
       "data-key-unknown",
       header.keyId,
     );
   const key = segmentKey(dataKey, header.salt, header.sequence);
   const state = openHeader(header, key);
-  if (!state) throw new LogDamagedError(name, 0, `the header cannot be opened with key ${header.keyId}`);
+  if (!state) throw new LogDamagedError(name, 0, `the header cannot be decrypted with key ${header.keyId}`);
   if (name !== segmentName(header.sequence, state.lastIndex + 1)) {
     throw new LogDamagedError(name, 0, `the segment begins at index ${state.lastIndex + 1}: the file was renamed`);
   }

@@ -42,7 +42,7 @@ export function scanAt(segment: Buffer, offset: number, number: number): Segment
   if (header) return scanRecord(segment, offset, number, header);
   const headerEnd = Math.min(offset + RECORD_HEADER_BYTES, segment.length);
   if (!hasBlankSector(segment, offset, headerEnd)) {
-    return { kind: "damage", reason: "the header of a record fails its checksum" };
+    return { kind: "damage", reason: "record header checksum mismatch" };
   }
   const end = lastNonZero(segment, offset) + 1;
   if (end === offset) return { kind: "end" };
@@ -53,15 +53,15 @@ export function scanAt(segment: Buffer, offset: number, number: number): Segment
 
 function scanRecord(segment: Buffer, offset: number, number: number, header: RecordHeader): SegmentScanResult {
   if (header.number !== number && !isContinuation(header)) {
-    return { kind: "damage", reason: `record ${header.number} stands where record ${number} belongs` };
+    return { kind: "damage", reason: `found record ${header.number}, expected record ${number}` };
   }
   if (isIntactRecord(segment, offset, header)) return { kind: "record", header };
   const end = offset + header.bytes;
   if (end > segment.length) return { kind: "damage", reason: "the file ends within a record" };
-  if (!hasBlankSector(segment, offset, end)) return { kind: "damage", reason: "a record fails its checksum" };
+  if (!hasBlankSector(segment, offset, end)) return { kind: "damage", reason: "record checksum mismatch" };
   const last = lastNonZero(segment, offset);
   return last >= end
-    ? { kind: "damage", reason: "a record fails its checksum, and the log goes on behind it" }
+    ? { kind: "damage", reason: "record checksum mismatch in the middle of the log" }
     : { kind: "torn", bytes: last + 1 - offset };
 }
 

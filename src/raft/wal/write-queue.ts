@@ -44,7 +44,7 @@ export class WriteQueue {
     let bytes = 0;
     for (const { Data } of content.entries) bytes += Data.length + ENTRY_OVERHEAD_BYTES;
     if (this.#waitingBytes + bytes > MAX_WAITING_BYTES) {
-      throw new RangeError(`${this.#waitingBytes} bytes wait for the disk: it does not keep up`);
+      throw new RangeError(`${this.#waitingBytes} bytes are waiting to be written: the disk is too slow`);
     }
     this.#waitingBytes += bytes;
     return new Promise((resolve, reject) => {

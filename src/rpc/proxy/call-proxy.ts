@@ -56,7 +56,7 @@ export class CallProxy {
   }
 
   /** Ends all forwarded streams with UNAVAILABLE. Unary calls are left to be answered by the manager that has them. */
-  reset(reason = "another manager leads now: open the stream again"): void {
+  reset(reason = "the leader has changed: reopen the stream"): void {
     for (const call of [...this.#calls]) {
       if (call.isStream) call.abandon({ code: status.UNAVAILABLE, details: reason });
     }

@@ -150,7 +150,7 @@ export class ForwardedCall {
     else
       this.#sendStatus({
         code: status.INTERNAL,
-        details: `${this.#method.path.slice(1)} was answered without a response`,
+        details: `${this.#method.path.slice(1)} returned no response`,
       });
   }
 
@@ -164,8 +164,8 @@ export class ForwardedCall {
       (isUnavailable && CONNECTION_LOST.test(finalStatus.details)) ||
       (finalStatus.code === status.CANCELLED && finalStatus.details === RESET);
     if (broke || (isUnavailable && !hasAnswered)) {
-      const reason = broke ? "the connection to it broke" : "it cannot be reached";
-      const details = `the call was passed on to the manager that leads, but ${reason}`;
+      const reason = broke ? "the connection was lost" : "it is unreachable";
+      const details = `the request was forwarded to the leader, but ${reason}`;
       return { code: status.UNAVAILABLE, details, isUnsent: NOT_CONNECTED.test(finalStatus.details) };
     }
     return finalStatus;

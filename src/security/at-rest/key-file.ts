@@ -140,5 +140,6 @@ function ringOf(keys: readonly DataKey[], currentId: string): MemoryKeyRing {
 }
 
 function checkKek(kek: Uint8Array | undefined): void {
-  if (kek && kek.length !== KEK_BYTES) throw new RangeError(`an unlock key has ${KEK_BYTES} bytes, not ${kek.length}`);
+  if (kek && kek.length !== KEK_BYTES)
+    throw new RangeError(`an unlock key must be ${KEK_BYTES} bytes, not ${kek.length}`);
 }

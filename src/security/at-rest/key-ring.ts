@@ -28,7 +28,7 @@ export function makeDataKey(random: (bytes: number) => Uint8Array = randomBytes)
 /** Pairs the bytes of a key with the id that is derived from them. @throws RangeError when the key has another length */
 export function dataKey(bytes: Uint8Array): DataKey {
   if (bytes.length !== DATA_KEY_BYTES)
-    throw new RangeError(`a data key has ${DATA_KEY_BYTES} bytes, not ${bytes.length}`);
+    throw new RangeError(`a data key must be ${DATA_KEY_BYTES} bytes, not ${bytes.length}`);
   const id = createHash("sha256").update("tswarm data key").update(bytes).digest("hex").slice(0, 16);
   return { id, bytes };
 }

@@ -89,21 +89,20 @@ export async function* readArchive(
   const take = async (length: number): Promise<Buffer> => {
     const bytes = Buffer.alloc(length);
     const { bytesRead } = await source.read(bytes, 0, length, offset);
-    if (bytesRead < length) throw new ArchiveError("it ends too early: it was cut off");
+    if (bytesRead < length) throw new ArchiveError("it is truncated");
     offset += length;
     return bytes;
   };
   const { size } = await source.stat();
-  if (size < MAGIC.length || !(await take(MAGIC.length)).equals(MAGIC)) throw new ArchiveError("it is no backup");
+  if (size < MAGIC.length || !(await take(MAGIC.length)).equals(MAGIC)) throw new ArchiveError("it is not a backup");
   const key = deriveKey(secret, await take(SALT_BYTES), PURPOSE);
   let files = 0;
   for (let number = 0; ; number++) {
     const head = await take(HEAD_BYTES);
     const [kind, length] = [head.readUInt8(0), head.readUInt32BE(1)];
-    if (length > MAX_FRAME_BYTES) throw new ArchiveError("it was changed");
+    if (length > MAX_FRAME_BYTES) throw new ArchiveError("it was modified");
     const deflated = unseal(key, counterNonce(number, kind), Buffer.of(kind), await take(length));
-    if (!deflated)
-      throw new ArchiveError(number === 0 ? "this key does not open it, or it was changed" : "it was changed");
+    if (!deflated) throw new ArchiveError(number === 0 ? "the key is wrong, or it was modified" : "it was modified");
     const payload = await expand(deflated, { maxOutputLength: PART_BYTES });
     if (kind === KIND.data) yield payload;
     else if (kind === KIND.file) {
@@ -111,7 +110,7 @@ export async function* readArchive(
       yield JSON.parse(payload.toString()) as ArchivedFile;
     } else {
       const end = JSON.parse(payload.toString()) as { readonly files: number };
-      if (end.files !== files || offset !== size) throw new ArchiveError("it was changed");
+      if (end.files !== files || offset !== size) throw new ArchiveError("it was modified");
       return undefined;
     }
   }

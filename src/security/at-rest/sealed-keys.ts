@@ -64,7 +64,7 @@ export function decodeKeys(contents: string, kek: Uint8Array | undefined, path: 
   const plain = sealed ? openSealed(open, sealed, kek, path) : keys;
   const stored = plain.map((bytes) => dataKey(bytes));
   if (stored.some(({ id }, at) => id !== open.ids[at]) || !open.ids.includes(open.current)) {
-    throw new KeyFileError(path, "is damaged: its keys are not those that it names");
+    throw new KeyFileError(path, "is damaged: its keys do not match their IDs");
   }
   return { keys: stored, currentId: open.current, kekVersion: open.kekVersion };
 }
@@ -91,11 +91,11 @@ function openSealed(
   if (!kek) throw new LogLockedError(`${path} is locked: the unlock key is needed`, "unlock-key-needed");
   const ours = checkOf(kek, salt);
   if (ours.length !== check.length || !timingSafeEqual(ours, check)) {
-    throw new LogLockedError(`${path} is locked, and not with this unlock key`, "unlock-key-wrong");
+    throw new LogLockedError(`${path} is locked with a different unlock key`, "unlock-key-wrong");
   }
   const plain = unseal(sealingKey(kek, salt), NONCE, Buffer.from(text(open)), keys);
   if (plain?.length !== open.ids.length * DATA_KEY_BYTES) {
-    throw new KeyFileError(path, "is damaged: the unlock key is right, and does not open it");
+    throw new KeyFileError(path, "is damaged: the unlock key is correct, but decryption failed");
   }
   return open.ids.map((_, at) => plain.subarray(at * DATA_KEY_BYTES, (at + 1) * DATA_KEY_BYTES));
 }
@@ -107,8 +107,8 @@ function parse(
   const fields = parseJson(contents, path);
   const { version, kekVersion, current, ids, keys, sealed } = fields as Record<string, unknown>;
   if (version !== VERSION)
-    throw new KeyFileError(path, `is of version ${String(version).slice(0, 20)}, not ${VERSION}`);
-  const damaged = () => new KeyFileError(path, "is damaged: a field is missing, or is not what it should be");
+    throw new KeyFileError(path, `has version ${String(version).slice(0, 20)}, expected ${VERSION}`);
+  const damaged = () => new KeyFileError(path, "is damaged: a field is missing or invalid");
   if (!Number.isSafeInteger(kekVersion) || typeof current !== "string" || !isStringArray(ids)) throw damaged();
   const open = { version, kekVersion: kekVersion as number, current, ids };
   if (sealed === undefined) {
@@ -129,9 +129,9 @@ function parseJson(contents: string, path: string): object {
     fields = JSON.parse(contents);
   } catch {
     // The parser's own message quotes the text, which may be a key.
-    throw new KeyFileError(path, "is damaged: it is no JSON");
+    throw new KeyFileError(path, "is damaged: not valid JSON");
   }
-  if (typeof fields !== "object" || fields === null) throw new KeyFileError(path, "is damaged: it is no JSON object");
+  if (typeof fields !== "object" || fields === null) throw new KeyFileError(path, "is damaged: not a JSON object");
   return fields;
 }
 

@@ -31,7 +31,7 @@ export function parseUnlockKey(text: string): Buffer {
   const encoded = text.slice(PREFIX.length).replace(/[\r\n]/g, "");
   // A single remaining character cannot hold a whole byte.
   if (!text.startsWith(PREFIX) || !BASE64.test(encoded) || encoded.length % 4 === 1) {
-    throw new UnlockKeyError(`invalid key string: an unlock key is ${PREFIX} and 43 characters`);
+    throw new UnlockKeyError(`invalid key string: an unlock key is ${PREFIX} followed by 43 characters`);
   }
   return Buffer.from(encoded, "base64");
 }

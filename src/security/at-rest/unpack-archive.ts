@@ -29,7 +29,7 @@ export async function unpackArchive(path: string, secret: Uint8Array, folder: st
       }
       await finish();
       if (part.path.startsWith("/") || normalize(part.path).startsWith("..")) {
-        throw new ArchiveError("it has a file that lies outside of it");
+        throw new ArchiveError("it contains a path outside the target directory");
       }
       const file = join(folder, part.path);
       folders.add(dirname(file));

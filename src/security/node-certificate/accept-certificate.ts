@@ -25,7 +25,7 @@ export function acceptCertificate({ keyPem, answer, expected, nowMs }: AcceptOpt
   const { certificate: certificatePem, rootCa: rootPem } = answer;
   const [leaf] = checkChain({ certificatePem, rootPem, nowMs, expected });
   if (!matchesPublicKey(readPrivateKey(keyPem), leaf!.publicKeyDer)) {
-    throw new CertificateError("key-mismatch", "the certificate is not for the key that was asked for");
+    throw new CertificateError("key-mismatch", "the certificate does not match the requested key");
   }
   return { certificatePem, keyPem, rootPem };
 }

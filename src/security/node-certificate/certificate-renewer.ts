@@ -146,7 +146,7 @@ export class CertificateRenewer {
   async #run(abort: AbortController): Promise<void> {
     const { clock } = this.#options;
     const cancelLimit = clock.after(MAX_ATTEMPT_MS, () =>
-      abort.abort(new Error(`no answer within ${MAX_ATTEMPT_MS / 1000} s`)),
+      abort.abort(new Error(`no response within ${MAX_ATTEMPT_MS / 1000} s`)),
     );
     let isRenewed = false;
     try {

@@ -160,7 +160,7 @@ export class CertificateStore {
     if (!matchesPublicKey(key, publicKeyDer)) {
       throw new CertificateFilesError(
         "key-mismatch",
-        `${this.#pathOf(KEY_FILE)} is not the key of the certificate in ${this.#pathOf(CERTIFICATE_FILE)}`,
+        `${this.#pathOf(KEY_FILE)} does not match the certificate in ${this.#pathOf(CERTIFICATE_FILE)}`,
       );
     }
   }
@@ -183,7 +183,7 @@ export class CertificateStore {
 
   #missing(fault: CertificateFilesFault, name: string): CertificateFilesError {
     const others = [KEY_FILE, CERTIFICATE_FILE, ROOT_FILE].filter((one) => one !== name).join(" and ");
-    return new CertificateFilesError(fault, `${this.#pathOf(name)} is missing: it belongs to ${others} there`);
+    return new CertificateFilesError(fault, `${this.#pathOf(name)} is missing: it is needed with ${others}`);
   }
 
   #pathOf(name: string): string {

@@ -24,15 +24,15 @@ export function decodePendingFiles(text: string, path: string): StoredCertificat
     fields = (JSON.parse(text) as Record<string, unknown> | null) ?? {};
   } catch {
     // The parser's own message quotes the text, which holds a key.
-    throw new CertificateFilesError("damaged", `${path} is damaged: remove it, what was stored before it counts then`);
+    throw new CertificateFilesError("damaged", `${path} is damaged: remove it to use the previously stored files`);
   }
   const { version, none, rootPem, certificatePem, keyPem } = fields;
   if (version !== VERSION) {
-    throw new CertificateFilesError("damaged", `${path} is of a version other than ${VERSION}, or is damaged`);
+    throw new CertificateFilesError("damaged", `${path} is damaged, or its version is not ${VERSION}`);
   }
   if (none === true) return "none";
   if (typeof rootPem !== "string" || typeof certificatePem !== "string" || typeof keyPem !== "string") {
-    throw new CertificateFilesError("damaged", `${path} is damaged: remove it, what was stored before it counts then`);
+    throw new CertificateFilesError("damaged", `${path} is damaged: remove it to use the previously stored files`);
   }
   return { rootPem, certificatePem, keyPem };
 }

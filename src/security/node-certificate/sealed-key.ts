@@ -34,11 +34,11 @@ export function unsealKey(sealedPem: string, kek: Uint8Array | undefined, name: 
   try {
     return createPrivateKey({ key: sealedPem, passphrase }).export({ type: "pkcs8", format: "pem" }).toString();
   } catch {
-    throw new LogLockedError(`${name} is locked, and does not open with this unlock key`, "unlock-key-wrong");
+    throw new LogLockedError(`${name} is locked, and cannot be decrypted with this unlock key`, "unlock-key-wrong");
   }
 }
 
 function passphraseOf(kek: Uint8Array): string {
-  if (kek.length !== KEK_BYTES) throw new RangeError(`an unlock key has ${KEK_BYTES} bytes, not ${kek.length}`);
+  if (kek.length !== KEK_BYTES) throw new RangeError(`an unlock key must be ${KEK_BYTES} bytes, not ${kek.length}`);
   return Buffer.from(deriveKey(kek, NO_SALT, "tswarm node key")).toString("base64");
 }

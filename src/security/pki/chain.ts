@@ -57,7 +57,7 @@ export function readRoots(rootPem: string): ParsedCertificate[] {
   const roots = readCertificates(rootPem);
   for (const root of roots) {
     if (!maySignCertificates(root)) {
-      throw new CertificateError("no-ca", `a root (${nameOf(root)}) is no CA certificate`);
+      throw new CertificateError("no-ca", `a root (${nameOf(root)}) is not a CA certificate`);
     }
   }
   return roots;
@@ -137,9 +137,9 @@ class PathBuilder {
 /** Returns why a certificate cannot be an intermediate or a root; undefined when it can. */
 function faultOf(certificate: ParsedCertificate, nowMs: number | undefined): string | undefined {
   const { notBeforeMs, notAfterMs, unknownCritical } = certificate;
-  if (unknownCritical.length > 0) return `has a critical extension that is not known (${unknownCritical[0]})`;
+  if (unknownCritical.length > 0) return `has an unknown critical extension (${unknownCritical[0]})`;
   if (nowMs !== undefined && nowMs > notAfterMs) return `expired at ${utcText(notAfterMs)}`;
-  if (nowMs !== undefined && nowMs < notBeforeMs) return `is valid from ${utcText(notBeforeMs)} on`;
+  if (nowMs !== undefined && nowMs < notBeforeMs) return `is not valid before ${utcText(notBeforeMs)}`;
   return undefined;
 }
 
@@ -153,7 +153,7 @@ function checkTime(leaf: ParsedCertificate, nowMs: number | undefined): void {
   if (nowMs < notBeforeMs) {
     throw new CertificateError(
       "not-yet-valid",
-      `the certificate of ${nameOf(leaf)} is valid from ${utcText(notBeforeMs)} on, and this host's clock says ${utcText(nowMs)}: is it right?`,
+      `the certificate of ${nameOf(leaf)} is not valid before ${utcText(notBeforeMs)}, and this host's clock says ${utcText(nowMs)}: check the clock`,
     );
   }
 }
@@ -164,7 +164,7 @@ function checkPurpose(leaf: ParsedCertificate): void {
   if (!purposes.includes(OID.serverAuth) || !purposes.includes(OID.clientAuth)) {
     throw new CertificateError(
       "wrong-purpose",
-      `the certificate of ${nameOf(leaf)} is not for both ends of a connection: a node needs the purposes server and client`,
+      `the certificate of ${nameOf(leaf)} has the wrong extended key usage: a node needs both server and client authentication`,
     );
   }
 }
@@ -189,5 +189,5 @@ function checkSubject(leaf: ParsedCertificate, { clusterId, role, nodeId }: Expe
 }
 
 function shown(text: string | undefined): string {
-  return text === undefined ? "nobody" : JSON.stringify(text.slice(0, 64));
+  return text === undefined ? "(none)" : JSON.stringify(text.slice(0, 64));
 }

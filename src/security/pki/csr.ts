@@ -68,21 +68,21 @@ export interface CertificateRequest {
  */
 export function readCsr(csr: string | Uint8Array): CertificateRequest {
   if (csr.length > MAX_CSR_BYTES) {
-    throw new CsrError(`the certificate request has ${csr.length} bytes: at most ${MAX_CSR_BYTES} are read`);
+    throw new CsrError(`the certificate request has ${csr.length} bytes: the limit is ${MAX_CSR_BYTES}`);
   }
   const text = typeof csr === "string" ? csr : Buffer.from(csr).toString("latin1");
   try {
     const blocks = decodePem(text);
     const [block] = blocks;
     if (!block || blocks.length > 1 || !LABELS.includes(block.label)) {
-      throw new CsrError("the certificate request is not one PEM block CERTIFICATE REQUEST");
+      throw new CsrError("the certificate request must be a single CERTIFICATE REQUEST PEM block");
     }
     return parse(block.der);
   } catch (error) {
     if (error instanceof DerError || error instanceof PemError) {
       throw new CsrError(`the certificate request is malformed: ${error.message}`);
     }
-    if (error instanceof AlgorithmError) throw new CsrError(`the certificate request is refused: ${error.message}`);
+    if (error instanceof AlgorithmError) throw new CsrError(`the certificate request was rejected: ${error.message}`);
     throw error;
   }
 }
@@ -97,7 +97,7 @@ function parse(der: Buffer): CertificateRequest {
   request.end();
 
   const body = request.inside(signedPart);
-  if (body.smallInteger() !== 0) throw new DerError("it is not of version 1");
+  if (body.smallInteger() !== 0) throw new DerError("its version is not 1");
   const subject = readName(body).parts;
   const publicKey = body.next(TAG.sequence).whole;
   // Anything that the request asks for beyond its key is neither granted nor read.

@@ -50,7 +50,7 @@ export class DerReader {
 
   /** Checks that all input was consumed. @throws DerError when bytes are left */
   end(): void {
-    if (!this.isAtEnd) throw new DerError(`${this.#bytes.length - this.#at} bytes too many`);
+    if (!this.isAtEnd) throw new DerError(`${this.#bytes.length - this.#at} trailing bytes`);
   }
 
   /** Returns the next tag without reading its element; undefined at the end. */
@@ -62,10 +62,10 @@ export class DerReader {
   next(tag?: number): DerValue {
     const start = this.#at;
     const found = this.#octet(start);
-    if (tag !== undefined && found !== tag) throw new DerError(`tag ${hex(found)} where ${hex(tag)} is to be`);
-    if ((found & HIGH_TAG_NUMBER) === HIGH_TAG_NUMBER) throw new DerError("a tag of several octets");
+    if (tag !== undefined && found !== tag) throw new DerError(`found tag ${hex(found)}, expected ${hex(tag)}`);
+    if ((found & HIGH_TAG_NUMBER) === HIGH_TAG_NUMBER) throw new DerError("unsupported multi-byte tag");
     const { length, from } = this.#length(start + 1);
-    if (length > this.#bytes.length - from) throw new DerError("an element is longer than what holds it");
+    if (length > this.#bytes.length - from) throw new DerError("an element is longer than its container");
     this.#at = from + length;
     return {
       tag: found,
@@ -93,10 +93,10 @@ export class DerReader {
   unsigned(): Buffer {
     const { contents } = this.next(TAG.integer);
     const [first, second] = contents;
-    if (first === undefined) throw new DerError("an integer without octets");
+    if (first === undefined) throw new DerError("an empty integer");
     if (first >= 0x80) throw new DerError("a negative integer");
     if (first !== 0) return contents;
-    if (second !== undefined && second < 0x80) throw new DerError("an integer with needless octets");
+    if (second !== undefined && second < 0x80) throw new DerError("a non-minimal integer encoding");
     return contents.subarray(1);
   }
 
@@ -110,7 +110,7 @@ export class DerReader {
 
   boolean(): boolean {
     const { contents } = this.next(TAG.boolean);
-    if (contents.length !== 1 || (contents[0] !== 0 && contents[0] !== 0xff)) throw new DerError("no boolean");
+    if (contents.length !== 1 || (contents[0] !== 0 && contents[0] !== 0xff)) throw new DerError("invalid boolean");
     return contents[0] === 0xff;
   }
 
@@ -123,7 +123,7 @@ export class DerReader {
     const unusedBits = contents[0];
     const last = contents.at(-1)!;
     if (unusedBits === undefined || unusedBits > 7 || (contents.length === 1 && unusedBits > 0)) {
-      throw new DerError("no bit string");
+      throw new DerError("invalid bit string");
     }
     if (contents.length > 1 && (last & ((1 << unusedBits) - 1)) !== 0) {
       throw new DerError("a bit string with unused bits that are set");
@@ -142,13 +142,13 @@ export class DerReader {
   oid(): string {
     const { contents } = this.next(TAG.oid);
     if (contents.length === 0 || contents.length > MAX_OID_BYTES || contents.at(-1)! >= 0x80) {
-      throw new DerError("no object identifier");
+      throw new DerError("invalid object identifier");
     }
     const arcs: number[] = [];
     let arc = 0;
     let isFirst = true;
     for (const octet of contents) {
-      if (isFirst && octet === 0x80) throw new DerError("an object identifier with needless octets");
+      if (isFirst && octet === 0x80) throw new DerError("a non-minimal object identifier encoding");
       arc = arc * 128 + (octet & 0x7f);
       if (!Number.isSafeInteger(arc)) throw new DerError("an object identifier with an arc of more than 53 bits");
       isFirst = octet < 0x80;
@@ -166,19 +166,19 @@ export class DerReader {
     const { tag, contents } = this.next();
     const text = contents.toString("latin1");
     const isShort = tag === TAG.utcTime && UTC_TIME.test(text);
-    if (!isShort && !(tag === TAG.generalizedTime && GENERALIZED_TIME.test(text))) throw new DerError("no time");
+    if (!isShort && !(tag === TAG.generalizedTime && GENERALIZED_TIME.test(text))) throw new DerError("invalid time");
     const digits = isShort ? `${Number(text.slice(0, 2)) < 50 ? "20" : "19"}${text}` : text;
     const [, year, month, day, hour, minute, second] = /^(....)(..)(..)(..)(..)(..)/.exec(digits)!;
     const iso = `${year}-${month}-${day}T${hour}:${minute}:${second}.000Z`;
     const ms = Date.parse(iso);
     // `Date` turns a day that a month does not have into one of the next month.
-    if (Number.isNaN(ms) || new Date(ms).toISOString() !== iso) throw new DerError("a time that is none");
+    if (Number.isNaN(ms) || new Date(ms).toISOString() !== iso) throw new DerError("invalid time value");
     return ms;
   }
 
   #octet(at: number): number {
     const octet = this.#bytes[at];
-    if (octet === undefined) throw new DerError("it ends too early");
+    if (octet === undefined) throw new DerError("unexpected end of data");
     return octet;
   }
 
@@ -190,7 +190,7 @@ export class DerReader {
     if (count > MAX_LENGTH_OCTETS) throw new DerError(`a length of ${count} octets`);
     let length = 0;
     for (let index = 1; index <= count; index++) length = length * 256 + this.#octet(at + index);
-    if (length < LONG_LENGTH || this.#octet(at + 1) === 0) throw new DerError("a length with needless octets");
+    if (length < LONG_LENGTH || this.#octet(at + 1) === 0) throw new DerError("a non-minimal length encoding");
     return { length, from: at + 1 + count };
   }
 }

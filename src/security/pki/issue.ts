@@ -41,7 +41,7 @@ const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
  */
 export function issueCertificate({ ca, csr, nodeId, role, clusterId, notBeforeMs, notAfterMs }: IssueOptions): string {
   for (const id of [nodeId, clusterId]) {
-    if (!NAME.test(id)) throw new RangeError(`"${id.slice(0, 100)}" can be no id of a node or a cluster`);
+    if (!NAME.test(id)) throw new RangeError(`"${id.slice(0, 100)}" is not a valid node or cluster ID`);
   }
   const unit = ORGANIZATIONAL_UNIT[role];
   return sign(ca, csr, {

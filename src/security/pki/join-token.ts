@@ -65,19 +65,19 @@ export function parseJoinToken(text: string): JoinToken {
   const [prefix, version] = parts;
   if (prefix !== PREFIX) throw new JoinTokenError("format", `it does not begin with ${PREFIX}-`);
   const [digest = "", secret = "", ...more] = version === "1" ? parts.slice(2) : parts.slice(3);
-  if (version !== "1" && version !== "2") throw new JoinTokenError("version", "it is of a version that is not known");
+  if (version !== "1" && version !== "2") throw new JoinTokenError("version", "unknown version");
   const fips = version === "2" ? parts[2] : "0";
   if (more.length > 0 || (fips !== "0" && fips !== "1")) {
-    throw new JoinTokenError("format", "it has more or fewer parts than a token has");
+    throw new JoinTokenError("format", "wrong number of parts");
   }
   if (digest.length !== DIGEST_DIGITS || !BASE_36.test(digest)) {
-    throw new JoinTokenError("digest", `the digest of the root is not ${DIGEST_DIGITS} digits and letters`);
+    throw new JoinTokenError("digest", `the root CA digest is not ${DIGEST_DIGITS} digits and letters`);
   }
   if (secret.length !== SECRET_DIGITS || !BASE_36.test(secret)) {
     throw new JoinTokenError("secret", `its last part is not ${SECRET_DIGITS} digits and letters`);
   }
   const number = numberOf(digest);
-  if (number >> DIGEST_BITS !== 0n) throw new JoinTokenError("digest", "the digest of the root is too large");
+  if (number >> DIGEST_BITS !== 0n) throw new JoinTokenError("digest", "the root CA digest is too large");
   const hex = number.toString(16).padStart(Number(DIGEST_BITS / 4n), "0");
   return { version: version === "1" ? 1 : 2, digest: `sha256:${hex}`, secret, fips: fips === "1" };
 }

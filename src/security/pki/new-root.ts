@@ -35,17 +35,17 @@ export function checkNewRoot(certificatePem: string, keyPem: string | undefined,
   }
   const root = certificates[0]!;
   if (!maySignCertificates(root)) {
-    throw new CertificateError("no-ca", "the desired certificate is not a CA certificate that may sign others");
+    throw new CertificateError("no-ca", "the desired certificate is not a CA certificate that can sign certificates");
   }
   if (root.unknownCritical.length > 0) {
     throw new CertificateError(
       "malformed",
-      `the desired CA certificate has a critical extension that is not known (${root.unknownCritical[0]})`,
+      `the desired CA certificate has an unknown critical extension (${root.unknownCritical[0]})`,
     );
   }
   checkKey(root.publicKeyDer);
   if (!root.issuerDer.equals(root.subjectDer) || !hasSigned(root, root)) {
-    throw new CertificateError("not-self-signed", "the desired CA certificate is not self-signed: it is no root");
+    throw new CertificateError("not-self-signed", "the desired CA certificate is not self-signed, so it is not a root");
   }
   if (root.notBeforeMs > nowMs) {
     throw new CertificateError("not-yet-valid", "the desired CA certificate is not valid yet");
@@ -70,7 +70,7 @@ export function haveSameKey(onePem: string, otherPem: string): boolean {
 function checkedKey(keyPem: string, publicKeyDer: Buffer): string {
   const key = readPrivateKey(keyPem);
   if (!matchesPublicKey(key, publicKeyDer)) {
-    throw new CertificateError("key-mismatch", "certificate key mismatch: the key is not that of the CA certificate");
+    throw new CertificateError("key-mismatch", "certificate key mismatch: the key does not match the CA certificate");
   }
   return key.export({ type: "pkcs8", format: "pem" }).toString();
 }

@@ -85,10 +85,10 @@ function parse(der: Buffer): ParsedCertificate {
 
   const body = certificate.inside(signedPart);
   const version = body.optional(VERSION);
-  if (!version || body.inside(version).smallInteger() !== VERSION_3) throw new DerError("it is not of version 3");
+  if (!version || body.inside(version).smallInteger() !== VERSION_3) throw new DerError("its version is not 3");
   const serialNumber = body.unsigned().toString("hex");
   const algorithm = body.next(TAG.sequence);
-  if (!algorithm.whole.equals(outerAlgorithm.whole)) throw new DerError("it names two signature algorithms");
+  if (!algorithm.whole.equals(outerAlgorithm.whole)) throw new DerError("its signature algorithms do not match");
   const issuer = readName(body);
   const validity = body.enter(TAG.sequence);
   const notBeforeMs = validity.time();

@@ -44,12 +44,12 @@ export function decodePem(text: string): PemBlock[] {
       blocks.push({ label, der: decodeBase64(body.join(""), label) });
       label = undefined;
     } else if (begins !== undefined || line.startsWith("-----")) {
-      throw new PemError(`a PEM block "${label}" has no end`);
+      throw new PemError(`a PEM block "${label}" has no END line`);
     } else {
       body.push(line);
     }
   }
-  if (label !== undefined) throw new PemError(`a PEM block "${label}" has no end`);
+  if (label !== undefined) throw new PemError(`a PEM block "${label}" has no END line`);
   return blocks;
 }
 

@@ -28,7 +28,7 @@ const ENCRYPTED = /ENCRYPTED/;
  */
 export function readPrivateKey(keyPem: string): KeyObject {
   if (ENCRYPTED.test(keyPem)) {
-    throw new CertificateError("malformed", "the private key is encrypted: an open one is needed");
+    throw new CertificateError("malformed", "the private key is encrypted: provide an unencrypted key");
   }
   let key: KeyObject;
   try {

@@ -47,7 +47,7 @@ export function readExtensions(reader: DerReader | undefined): Extensions {
     const value = list.next(TAG.sequence);
     const extension = list.inside(value);
     const id = extension.oid();
-    if (all.has(id)) throw new DerError(`the extension ${id} is there twice`);
+    if (all.has(id)) throw new DerError(`duplicate extension ${id}`);
     all.set(id, value.whole);
     const isCritical = extension.peek() === TAG.boolean && extension.boolean();
     const contents = new Reader(extension.next(TAG.octetString).contents);

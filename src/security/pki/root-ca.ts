@@ -51,16 +51,16 @@ export function makeRootCa(nowMs: number, subject: NameParts = { commonName: CA_
  */
 export function crossSign(newRootPem: string, oldCa: CertifiedKey): string {
   const [root, ...more] = readCertificates(newRootPem);
-  if (!root || more.length > 0) throw new CertificateError("too-many", "one new root is cross-signed at a time");
+  if (!root || more.length > 0) throw new CertificateError("too-many", "only one new root can be cross-signed");
   const old = parseCertificatePem(oldCa.certificatePem);
-  for (const [which, { isCa }] of [["new", root] as const, ["present", old] as const]) {
-    if (!isCa) throw new CertificateError("no-ca", `the ${which} root is no CA certificate`);
+  for (const [which, { isCa }] of [["new", root] as const, ["current", old] as const]) {
+    if (!isCa) throw new CertificateError("no-ca", `the ${which} root is not a CA certificate`);
   }
-  if (!maySignCertificates(old)) throw new CertificateError("no-ca", "the present root may not sign certificates");
+  if (!maySignCertificates(old)) throw new CertificateError("no-ca", "the current root cannot sign certificates");
   if (old.pathLength === 0) {
     throw new CertificateError(
       "no-intermediates",
-      "the present root allows no intermediate certificates (path length 0): no other root can follow it without interruption",
+      "the current root allows no intermediate certificates (path length 0): it cannot be rotated without downtime",
     );
   }
   const kept = [...root.extensions].filter(([id]) => id !== OID.authorityKeyIdentifier).map(([, der]) => der);

@@ -55,7 +55,7 @@ export function algorithmOf(key: KeyObject): SignatureAlgorithm {
   const { namedCurve, modulusLength = 0 } = key.asymmetricKeyDetails ?? {};
   if (key.asymmetricKeyType === "rsa") {
     if (modulusLength < MIN_RSA_BITS || modulusLength > MAX_RSA_BITS) {
-      throw new AlgorithmError(`an RSA key has ${MIN_RSA_BITS} to ${MAX_RSA_BITS} bits, not ${modulusLength}`);
+      throw new AlgorithmError(`an RSA key must have ${MIN_RSA_BITS} to ${MAX_RSA_BITS} bits, not ${modulusLength}`);
     }
     return ALGORITHMS.rsaSha256;
   }

@@ -14,9 +14,7 @@ type ConnectorArguments = Parameters<ChannelCredentials["_createSecureConnector"
  */
 function checkConnector(credentials: ChannelCredentials): void {
   if (typeof credentials._createSecureConnector === "function" && typeof credentials._isSecure === "function") return;
-  throw new Error(
-    "this version of @grpc/grpc-js secures connections in another way: install the one of package-lock.json",
-  );
+  throw new Error("this version of @grpc/grpc-js is not supported: install the version in package-lock.json");
 }
 checkConnector(ChannelCredentials.createInsecure());
 

@@ -57,7 +57,7 @@ function secure(
   });
   secured.on("session", (ticket) => tickets.keep(target, ticket));
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => secured.destroy(new Error("the TLS handshake took too long")), HANDSHAKE_TIMEOUT_MS);
+    const timer = setTimeout(() => secured.destroy(new Error("the TLS handshake timed out")), HANDSHAKE_TIMEOUT_MS);
     // This listener stays for as long as the socket exists. Later users of the socket learn of errors when it closes.
     secured.on("error", (error) => {
       clearTimeout(timer);
@@ -65,17 +65,17 @@ function secure(
     });
     secured.once("close", () => {
       clearTimeout(timer);
-      reject(new Error("the other side closed the connection during the TLS handshake"));
+      reject(new Error("the peer closed the connection during the TLS handshake"));
     });
     secured.once("secureConnect", () => {
       clearTimeout(timer);
       if (secured.authorized && secured.alpnProtocol === "h2") resolve(secured);
-      else secured.destroy(secured.authorizationError ?? new Error("the other side does not speak HTTP/2"));
+      else secured.destroy(secured.authorizationError ?? new Error("the peer does not support HTTP/2"));
     });
   });
 }
 
 function checkCluster({ subject }: PeerCertificate, organization: string | undefined): Error | undefined {
   if (organization === undefined || subject.O === organization) return undefined;
-  return new Error(`the manager there belongs to the cluster ${subject.O}, this node to ${organization}`);
+  return new Error(`that manager belongs to cluster ${subject.O}, but this node belongs to ${organization}`);
 }

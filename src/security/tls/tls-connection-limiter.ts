@@ -75,7 +75,7 @@ export class TlsConnectionLimiter {
    * @returns the limit that was reached, if any: then the connection has to be closed
    */
   verified(connection: AdmittedConnection, nodeId: string | undefined): Limit | undefined {
-    if (connection.place.kind !== "handshake") throw new Error("a connection has one handshake");
+    if (connection.place.kind !== "handshake") throw new Error("the connection already completed its handshake");
     const { address } = connection.place;
     const { anonymous, anonymousPerAddress, perNode } = this.#limits;
     if (nodeId === undefined) {

@@ -78,10 +78,10 @@ export function verifyingCredentials(rootPem: string): ChannelCredentials {
 function versionOf(certificate: NodeCertificate): Version {
   const { certificatePem, keyPem, rootPem } = certificate;
   const leaf = new X509Certificate(certificatePem);
-  if (!leaf.checkPrivateKey(createPrivateKey(keyPem))) throw new Error("the key is not the certificate's");
+  if (!leaf.checkPrivateKey(createPrivateKey(keyPem))) throw new Error("the key does not match the certificate");
   // Without a root, TLS would trust the roots of the public web.
   const root = new X509Certificate(rootPem);
-  if (!root.ca) throw new Error(`${root.subject.replaceAll("\n", ", ")} is no root: it may not sign certificates`);
+  if (!root.ca) throw new Error(`${root.subject.replaceAll("\n", ", ")} is not a root CA: it cannot sign certificates`);
   const server = { cert: certificatePem, key: keyPem, ca: rootPem, minVersion: MIN_VERSION } as const;
   const subject = subjectOf(leaf.toLegacyObject());
   const context = createSecureContext(server);

@@ -226,7 +226,7 @@ export class TlsListener {
    * checked again.
    */
   #problemOf(socket: TLSSocket, { valid_from, valid_to }: PeerCertificate): string | undefined {
-    if (!socket.authorized) return `it does not verify: ${String(socket.authorizationError)}`;
+    if (!socket.authorized) return `verification failed: ${String(socket.authorizationError)}`;
     const now = this.#now();
     if (!(now <= Date.parse(valid_to))) return `it expired on ${valid_to}`;
     if (!(now >= Date.parse(valid_from))) return `it is not valid before ${valid_from}`;
@@ -247,7 +247,7 @@ export class TlsListener {
     if (last !== undefined && now - last < LOG_INTERVAL_MS) return;
     this.#logged.set(refusal, now);
     this.#options.log(
-      `a connection from ${who ?? "somewhere"} was refused (${refusal}${why ? `: ${why}` : ""}; ${count} so far)`,
+      `a connection from ${who ?? "an unknown address"} was refused (${refusal}${why ? `: ${why}` : ""}; ${count} so far)`,
       "warning",
     );
   }

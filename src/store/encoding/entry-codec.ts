@@ -105,8 +105,8 @@ function readAction(reader: MessageReader, end: number): Change | string {
       reader.skip(tag & 7, unknownField);
     }
   }
-  if (!target) return `a change of an object of a kind that is not known here (field ${unknownField})`;
+  if (!target) return `a change to an unknown kind of object (field ${unknownField})`;
   const action = ACTIONS[number];
-  if (!action) return `action ${number} on ${target.kind} ${target.object.id}, which is not known here`;
+  if (!action) return `unknown action ${number} on ${target.kind} ${target.object.id}`;
   return { ...target, action } as Change;
 }

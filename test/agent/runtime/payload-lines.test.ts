@@ -101,7 +101,7 @@ test("a secret or config with an invalid file target is rejected by name", (t) =
       [],
       fail,
     );
-  t.throws(() => read("../x"), { message: /^secret pw: the target "..\/x" is not a plain path/ });
+  t.throws(() => read("../x"), { message: /^secret pw: the target "..\/x" is not a clean path/ });
   t.throws(() => read("x", { uid: "www" }), { message: "secret pw: uid and gid must be numbers" });
   t.throws(() => readPayloadFiles([{ ...secret("pw"), target: undefined }], [], fail), {
     message: "secret pw has no target file",

@@ -122,7 +122,7 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
   [
     "a way out of a volume",
     { ...volume, volumeOptions: { subpath: "a/../.." } },
-    /the subpath "a\/..\/.." is not a plain/,
+    /the subpath "a\/..\/.." is not a clean/,
   ],
   [
     "an absolute subpath",

@@ -163,7 +163,7 @@ test("the end of the stream rejects all pending calls", async (t) => {
   const beat = bed.transport.heartbeat("s1", TIMEOUT_MS);
   const sent = bed.transport.updateTaskStatus("s1", [], TIMEOUT_MS);
   await until(() => bed.heard.length === 3);
-  bed.fail(status.NOT_FOUND, "node not registered: it was not heard of for too long");
+  bed.fail(status.NOT_FOUND, "node not registered: heartbeat timed out");
   t.true((await t.throwsAsync<DispatcherError>(beat)).sessionInvalid);
   await t.throwsAsync(sent);
   await until(() => bed.ends.length === 1);

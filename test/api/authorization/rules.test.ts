@@ -95,5 +95,5 @@ test("every RPC that a manager serves has a rule, and local RPCs are not served 
 test("a service without a rule cannot be added to the port for nodes", (t) => {
   const server = new RemoteServer({ identity: new TlsIdentity(), callers, log });
   const definition = { z: { path: "/x.Y/Z" } } as unknown as ServiceDefinition;
-  t.throws(() => server.addService(definition, {}), { message: "no rule says who may call /x.Y/Z" });
+  t.throws(() => server.addService(definition, {}), { message: "no authorization rule for /x.Y/Z" });
 });

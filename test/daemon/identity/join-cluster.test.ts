@@ -145,7 +145,11 @@ test("the token is not sent to a worker that impersonates a manager", async (t) 
 const answers: readonly (readonly [string, (authority: Authority, csr: string) => string, RegExp])[] = [
   ["another node's", (authority, csr) => signed(authority, csr, MANAGER), /of node |manager0|names/],
   ["a manager's", (authority, csr) => signed(authority, csr, NODE, NodeRole.MANAGER), /swarm-manager|role/],
-  ["for another key", (authority) => authority.certificate(NODE, NodeRole.WORKER).certificatePem, /not for the key/],
+  [
+    "for another key",
+    (authority) => authority.certificate(NODE, NodeRole.WORKER).certificatePem,
+    /does not match the requested key/,
+  ],
   ["of another root", (_, csr) => signed(new Authority(), csr), /does not chain to a trusted root/],
 ];
 

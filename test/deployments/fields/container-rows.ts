@@ -128,7 +128,7 @@ export function commandRows({ tag }: Setting): readonly Row[] {
       tsctl: ["--isolation", "hyperv"],
       compose: { isolation: "hyperv" },
       api: inContainer({ Isolation: "hyperv" }),
-      refused: /isolation.* for Windows/,
+      refused: /isolation.* Windows/,
     },
   ];
 }
@@ -287,7 +287,7 @@ export function rightsRows({ folder }: Setting): readonly Row[] {
       tsctl: ["--credential-spec", `${source}://site`],
       compose: { credential_spec: { [source]: "site" }, $: { configs: { site: { external: true } } } },
       api: privileges({ CredentialSpec: { [source]: "site" } }),
-      refused: /credential.spec.* for Windows/,
+      refused: /credential.spec.* Windows/,
     })),
     {
       fields: "container.labels",

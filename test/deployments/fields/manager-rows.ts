@@ -85,7 +85,7 @@ export function managerRows(): readonly Row[] {
       tsctl: ["--placement-pref", "spread=zone"],
       compose: inDeploy({ placement: { preferences: [{ spread: "zone" }] } }),
       api: inTask({ Placement: { Preferences: [{ Spread: { SpreadDescriptor: "zone" } }] } }),
-      refused: /zone" (?:is not a preference|names no label)/,
+      refused: /zone" (?:is not a preference|does not name a label)/,
     },
     exits("job", 0),
     {

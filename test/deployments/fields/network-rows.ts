@@ -15,7 +15,7 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: ["--network", `${network},alias=${tag}-alias`],
       compose: { networks: { [network]: { aliases: [`${tag}-alias`] } }, ...external },
       api: inTask({ Networks: [alias] }),
-      refused: !hasNames && /network (?:host|bridge) ha(?:s|ve) no names.* alias/,
+      refused: !hasNames && /network (?:host|bridge) ha(?:s|ve) no (?:names|service discovery).* alias/,
       probe: [`nslookup -type=a ${tag}-alias.`, /Name:.*\nAddress: 10\./],
     },
     {
@@ -25,7 +25,7 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: null,
       compose: null,
       api: { Networks: [{ ...alias, Aliases: [`${tag}-older`] }] },
-      refused: !hasNames && /network (?:host|bridge) has no names.* alias/,
+      refused: !hasNames && /network (?:host|bridge) has no service discovery.* alias/,
       probe: [`nslookup -type=a ${tag}-older.`, /Name:.*\nAddress: 10\./],
     },
     {

@@ -175,7 +175,7 @@ test("a command ends when its caller disconnects, and a call ends when its node 
   const lost = exec(t, two!, id, ["echo"]);
   await group.until("it runs", () => lost.outputs.length > 0);
   stop();
-  t.deepEqual(await refusal(lost.ended), [status.UNAVAILABLE, "node host9 went away in the midst of the call"]);
+  t.deepEqual(await refusal(lost.ended), [status.UNAVAILABLE, "node host9 disconnected during the request"]);
   const other = await node(t, group, 8, one!);
   const led = exec(t, two!, other.id, ["echo"]);
   await group.until("it runs", () => led.outputs.length > 0);
@@ -207,18 +207,18 @@ test("calls that cannot be taken are refused with the reason", async (t) => {
   const { id } = await node(t, group, 9, host!);
   const older = await node(t, group, 8, host!, false);
   const outcome = (to: string, taskId?: string) => refusal(exec(t, host!, to, ["echo"], taskId).ended);
-  t.deepEqual(await outcome(""), [status.INVALID_ARGUMENT, "the call does not say which node it is for"]);
+  t.deepEqual(await outcome(""), [status.INVALID_ARGUMENT, "the request does not specify a node"]);
   t.deepEqual(await outcome("nosuch"), [status.NOT_FOUND, "node nosuch not found"]);
   t.deepEqual(await outcome(id, "other"), [status.NOT_FOUND, "task other is not on this node"]);
   t.deepEqual(await outcome(older.id), [
     status.UNIMPLEMENTED,
-    "node host8 runs an older tswarm that takes no such calls: upgrade it",
+    "node host8 runs an older tswarm without this feature: upgrade it",
   ]);
   const open = Array.from({ length: 64 }, () => exec(t, host!, id, ["echo"]));
   await group.until("all run", () => open.every(({ outputs }) => outputs.length > 0));
   t.deepEqual(await outcome(id), [
     status.RESOURCE_EXHAUSTED,
-    "64 calls to node host9 are under way already: try again when one has ended",
+    "64 requests to node host9 are already in progress: try again later",
   ]);
 });
 
@@ -239,7 +239,7 @@ test("a node answers the calls that it was told of, and no others", async (t) =>
     const stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     const ended = new Promise((_, reject) => stream.on("error", reject));
     stream.write({ part: { $case: "callId", value: callId } });
-    t.deepEqual(await refusal(ended), [status.NOT_FOUND, "nobody waits for an answer to this call"]);
+    t.deepEqual(await refusal(ended), [status.NOT_FOUND, "no pending call has this ID"]);
   }
   t.deepEqual(call.outputs, []);
 });

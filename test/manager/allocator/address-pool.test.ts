@@ -38,25 +38,25 @@ test("only the asked-for part of a subnet is given out, others may be claimed", 
     ["10.0.5.0/16", "10.0.5.1/16", "10.0.5.2/16", "10.0.5.3/16", undefined],
   );
   pool.claim("10.0.9.9");
-  t.throws(() => pool.claim("10.0.9.9"), { message: "the address is in use" });
-  t.throws(() => pool.claim("10.1.0.1"), { message: "the address lies outside of the subnet" });
+  t.throws(() => pool.claim("10.0.9.9"), { message: "the address is already in use" });
+  t.throws(() => pool.claim("10.1.0.1"), { message: "the address is outside the subnet" });
 });
 
 test("a requested address is allocated when it is free and out of quarantine, inside the range or not", (t) => {
   for (const wanted of ["10.0.5.2", "10.0.9.9"]) {
     const pool = poolOf("10.0.0.0/16", "10.0.5.0/29");
     t.is(pool.takeChosen(wanted, 0), `${wanted}/16`);
-    t.throws(() => pool.takeChosen(wanted, 0), { message: "the address is in use" });
+    t.throws(() => pool.takeChosen(wanted, 0), { message: "the address is already in use" });
     t.is(pool.takeChosen("10.0.5.7", 0), "10.0.5.7/16", "a spare one too");
     t.notRegex(pool.spare, /7/);
     pool.release(wanted, 0);
-    t.throws(() => pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS - 1), { message: /rests for a minute/ });
+    t.throws(() => pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS - 1), { message: /reused after a minute/ });
     t.is(pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS), `${wanted}/16`);
     pool.giveBack(wanted, ADDRESS_QUARANTINE_MS);
     t.is(pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS), `${wanted}/16`);
   }
   t.throws(() => poolOf("10.0.0.0/16", undefined, ["10.0.0.1"]).takeChosen("10.0.0.1", 0), {
-    message: "the address is in use",
+    message: "the address is already in use",
   });
 });
 
@@ -64,8 +64,8 @@ test("an IPv6 subnet is allocated from its beginning without enumerating its add
   const pool = poolOf("fd00:1::/64", undefined, ["fd00:1::1"]);
   t.deepEqual([pool.take(0), pool.take(0)], ["fd00:1::2/64", "fd00:1::3/64"]);
   pool.claim("fd00:1::abcd:0:0:7");
-  t.throws(() => pool.claim("fd00:1::abcd:0:0:7"), { message: "the address is in use" });
-  t.throws(() => pool.claim("10.0.0.1"), { message: "the address lies outside of the subnet" });
+  t.throws(() => pool.claim("fd00:1::abcd:0:0:7"), { message: "the address is already in use" });
+  t.throws(() => pool.claim("10.0.0.1"), { message: "the address is outside the subnet" });
   pool.release("fd00:1::2", 0);
   t.is(pool.take(0), "fd00:1::4/64");
 });
@@ -82,7 +82,7 @@ test("a new leader's pool allocates spare addresses at once, and the others afte
   t.is(after.available(5000), 124);
   t.is(after.nextWakeMs(5000), 5000 + ADDRESS_QUARANTINE_MS);
   t.is(after.available(5000 + ADDRESS_QUARANTINE_MS), 250);
-  t.throws(() => after.takeChosen("10.0.1.9", 5000), { message: /rests for a minute/ });
+  t.throws(() => after.takeChosen("10.0.1.9", 5000), { message: /reused after a minute/ });
   t.is(after.takeChosen("10.0.1.9", 5000 + ADDRESS_QUARANTINE_MS), "10.0.1.9/24");
 });
 
@@ -93,11 +93,11 @@ test("any number of requested addresses outside the range are free again after t
     pool.takeChosen(address, 0);
     pool.release(address, 0);
   }
-  t.throws(() => pool.takeChosen(some[0]!, 0), { message: /rests for a minute/ });
+  t.throws(() => pool.takeChosen(some[0]!, 0), { message: /reused after a minute/ });
   for (const address of some) pool.takeChosen(address, ADDRESS_QUARANTINE_MS);
   for (const address of some) pool.release(address, 2 * ADDRESS_QUARANTINE_MS);
-  t.throws(() => pool.takeChosen(some[0]!, 2 * ADDRESS_QUARANTINE_MS), { message: /rests for a minute/ });
-  t.throws(() => pool.takeChosen("10.0.0.0", 0), { message: "the address is in use" }, "the network's own");
+  t.throws(() => pool.takeChosen(some[0]!, 2 * ADDRESS_QUARANTINE_MS), { message: /reused after a minute/ });
+  t.throws(() => pool.takeChosen("10.0.0.0", 0), { message: "the address is already in use" }, "the network's own");
 });
 
 test("an invalid spare list is ignored, and all free addresses are quarantined", (t) => {

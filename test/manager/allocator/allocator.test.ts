@@ -106,7 +106,7 @@ test("a task reports an exhausted network, and continues when an address leaves 
     for (let i = 1; i <= 5; i++) tx.create("task", task(`t${i}`, "web", ["tiny"]));
   });
   t.is(world.task("t5").status?.state, TaskState.NEW);
-  t.is(world.task("t5").status?.err, "no address is left in network tiny (10.9.0.0/29)");
+  t.is(world.task("t5").status?.err, "no available IP addresses in network tiny (10.9.0.0/29)");
   await world.change((tx) => end(tx, "t2"));
   t.is(world.task("t5").status?.state, TaskState.NEW);
   world.clock.advance(ADDRESS_QUARANTINE_MS - 1);
@@ -185,7 +185,7 @@ test("after a leader change, recently released addresses stay quarantined and ot
   t.false(given.includes("10.9.0.5/28"));
   t.is(
     world.task("t11").status?.err,
-    "no address is left in network shop (10.9.0.0/28); those that came back rest for a minute",
+    "no available IP addresses in network shop (10.9.0.0/28); released addresses can be reused after a minute",
   );
   world.clock.advance(ADDRESS_QUARANTINE_MS);
   await world.idle();
@@ -226,7 +226,7 @@ test("an address that two objects hold is released only by the first, and the co
   // Give two tasks the same address, as a faulty manager might.
   await world.change((tx) => tx.update("task", { ...tx.get("task", "t2")!, networks: tx.get("task", "t1")!.networks }));
   await world.restart();
-  t.regex(world.logged.join("\n"), /allocator: task t2: 10\.0\.0\.2\/24: the address is in use/);
+  t.regex(world.logged.join("\n"), /allocator: task t2: 10\.0\.0\.2\/24: the address is already in use/);
   await world.change((tx) => tx.remove("task", "t2"));
   world.clock.advance(ADDRESS_QUARANTINE_MS);
   await world.change((tx) => {

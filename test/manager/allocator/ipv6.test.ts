@@ -40,6 +40,6 @@ test("a task that can have no IPv6 address takes none of IPv4 either, and says w
     for (const id of ["t1", "t2"]) tx.create("task", task(id, "web", ["one"]));
   });
   t.deepEqual(world.addresses("t1"), ["10.1.0.3/24", "fd00:1::3/126"]);
-  t.is(world.task("t2").status?.err, "no address is left in network one (fd00:1::/126)");
+  t.is(world.task("t2").status?.err, "no available IP addresses in network one (fd00:1::/126)");
   t.deepEqual(world.addresses("t2"), []);
 });

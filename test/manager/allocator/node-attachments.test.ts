@@ -77,7 +77,7 @@ test("a node that cannot have an address on one network has those on the others"
       tx.create("task", attachmentTask(id, "docker", target));
   });
   t.deepEqual(world.attachments("docker"), ["free 10.0.0.3/24"]);
-  t.regex(world.logged.join("\n"), /node docker: no address is left in network full \(10\.9\.0\.0\/30\)/);
+  t.regex(world.logged.join("\n"), /node docker: no available IP addresses in network full \(10\.9\.0\.0\/30\)/);
 });
 
 test("a container's own attachment gets the address that it asks for, or says why not", async (t) => {
@@ -93,8 +93,8 @@ test("a container's own attachment gets the address that it asks for, or says wh
   });
   t.deepEqual(world.addresses("a1"), ["10.0.0.77/24", "fd00::2/64"]);
   t.is(world.task("a1").status?.state, TaskState.PENDING);
-  t.is(world.task("a2").status?.err, "10.0.0.77 of network one: the address is in use");
-  t.is(world.task("a3").status?.err, "10.1.0.1 is no address of network one");
+  t.is(world.task("a2").status?.err, "10.0.0.77 of network one: the address is already in use");
+  t.is(world.task("a3").status?.err, "10.1.0.1 is not an address of network one");
   t.deepEqual(world.addresses("a4"), ["10.0.0.78/24", "fd00::99/64"]);
   await world.change((tx) => tx.remove("task", "a1"));
   world.clock.advance(60_000);

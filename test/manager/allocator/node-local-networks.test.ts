@@ -68,7 +68,7 @@ test("a user's network with a predefined name is kept, with a warning", async (t
   t.is(world.network("Host").driverState?.name, "overlay");
   t.deepEqual(world.virtualIps("web"), ["10.0.0.2/24"]);
   t.is(named(world, "bridge").driverState?.name, "bridge");
-  t.regex(told.join("\n"), /^network host is one that was created here/);
+  t.regex(told.join("\n"), /^network host is user-defined/);
   const before = world.store.view((read) => read.all("network"));
   await add();
   t.deepEqual(

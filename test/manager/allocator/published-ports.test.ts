@@ -79,7 +79,7 @@ test("the dynamic range is used to its end, and one freed port is found again", 
     },
     { instanceOf: AllocationError },
   );
-  t.is(error?.message, "no TCP port is left in 30000–32767");
+  t.is(error?.message, "no TCP port is available in 30000–32767");
   t.is(numbers.length, expected.successes!);
   t.is(numbers[0], expected.first);
   t.is(numbers.at(-1), expected.last);

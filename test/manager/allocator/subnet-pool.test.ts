@@ -54,5 +54,5 @@ test("VXLAN ids begin at 4096, in order, around chosen ones", (t) => {
   const ids = new VxlanIds();
   ids.claim(4097);
   t.deepEqual([ids.take(), ids.take()], [4096, 4098]);
-  t.throws(() => ids.claim(4098), { message: /belongs to another network/ });
+  t.throws(() => ids.claim(4098), { message: /already used by another network/ });
 });

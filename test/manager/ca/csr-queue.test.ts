@@ -21,7 +21,7 @@ test("a thousand CSRs are checked a few per event loop turn; invalid and excess 
 
   const crowd = Array.from({ length: 2000 }, () => desk.check(csrPem));
   await t.throwsAsync(desk.check(csrPem), {
-    message: /^2000 nodes ask for certificates already: try again in a while$/,
+    message: /^2000 certificate requests are already pending: try again later$/,
   });
   await Promise.all(crowd);
   await desk.check(csrPem);

@@ -103,7 +103,7 @@ test("a join with an invalid token or CSR is refused and stores nothing", async 
   t.regex(await join(worker, ""), /^INVALID_ARGUMENT: .*certificate request/);
   t.regex(await join(worker, "nonsense"), /^INVALID_ARGUMENT: .*certificate request/);
   t.regex(await join(worker, tampered), /^INVALID_ARGUMENT: .*certificate request/);
-  t.regex(await join(worker, "x".repeat(20_000)), /^INVALID_ARGUMENT: .*at most/);
+  t.regex(await join(worker, "x".repeat(20_000)), /^INVALID_ARGUMENT: .*the limit is/);
   t.is(bed.nodes.length, 1);
 });
 
@@ -124,7 +124,7 @@ test("after many wrong tokens an address is blocked for a while, even with a val
   const wrong = () => outcomeOf(bed.join("SWMTKN-1-wrong"));
   let outcome = await wrong();
   for (let i = 0; i < 50 && outcome === NO_TOKEN; i++) outcome = await wrong();
-  t.regex(outcome, /^RESOURCE_EXHAUSTED: too many wrong join tokens/);
+  t.regex(outcome, /^RESOURCE_EXHAUSTED: too many invalid join tokens/);
   t.regex(await outcomeOf(bed.join(bed.tokens.worker)), /^RESOURCE_EXHAUSTED/);
   bed.clock.advance(600_000);
   t.is(await outcomeOf(bed.join(bed.tokens.worker)), "OK");
@@ -144,7 +144,7 @@ test("a node gets another certificate of its role, and the old key is not needed
 test("only a node whose desired role is manager gets a manager certificate", async (t) => {
   const bed = await AuthorityBed.start(t);
   const { nodeId, identity } = await bed.join(bed.tokens.worker);
-  const refusal = `PERMISSION_DENIED: Permission denied: the cluster does not want node ${nodeId} to be a manager`;
+  const refusal = `PERMISSION_DENIED: Permission denied: node ${nodeId} does not have the manager role`;
   t.is(await outcomeOf(bed.renew(identity, MANAGER)), refusal);
   const want = (desiredRole: NodeRole) =>
     bed.updateNode(nodeId, (node) => ({ ...node, spec: { ...node.spec!, desiredRole } }));
@@ -162,7 +162,7 @@ test("only a node whose desired role is manager gets a manager certificate", asy
 
 test("a request for an unknown role is refused", async (t) => {
   const bed = await AuthorityBed.start(t);
-  t.regex(await outcomeOf(bed.renew(bed.manager, 7 as NodeRole)), /^INVALID_ARGUMENT: .*no such role/);
+  t.regex(await outcomeOf(bed.renew(bed.manager, 7 as NodeRole)), /^INVALID_ARGUMENT: .*unknown role/);
 });
 
 test("removed, unknown, foreign and anonymous callers cannot renew a certificate", async (t) => {

@@ -91,7 +91,7 @@ const refused: readonly (readonly [what: string, request: PartialRequest, text: 
   [
     "a root without its key",
     { spec: { caConfig: { signingCaCert: Buffer.from(root.certificatePem) } } },
-    /begins with a root whose key it has/,
+    /needs the key of its root CA/,
   ],
   ["a key without a root", { spec: { caConfig: { signingCaKey: Buffer.from(root.keyPem) } } }, /must also be provided/],
   [

@@ -104,7 +104,7 @@ test("the end of a term ends the calls that wait", async (t) => {
   const waiting = outcomeOf(bed.call(bed.nobody, nodeCertificateStatus, { nodeId }));
   await until(() => bed.clock.pending === 1);
   bed.authority.stop();
-  t.regex(await waiting, /^UNAVAILABLE: this manager leads no more/);
+  t.regex(await waiting, /^UNAVAILABLE: this manager is no longer the leader/);
   t.regex(await outcomeOf(bed.call(bed.nobody, nodeCertificateStatus, { nodeId })), /^UNAVAILABLE/);
   t.is(bed.clock.pending, 0);
 });
@@ -151,13 +151,10 @@ test("failed signing is retried after ten seconds and logged once", async (t) =>
   await bed.pass(10_000);
   t.is(bed.node(nodeId)?.certificate?.status?.state, Issuance.PENDING);
   t.deepEqual(
-    bed.logged.filter((line) => line.includes("cannot be signed")),
-    ["certificates of 1 nodes cannot be signed now: nobody is there"],
+    bed.logged.filter((line) => line.includes("cannot sign")),
+    ["cannot sign the certificates of 1 nodes: nobody is there"],
   );
-  t.regex(
-    await outcomeOf(bed.join(bed.tokens.worker)),
-    /^UNAVAILABLE: the certificate cannot be signed now: nobody is there/,
-  );
+  t.regex(await outcomeOf(bed.join(bed.tokens.worker)), /^UNAVAILABLE: cannot sign the certificate: nobody is there/);
   isDown = false;
   await bed.updateCluster((cluster) => ({ ...cluster, rootCa: withKey }));
   await bed.pass(9000);

@@ -35,10 +35,10 @@ test("invalid cluster settings are refused, and valid ones apply", async (t) => 
     });
   const raft = before.spec!.raft!;
   const rows: readonly Row[] = [
-    ["no id", () => update({}, { clusterId: "" }), INVALID_ARGUMENT, /id of the cluster/],
+    ["no id", () => update({}, { clusterId: "" }), INVALID_ARGUMENT, /cluster ID is missing/],
     ["another id", () => update({}, { clusterId: "x" }), NOT_FOUND, /cluster x not found/],
     ["no version", () => update({}, { clusterVersion: undefined }), INVALID_ARGUMENT, /version/],
-    ["no specification", () => update({}, { spec: undefined }), INVALID_ARGUMENT, /specification/],
+    ["no specification", () => update({}, { spec: undefined }), INVALID_ARGUMENT, /spec is missing/],
     [
       "another name",
       () => update({ annotations: { name: "x", labels: {}, indices: [] } }),
@@ -71,13 +71,13 @@ test("invalid cluster settings are refused, and valid ones apply", async (t) => 
       "an external CA without TLS",
       () => update({ caConfig: CAConfig.fromPartial({ externalCas: [{ url: "http://ca:8888/sign" }] }) }),
       INVALID_ARGUMENT,
-      /an https URL is due/,
+      /must be an https URL/,
     ],
     [
       "an external CA of another kind",
       () => update({ caConfig: CAConfig.fromPartial({ externalCas: [{ protocol: 7 as 0, url: "https://ca" }] }) }),
       INVALID_ARGUMENT,
-      /protocol of an external CA/,
+      /unknown external CA protocol/,
     ],
     [
       "a log driver without a name",

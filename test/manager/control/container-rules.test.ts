@@ -23,15 +23,15 @@ const secret = (file: object) =>
 const sysctl = (name: string) => container({ sysctls: { [name]: "1" } });
 
 const REFUSED: readonly (readonly [spec: PartialServiceSpec, text: string])[] = [
-  [container({ image: "Nginx" }), '"Nginx" is not a valid repository/tag: it has upper-case letters in its name'],
-  [container({ image: "nginx:" }), '"nginx:" is not a valid repository/tag: it has no valid tag'],
+  [container({ image: "Nginx" }), '"Nginx" is not a valid repository/tag: it has uppercase letters'],
+  [container({ image: "nginx:" }), '"nginx:" is not a valid repository/tag: it has an invalid tag'],
   [mount(BIND, "/a", "b"), "invalid mount target, must be an absolute path: b"],
   [mount(BIND, "a", "/b"), "invalid bind mount source, must be an absolute path: a"],
   [mount(BIND, "/a", "/../"), "invalid mount target: destination can't be '/'"],
-  [mount(BIND, "/a", "/b", driver("local")), "mount /b: a bind mount has no volume options"],
+  [mount(BIND, "/a", "/b", driver("local")), "mount /b: volume options are not allowed on a bind mount"],
   [mount(VOLUME, "/a", "/b"), "invalid volume mount source, must not be an absolute path: /a"],
   [mount(VOLUME, "a", "/b"), "mount /b: volume name is too short, names should be at least two alphanumeric"],
-  [mount(VOLUME, "a1", "/b", { bindOptions: {} }), "mount /b: a volume has no bind options"],
+  [mount(VOLUME, "a1", "/b", { bindOptions: {} }), "mount /b: bind options are not allowed on a volume"],
   [
     mount(VOLUME, "a1", "/b", { volumeOptions: { subpath: "../c" } }),
     "mount /b: subpath must be a relative path within the volume",
@@ -42,12 +42,12 @@ const REFUSED: readonly (readonly [spec: PartialServiceSpec, text: string])[] = 
   ],
   [mount(VOLUME, "A:", "/b", driver("com.tswarm.image")), 'mount /b: the image "A:" has '],
   [mount(TMPFS, "a", "/b"), "invalid tmpfs source, source must be empty"],
-  [mount(TMPFS, "", "/b", { tmpfsOptions: { sizeBytes: -1 } }), "mount /b: the size is negative"],
+  [mount(TMPFS, "", "/b", { tmpfsOptions: { sizeBytes: -1 } }), "mount /b: the size cannot be negative"],
   [
     mount(TMPFS, "", "/b", { tmpfsOptions: { options: '[["suid"]]' } }),
-    'mount /b: the options [["suid"]] of a tmpfs are not exec or noexec',
+    'mount /b: invalid tmpfs options [["suid"]]: only exec and noexec are allowed',
   ],
-  [mount(NPIPE, "a", "b"), "mount b: named pipes are for Windows nodes, which tswarm does not have"],
+  [mount(NPIPE, "a", "b"), "mount b: named pipes need Windows nodes, which tswarm does not support"],
   [
     container({
       mounts: [
@@ -58,19 +58,19 @@ const REFUSED: readonly (readonly [spec: PartialServiceSpec, text: string])[] = 
     "duplicate mount point: /a/",
   ],
   [container({ env: ["=x"] }), 'invalid environment variable: "=x" has no name'],
-  [container({ args: ["a\0"] }), "a NUL character has no place in a command, a variable, a folder or a user"],
+  [container({ args: ["a\0"] }), "NUL character in the command, environment, working directory or user"],
   [container({ dir: "srv" }), "the working directory 'srv' is invalid, it needs to be an absolute path"],
   [container({ stopSignal: "SIGRTMIN+16" }), "invalid signal: SIGRTMIN+16"],
   [container({ stopSignal: "0" }), "invalid signal: 0"],
   [container({ hostname: "a".repeat(65) }), `hostname "${"a".repeat(65)}" is too long (maximum 64 bytes)`],
-  [container({ hosts: ["db 10.0.0.1"] }), '"db 10.0.0.1" is no line of a hosts file: ADDRESS NAME'],
-  [container({ dnsConfig: { nameservers: ["dns"] } }), '"dns" is no IP address of a name server'],
-  [container({ pidsLimit: -2 }), "the limit on processes cannot be negative"],
+  [container({ hosts: ["db 10.0.0.1"] }), '"db 10.0.0.1" is not a valid hosts entry: expected ADDRESS NAME'],
+  [container({ dnsConfig: { nameservers: ["dns"] } }), '"dns" is not a valid DNS server address'],
+  [container({ pidsLimit: -2 }), "the pids limit cannot be negative"],
   [container({ oomScoreAdj: 1001 }), "Invalid value 1001, range for oom score adj is [-1000, 1000]"],
   [container({ ulimits: [{ name: "files", soft: 1, hard: 1 }] }), 'no such ulimit: "files"'],
   [
     container({ ulimits: [{ name: "nofile", soft: 2, hard: 1 }] }),
-    "ulimit nofile: 2:1 is not a soft limit up to a hard one",
+    "ulimit nofile: 2:1 is invalid: soft must be between 0 and hard",
   ],
   [sysctl("vm.swappiness"), 'sysctl "vm.swappiness" is not in a separate kernel namespace'],
   [sysctl("kernel.hostname"), 'sysctl "kernel.hostname" is set by the hostname'],
@@ -81,16 +81,16 @@ const REFUSED: readonly (readonly [spec: PartialServiceSpec, text: string])[] = 
   ],
   [container({ capabilityAdd: ["CAP_FLY"] }), 'unknown capability: "CAP_FLY"'],
   [container({ capabilityDrop: ["CAP_ALL"] }), 'unknown capability: "CAP_ALL"'],
-  [container({ isolation: 2 }), "isolation 'hyperv' is for Windows nodes, which tswarm does not have"],
+  [container({ isolation: 2 }), "isolation 'hyperv' needs Windows nodes, which tswarm does not support"],
   [
     container({ labels: { "com.tswarm.devices": "fuse" } }),
     'label com.tswarm.devices: "fuse" is not a list of devices',
   ],
   [
     container({ privileges: { credentialSpec: { source: { $case: "file", value: "x.json" } } } }),
-    "credential specs are for Windows nodes, which tswarm does not have",
+    "credential specs need Windows nodes, which tswarm does not support",
   ],
-  [seccomp("confined"), "Decoding seccomp profile failed: it is no JSON object"],
+  [seccomp("confined"), "Decoding seccomp profile failed: not a JSON object"],
 ];
 
 for (const [spec, text] of REFUSED) {
@@ -102,8 +102,8 @@ for (const [spec, text] of REFUSED) {
 
 test("refused: files that no container can have", (t) => {
   const check = (file: object) => () => checkServiceSpec(processService("web", 1, secret(file)), []);
-  t.throws(check({ name: "../x" }), { message: /^secret s: the target "\.\.\/x" is not a plain path/ });
-  t.throws(check({ name: "x", uid: "www" }), { message: 'secret s: "www" is not the number of a user or group' });
+  t.throws(check({ name: "../x" }), { message: /^secret s: the target "\.\.\/x" is not a clean path/ });
+  t.throws(check({ name: "x", uid: "www" }), { message: 'secret s: "www" is not a numeric user or group ID' });
 });
 
 const ACCEPTED: Readonly<Record<string, PartialServiceSpec>> = {

@@ -164,7 +164,7 @@ const BAD_SERVICES: readonly (readonly [
     "a network twice",
     { task: { networks: [{ target: "shop" }, { target: "SHOP" }] } },
     INVALID_ARGUMENT,
-    /named twice/,
+    /duplicate network/,
   ],
   ["a name that is taken", { annotations: { name: "WEB" } }, ALREADY_EXISTS, "service WEB already exists"],
   [

@@ -105,7 +105,10 @@ test("a label for tswarm's socket keeps tasks from nodes that would give them th
     t.is(hasPlugins(needed, node()), !isNeeded);
     t.true(hasPlugins(needed, node(SOCKET_PLUGIN)));
   }
-  t.regex(pluginAdvice(SOCKET_PLUGIN, [node()]) ?? "", /^no node gives containers tswarm's socket: upgrade one/);
+  t.regex(
+    pluginAdvice(SOCKET_PLUGIN, [node()]) ?? "",
+    /^no node provides tswarm's Docker socket to containers: upgrade a node/,
+  );
 });
 
 test("new services and new mounts get tswarm's socket, earlier ones keep the engine's, and clients see what they wrote", async (t) => {
@@ -140,7 +143,7 @@ test("labels about the socket take effect or are refused", async (t) => {
   for (const [spec, message] of [
     [service({ [SOCKET]: "docker" }), /^label com.tswarm.docker-socket: "docker" is not tswarm or engine$/],
     [service({ [READ_ONLY]: "yes" }), /"yes" is not true or false$/],
-    [service({ [`${SOCKET}.readonly`]: "true" }), /docker-socket.readonly is unknown: write/],
+    [service({ [`${SOCKET}.readonly`]: "true" }), /docker-socket.readonly is unknown: use/],
     [service({ [READ_ONLY]: "true" }, "/run/tswarm/docker.sock"), /has no effect: mount \/var\/run\/docker.sock/],
     [service({ [SOCKET]: "engine", [READ_ONLY]: "true" }), /the engine's own socket cannot be read-only/],
     [{ ...service(), annotations }, /belongs on the container/],

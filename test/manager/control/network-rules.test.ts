@@ -35,17 +35,14 @@ const BAD: readonly (readonly [NetworkSpec, string])[] = [
   [spec(false, { subnet: "fd00:1::/64" }), "ipam configuration: an IPv6 subnet needs IPv6 enabled"],
   [
     spec(true, { subnet: "fd00:1::1/64" }),
-    "ipam configuration: invalid subnet fd00:1::1/64: host bits are set, fd00:1::/64 has none",
+    "ipam configuration: invalid subnet fd00:1::1/64: host bits are set, use fd00:1::/64",
   ],
-  [spec(true, { subnet: "fd00:1::/127" }), "ipam configuration: subnet fd00:1::/127 must be from /32 to /126"],
-  [spec(true, { subnet: "fd00::/8" }), "ipam configuration: subnet fd00::/8 must be from /32 to /126"],
-  [
-    spec(true, { subnet: "fe80::/64" }),
-    "ipam configuration: subnet fe80::/64 cannot be used: fe80:: lies in fe80::/10",
-  ],
+  [spec(true, { subnet: "fd00:1::/127" }), "ipam configuration: subnet fd00:1::/127 must be between /32 and /126"],
+  [spec(true, { subnet: "fd00::/8" }), "ipam configuration: subnet fd00::/8 must be between /32 and /126"],
+  [spec(true, { subnet: "fe80::/64" }), "ipam configuration: subnet fe80::/64 cannot be used: fe80:: is in fe80::/10"],
   [
     spec(true, { subnet: "::ffff:0:0/96" }),
-    "ipam configuration: subnet ::ffff:0:0/96 cannot be used: ::ffff:0.0.0.0 lies in ::/8",
+    "ipam configuration: subnet ::ffff:0:0/96 cannot be used: ::ffff:0.0.0.0 is in ::/8",
   ],
   [
     spec(true, { subnet: "fd00:1::/64", gateway: "10.0.0.1" }),
@@ -57,16 +54,13 @@ const BAD: readonly (readonly [NetworkSpec, string])[] = [
   ],
   [
     spec(true, { subnet: "fd00:1::/64" }, { subnet: "fd00:2::/64" }),
-    "a network has one IPv6 subnet in this version of tswarm, not 2",
+    "tswarm supports only one IPv6 subnet per network, not 2",
   ],
   [
     NetworkSpec.fromPartial({ annotations: { name: "n" }, ipv6Enabled: true, ingress: true }),
-    "an ingress network with IPv6 is not available in this version of tswarm: published ports are answered over IPv4 alone",
+    "an ingress network with IPv6 is not available in this version of tswarm: published ports are IPv4 only",
   ],
-  [
-    withMtu(true, "1329"),
-    "com.docker.network.driver.mtu: 1329 is too small for IPv6, which needs 1330 below an overlay",
-  ],
+  [withMtu(true, "1329"), "com.docker.network.driver.mtu: 1329 is too small for IPv6, which needs 1330 on an overlay"],
 ];
 
 for (const [bad, message] of BAD) {

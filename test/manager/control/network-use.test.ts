@@ -16,9 +16,13 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
   [
     { task: { runtime: CONTAINER, networks: on("shop", "host") } },
     INVALID_ARGUMENT,
-    /^TaskSpec: a service on network host cannot be on others: its containers use the node's own network alone$/,
+    /^TaskSpec: a service on network host cannot join other networks: its containers use only the node's network stack$/,
   ],
-  [{ task: { runtime: CONTAINER }, networks: on("shop", "bridge") }, UNIMPLEMENTED, /bridge cannot be on others/],
+  [
+    { task: { runtime: CONTAINER }, networks: on("shop", "bridge") },
+    UNIMPLEMENTED,
+    /bridge cannot join other networks/,
+  ],
   [
     { task: { runtime: CONTAINER, networks: on("host") }, endpoint: port(INGRESS) },
     INVALID_ARGUMENT,
@@ -39,12 +43,12 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
   [
     { task: { runtime: CONTAINER, networks: [{ target: "bridge", aliases: ["db"] }] } },
     INVALID_ARGUMENT,
-    /^TaskSpec: network bridge has no names, so the alias db has no effect/,
+    /^TaskSpec: network bridge has no service discovery, so the alias db has no effect/,
   ],
   [
     { task: { networks: [{ target: "shop", addresses: ["10.0.0.9"] }] } },
     INVALID_ARGUMENT,
-    /10.0.0.9 cannot be chosen/,
+    /10.0.0.9 is not supported/,
   ],
 ];
 

@@ -21,7 +21,7 @@ const BAD_NETWORKS: readonly (readonly [fields: NetworkFields, code: status, tex
   [
     { ipv6Enabled: true, driverConfig: { options: { encrypted: "", "com.docker.network.driver.mtu": "1340" } } },
     INVALID_ARGUMENT,
-    /1340 is too small for IPv6, which needs 1364 below an overlay$/,
+    /1340 is too small for IPv6, which needs 1364 on an overlay$/,
   ],
   [
     {
@@ -29,23 +29,23 @@ const BAD_NETWORKS: readonly (readonly [fields: NetworkFields, code: status, tex
       driverConfig: { options: { encryption: "wireguard", "com.docker.network.driver.mtu": "1400" } },
     },
     INVALID_ARGUMENT,
-    /1400 is too small for IPv6, which needs 1404 below an overlay$/,
+    /1400 is too small for IPv6, which needs 1404 on an overlay$/,
   ],
   [{ driverConfig: { options: { "com.docker.network.driver.mtu": "big" } } }, INVALID_ARGUMENT, /driver\.mtu: "big"/],
   [
     { driverConfig: { options: { "com.docker.network.driver.overlay.vxlanid_list": "x" } } },
     INVALID_ARGUMENT,
-    '"x" is no VXLAN id',
+    '"x" is not a VXLAN ID',
   ],
-  [{ ipv6Enabled: true, ingress: true }, UNIMPLEMENTED, /published ports are answered over IPv4 alone$/],
+  [{ ipv6Enabled: true, ingress: true }, UNIMPLEMENTED, /published ports are IPv4 only$/],
   [subnet("fd00::/64"), INVALID_ARGUMENT, "ipam configuration: an IPv6 subnet needs IPv6 enabled"],
   [subnet("10.5.0.0"), INVALID_ARGUMENT, "ipam configuration: invalid subnet 10.5.0.0"],
   [
     subnet("10.5.0.7/24"),
     INVALID_ARGUMENT,
-    "ipam configuration: invalid subnet 10.5.0.7/24: host bits are set, 10.5.0.0/24 has none",
+    "ipam configuration: invalid subnet 10.5.0.7/24: host bits are set, use 10.5.0.0/24",
   ],
-  [subnet("10.5.0.0/31"), INVALID_ARGUMENT, /must be from \/8 to \/30/],
+  [subnet("10.5.0.0/31"), INVALID_ARGUMENT, /must be between \/8 and \/30/],
   [subnet("127.0.0.0/8"), INVALID_ARGUMENT, /cannot be used/],
   [
     subnet("10.5.0.0/24", { gateway: "10.6.0.1" }),
@@ -95,7 +95,7 @@ test("the port of WireGuard is published by no service while a network needs it"
     processService(name, 0, { endpoint: { ports: [{ protocol: 1, targetPort: 80, publishedPort: 4788 }] } });
   const options = { driverConfig: { options: { encryption: "wireguard" } } };
   const dns = await cluster.createService(publishing("dns"));
-  const needed = "WireGuard needs port 4788/udp, which service dns publishes: give the service another first";
+  const needed = "WireGuard needs port 4788/udp, which service dns publishes: change the service's port first";
   await refusedAs(t, cluster.createNetwork("back", options), FAILED_PRECONDITION, needed);
   await cluster.call(ControlService.removeService, { serviceId: dns.id });
   await cluster.createNetwork("back", options);
@@ -141,7 +141,7 @@ test("a network is found by id and by name, and is not removed while in use", as
   t.is((await get("", shop.id)).network?.id, shop.id);
   t.is((await get("SHOP", "")).network?.id, shop.id);
   await refusedAs(t, get("other", ""), NOT_FOUND, "network other not found");
-  await refusedAs(t, get("", ""), INVALID_ARGUMENT, /neither id nor name/);
+  await refusedAs(t, get("", ""), INVALID_ARGUMENT, /network ID or name is missing/);
   const web = await cluster.createService(processService("web", 1, { task: { networks: [{ target: "shop" }] } }));
   t.is(web.spec?.task?.networks[0]?.target, shop.id, "a name becomes an id");
   const remove = (name: string) => cluster.call(ControlService.removeNetwork, { name, networkId: "" });

@@ -70,7 +70,7 @@ test("invalid secrets and configs are refused with SwarmKit's messages", async (
     t,
     secret(secretSpec("s", { templating: { name: "x" } })),
     status.INVALID_ARGUMENT,
-    /of kind x: golang/,
+    /driver x: use golang/,
   );
 });
 
@@ -80,7 +80,7 @@ test("templates that would fail in a task are refused, where they are made or wh
     const spec = configSpec(name, { data: Buffer.from(text), templating: { name: "golang" } });
     return cluster.call(ControlService.createConfig, { spec });
   };
-  const typo = "invalid template: config c, line 2: there is no .Task.Id: .Task has .ID, .Name, .Slot";
+  const typo = "invalid template: config c, line 2: unknown field .Task.Id: .Task has .ID, .Name, .Slot";
   await refused(t, make("c", "\n{{.Task.Id}}"), status.INVALID_ARGUMENT, typo);
   const { config } = await make("site", '{{secret "password"}} {{.Service.Labels.tier}}');
   const configs = [{ configId: config!.id, configName: "site", target: file("site") }];
@@ -88,8 +88,8 @@ test("templates that would fail in a task are refused, where they are made or wh
   const missing = "invalid template: site, line 1: secret: the task has no file password";
   await refused(t, create({ configs }), status.INVALID_ARGUMENT, missing);
   const secrets = [await makeSecret(cluster, "password")];
-  await refused(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no entry tier/);
-  const typed = "invalid template: hostname: there is no .Slot: . has .Service, .Node, .Task";
+  await refused(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no key tier/);
+  const typed = "invalid template: hostname: unknown field .Slot: . has .Service, .Node, .Task";
   await refused(t, create({ hostname: "{{.Slot}}" }), status.INVALID_ARGUMENT, typed);
   const labelled = processService("web", 0, { annotations: { name: "web", labels: { tier: "front" } } });
   await t.notThrowsAsync(cluster.createService(withProcess(labelled, { configs, secrets, env: ["N={{.Task.Slot}}"] })));

@@ -52,7 +52,7 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
       [
         `the test ${JSON.stringify(words)}`,
         health({ test: words }),
-        "ProcessSpec: the test of a HealthConfig is CMD with words, CMD-SHELL with a line, or NONE",
+        "ProcessSpec: the test in HealthConfig must be CMD ARG..., CMD-SHELL COMMAND or NONE",
       ] as const,
   ),
   ["a secret without id", process({ secrets: [{ secretName: "s", target: file("s") }] }), "malformed secret reference"],
@@ -86,37 +86,37 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "a config for the runtime",
     process({ configs: [config("c", { $case: "runtime", value: {} })] }),
-    "config c: a process is given configs as files only",
+    "config c: a process supports only file targets",
   ],
   [
     "a target that climbs",
     process({ secrets: [secret("s", file("../x"))] }),
-    'secret s: the target "../x" is not a plain path: empty parts, . and .. have no place in it',
+    'secret s: the target "../x" is not a clean path: it must not contain empty, . or .. components',
   ],
   [
     "a user by name",
     process({ secrets: [secret("s", file("x", { uid: "www" }))] }),
-    'secret s: "www" is not the number of a user or group',
+    'secret s: "www" is not a numeric user or group ID',
   ],
   [
     "no group at all",
     process({ secrets: [secret("s", file("x", { gid: "4294967295" }))] }),
-    'secret s: "4294967295" is not the number of a user or group',
+    'secret s: "4294967295" is not a numeric user or group ID',
   ],
   [
     "a mode",
     process({ secrets: [secret("s", file("x", { mode: 0o4755 }))] }),
-    "secret s: the mode 4755 is more than 777",
+    "secret s: the mode 4755 must be at most 777",
   ],
   [
     "a volume of the cluster",
     mount({ type: 4 }),
-    "ProcessSpec: mount /mnt: a process can have bind mounts, volumes and tmpfs only",
+    "ProcessSpec: mount /mnt: a process supports only bind, volume and tmpfs mounts",
   ],
   [
     "an image",
     mount({ type: 1, source: "nginx", volumeOptions: { driverConfig: { name: "com.tswarm.image" } } }),
-    "ProcessSpec: mount /mnt: a process runs on the host's files: it cannot mount an image",
+    "ProcessSpec: mount /mnt: image mounts are not supported for a process",
   ],
   [
     "a volume by one letter",
@@ -126,16 +126,16 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "a way out of a volume",
     mount({ type: 1, source: "data", volumeOptions: { subpath: ".." } }),
-    'ProcessSpec: mount /mnt: the subpath ".." is not a plain path: empty parts, . and .. have no place in it',
+    'ProcessSpec: mount /mnt: the subpath ".." is not a clean path: it must not contain empty, . or .. components',
   ],
   ["a relative mount", mount({ target: "mnt" }), 'ProcessSpec: the mount target "mnt" is not an absolute path'],
   [
     "a mount that climbs",
     mount({ target: "/a/../b" }),
-    'ProcessSpec: the mount target "/a/../b" is not a plain path: empty parts, . and .. have no place in it',
+    'ProcessSpec: the mount target "/a/../b" is not a clean path: it must not contain empty, . or .. components',
   ],
   ["a relative source", mount({ source: "srv" }), 'ProcessSpec: mount /mnt: the source "srv" is not an absolute path'],
-  ["a tmpfs of something", mount({ type: 2 }), "ProcessSpec: mount /mnt: a tmpfs has no source"],
+  ["a tmpfs of something", mount({ type: 2 }), "ProcessSpec: mount /mnt: a tmpfs mount cannot have a source"],
   [
     "a mount twice",
     process({
@@ -150,31 +150,31 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "a ulimit that grows",
     ulimit("nofile", 2, 1),
-    "ProcessSpec: ulimit nofile: 2:1 is not a soft limit up to a hard one",
+    "ProcessSpec: ulimit nofile: 2:1 is invalid: soft must be between 0 and hard",
   ],
   [
     "an unlimited soft limit",
     ulimit("nofile", -1, 1),
-    "ProcessSpec: ulimit nofile: -1:1 is not a soft limit up to a hard one",
+    "ProcessSpec: ulimit nofile: -1:1 is invalid: soft must be between 0 and hard",
   ],
-  ["a relative folder", process({ dir: "srv" }), 'ProcessSpec: the working folder "srv" is not an absolute path'],
-  ["a variable", process({ env: ["A$=1"] }), 'ProcessSpec: the environment variable name "A$" cannot be used'],
+  ["a relative folder", process({ dir: "srv" }), 'ProcessSpec: the working directory "srv" is not an absolute path'],
+  ["a variable", process({ env: ["A$=1"] }), 'ProcessSpec: invalid environment variable name "A$"'],
   [
     "a NUL",
     process({ user: "a\0" }),
-    "ProcessSpec: a NUL character has no place in a command, a variable, a folder or a user",
+    "ProcessSpec: NUL character in the command, environment, working directory or user",
   ],
   [
     "a signal",
     process({ stopSignal: "SIGRTMIN" }),
-    'ProcessSpec: "SIGRTMIN" is no signal that stops a process: SIGTERM is, or a number from 1 to 31',
+    'ProcessSpec: "SIGRTMIN" is not a valid stop signal: use a name such as SIGTERM, or a number from 1 to 31',
   ],
-  ["processes", process({ pidsLimit: -1 }), "ProcessSpec: the limit on processes cannot be negative"],
+  ["processes", process({ pidsLimit: -1 }), "ProcessSpec: the pids limit cannot be negative"],
   ["swap alone", resources({ swapBytes: 1 }), "ProcessSpec: a swap limit needs a memory limit"],
   [
     "swappiness",
     resources({ memorySwappiness: 101 }),
-    "ProcessSpec: memory swappiness is a number from 0 to 100, or -1",
+    "ProcessSpec: memory swappiness must be between 0 and 100, or -1",
   ],
   ["a capability", process({ capabilityAdd: ["CAP_FLY"] }), 'ProcessSpec: no such capability: "CAP_FLY"'],
   ["a capability to drop", process({ capabilityDrop: ["fly"] }), 'ProcessSpec: no such capability: "fly"'],

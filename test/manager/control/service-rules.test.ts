@@ -40,7 +40,7 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
     "TaskSpec: rollback-maxfailureratio cannot be less than 0 or bigger than 1",
   ],
   [
-    "a ratio that is no number",
+    "a ratio that is not a number",
     { update: { maxFailureRatio: Number.NaN } },
     "TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1",
   ],
@@ -102,7 +102,7 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "none of a resource",
     generic({ $case: "discreteResourceSpec", value: { kind: "gpu", value: 0 } }),
-    "invalid argument for resource gpu: it must be more than 0, or a value's name",
+    "invalid argument for resource gpu: it must be greater than 0, or a named value",
   ],
 ];
 

@@ -71,7 +71,7 @@ test("a node that turns to another manager before its session is open here gets 
   leader.held();
   dispatcher.superseded([NODE]);
   leader.answer();
-  await t.throwsAsync(begun, { message: /has begun a session with another manager/ });
+  await t.throwsAsync(begun, { message: /started a session with another manager/ });
   t.is(dispatcher.sessions, 0);
   t.deepEqual(leader.heard, [`${NODE} left`]);
 });

@@ -116,7 +116,7 @@ test("each request times out at its own deadline", async (t) => {
   clock.advance(1000);
   await settled();
   t.is(outcomes.length, 1);
-  t.regex(outcomes[0]!, /^n1: no leader/);
+  t.regex(outcomes[0]!, /^n1: this manager cannot reach a leader/);
   clock.advance(2000);
   await settled();
   t.is(outcomes.length, 2);

@@ -33,7 +33,7 @@ test("a node that is not heard of for three periods has no session any more", (t
   t.deepEqual(ended, []);
   clock.advance(100);
   t.deepEqual(ended, [["n1", 0]]);
-  t.regex(reason, /not heard of/);
+  t.regex(reason, /heartbeat timed out/);
   t.like(
     t.throws(() => all.beat("n1", session.id), { instanceOf: StatusError }),
     { code: status.NOT_FOUND },

@@ -154,7 +154,7 @@ test("when most nodes fall silent only half are declared down, and those that re
   const [down, withheld] = [inState("DOWN"), inState("UNKNOWN")];
   t.deepEqual([down.length, withheld.length], [5, 5]);
   const message = store.view((read) => read.get("node", withheld[0]!))?.status?.message ?? "";
-  t.regex(message, /too many nodes fell silent at once/);
+  t.regex(message, /too many nodes stopped responding at once/);
   await pass(200_000);
   t.is(inState("DOWN").length, 5, "as long as nothing changes");
   const again = open("m3");

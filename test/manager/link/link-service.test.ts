@@ -153,7 +153,7 @@ test("a link that says that it is another node's is refused, a second link of a 
   const [first, second] = [new TestLink(t, cluster, 2), new TestLink(t, cluster, 2)];
   await cluster.until("one link is left", () => (first.ended === undefined) !== (second.ended === undefined));
   const left = first.ended ? second : first;
-  t.regex((first.ended ?? second.ended)!.message, /another link/);
+  t.regex((first.ended ?? second.ended)!.message, /a new link/);
   left.send({ $case: "hello", value: { nodeId: nodeId(1), hostname: "", tunnelAddress: "", takesCalls: true } });
   await cluster.until("the link is refused", () => left.ended !== undefined);
   t.regex(left.ended!.message, /INVALID_ARGUMENT/);
@@ -179,7 +179,7 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
     [
       ["host1", "", "ipvs"],
       ["host2", "no permission", ""],
-      ["host3", "no answer within 5000 ms", undefined],
+      ["host3", "no response within 5000 ms", undefined],
       ["host4", "the node's agent is not connected", undefined],
     ],
   );

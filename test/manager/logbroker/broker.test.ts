@@ -95,12 +95,18 @@ test("a node may publish only its own tasks' logs, and only to subscriptions tha
   };
   t.regex(await ended((to) => to.send(line(world[3]!, 1, "x"))), /^PERMISSION_DENIED invalid NodeID: expected=node2/);
   const stolen = { ...world[3]!, nodeId: nodeId(2) };
-  t.regex(await ended((to) => to.send(line(stolen, 1, "x"))), /^PERMISSION_DENIED task \w+ is not one that node node2/);
+  t.regex(
+    await ended((to) => to.send(line(stolen, 1, "x"))),
+    /^PERMISSION_DENIED the logs of task \w+ were not requested from node node2/,
+  );
   t.regex(await ended((to) => to.send(line(world[2]!, 1, "x")), "nosuch"), /^NOT_FOUND unknown subscription/);
   t.regex(await ended((to) => to.send(line(world[2]!, 1, "x")), ""), /^INVALID_ARGUMENT missing subscription/);
   t.regex(await ended((to) => to.send(line(world[2]!, 1, "x".repeat(65_537)))), /^INVALID_ARGUMENT a line is longer/);
   const large = Array.from({ length: 17 }, () => line(world[2]!, 1, "x".repeat(64_000)));
-  t.regex(await ended((to) => to.send(...large)), /^INVALID_ARGUMENT more than 1048576 bytes of lines come at once/);
+  t.regex(
+    await ended((to) => to.send(...large)),
+    /^INVALID_ARGUMENT more than 1048576 bytes of log lines in one batch/,
+  );
   const stranger = listener(t, cluster, 2);
   const other = read(t, world, {}, { serviceIds: [], nodeIds: [nodeId(3)] });
   await cluster.until("node 3 alone is asked", () => agents[1].open.length === 2);
@@ -150,8 +156,8 @@ test("a node that does not listen, or does not answer, is named after a while", 
     await cluster.pass(250);
   }
   await cluster.until("it ends", () => reading.isOver);
-  t.regex(reading.error!.details, /host2 .* has not answered for 10 seconds: logs of web\.\d are missing/);
-  t.regex(reading.error!.details, /host3 .* its agent takes no log subscriptions/);
+  t.regex(reading.error!.details, /host2 .* has not responded for 10 seconds: logs of web\.\d are missing/);
+  t.regex(reading.error!.details, /host3 .* its agent does not accept log subscriptions/);
 });
 
 test("an unscheduled task is reported", async (t) => {
@@ -222,7 +228,7 @@ test("a following reader gets new tasks and node outages, and disconnecting ends
   await cluster.until("it is told", () => reading.notices.some((text) => /host1 .* went down: logs of web/.test(text)));
   third.listen();
   await cluster.until("it is asked again", () => third.heard.filter(({ close }) => !close).length === 2);
-  t.regex(reading.notices.at(-1)!, /host1 .* is back/);
+  t.regex(reading.notices.at(-1)!, /host1 .* is available again/);
 
   reading.call.cancel();
   await cluster.until("the nodes are told to stop", () => agents.every((agent) => agent.open.length === 0));
@@ -251,7 +257,7 @@ test("nodes that never signal idleness, such as Docker's, delay the others only 
   two.send(line(world[3]!, 6, "b"));
   await cluster.until("the first", () => reading.lines.length === 1);
   for (let i = 0; i < 6; i++) await cluster.pass(250);
-  await cluster.until("the first node is not waited for any more", () => reading.lines.length === 2);
+  await cluster.until("the first node was dropped from the log subscription", () => reading.lines.length === 2);
   // After the same delay, the broker stops waiting for the second node too.
   for (let i = 0; i < 6; i++) await cluster.pass(250);
   for (let number = 0; number < 5; number++) {

@@ -25,5 +25,5 @@ test("no new keys are created beside an existing encrypted log", async (t) => {
   mkdirSync(segments, { recursive: true });
   writeFileSync(join(segments, "0000000000000001.wal"), "sealed");
   const error = await t.throwsAsync(openLogKeys(folder, undefined), { instanceOf: KeyFileError });
-  t.regex(error!.message, /keys\.json is missing, and nothing else opens the log in .*raft\/log$/);
+  t.regex(error!.message, /keys\.json is missing, and the Raft log in .*raft\/log cannot be decrypted without it$/);
 });

@@ -293,7 +293,7 @@ test("an update that makes no progress ends, with the reason", (t) => {
   const tasks = [stopped(1), stuck, old(2), old(3)];
   t.deepEqual(timers(reconcile(service({}, UPDATING), tasks)), [700]);
   const message =
-    "for lack of progress in 10m: task new1 is pending (no suitable node (insufficient resources on 3 nodes))";
+    "after no progress for 10m: task new1 is pending (no suitable node (insufficient resources on 3 nodes))";
   t.deepEqual(lines(reconcile(service({}, UPDATING), tasks, 700)), [`update paused ${message}`]);
   t.deepEqual(lines(reconcile(service({}, ROLLBACK_STARTED), tasks, 700)), [`rollback paused ${message}`]);
   const back = previous(service({ failureAction: FailureAction.ROLLBACK }, UPDATING));
@@ -311,7 +311,7 @@ test("the deadline is the service's, counts from the last progress, and can be s
   const quick = labelled(both, "30s");
   t.deepEqual(timers(reconcile(quick, tasks)), [220]);
   t.deepEqual(lines(reconcile(quick, [...tasks.slice(0, 4), young(3, { state: "STARTING", at: 195 })], 226)), [
-    "update paused for lack of progress in 30s: task new1 is pending (no suitable node (insufficient resources on 3 nodes))",
+    "update paused after no progress for 30s: task new1 is pending (no suitable node (insufficient resources on 3 nodes))",
   ]);
   t.deepEqual(timers(reconcile(labelled(both, "0"), tasks)), []);
   t.deepEqual(timers(reconcile(labelled(both, "soon"), tasks)), [790], "what cannot be read counts for nothing");
@@ -328,7 +328,7 @@ test("an advancing image pull counts as progress, however long it takes; a faili
   t.deepEqual(lines(reconcile(service({}, UPDATING), pulling(2000), 2500)), []);
   t.deepEqual(timers(reconcile(service({}, UPDATING), pulling(2000), 2500)), [2600]);
   t.deepEqual(lines(reconcile(service({}, UPDATING), pulling(2000, "no registry answers"), 2500)), [
-    "update paused for lack of progress in 10m: task new1 is preparing (no registry answers)",
+    "update paused after no progress for 10m: task new1 is preparing (no registry answers)",
   ]);
 });
 

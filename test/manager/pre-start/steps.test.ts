@@ -120,7 +120,7 @@ function stepName(task: Task): string {
 test("a new service has no task until its steps have passed, one after the other", async (t) => {
   const one = await App.create(t, app("v1", ["first", "second"]));
   await one.step("v1 first");
-  t.is(one.status, "UPDATING: pre-start step 1 of 2 runs as app-pre-start");
+  t.is(one.status, "UPDATING: pre-start step 1 of 2 is running as app-pre-start");
   t.deepEqual(one.steps, ["v1 first"]);
   await one.end("v1 first", TaskState.COMPLETE);
   await one.step("v1 second");
@@ -226,10 +226,10 @@ test("a rollback to a version whose steps never passed runs them", async (t) => 
 test("a step that runs is not stopped by the next version, nor by the progress deadline", async (t) => {
   const one = await App.updating(t);
   await one.cluster.pass(600_000);
-  t.regex(one.status, /^PAUSED: update paused for lack of progress in 10m: pre-start step 1 of 1 still runs/);
+  t.regex(one.status, /^PAUSED: update paused after no progress for 10m: pre-start step 1 of 1 is still running/);
   await one.update(app("v3", ["migrate"]));
   await one.cluster.manager.idle();
-  t.regex(one.status, /a step of an earlier version still runs; "service rm app-pre-start" stops it/);
+  t.regex(one.status, /a step of an earlier version is still running; "service rm app-pre-start" stops it/);
   t.is((await one.step("v2 migrate")).desiredState, TaskState.COMPLETE);
   await one.end("v2 migrate", TaskState.COMPLETE);
   await one.end("v3 migrate", TaskState.COMPLETE);
@@ -244,7 +244,9 @@ test("a step that has not begun when its version is rolled back never begins", a
   await one.update(
     ServiceSpec.fromPartial({ ...spec, task: { ...spec.task, placement: { constraints: ["node.hostname==host2"] } } }),
   );
-  await one.cluster.until("it says why the step waits", () => /step 1 of 1 waits: no suitable node/.test(one.status));
+  await one.cluster.until("it says why the step waits", () =>
+    /step 1 of 1 is waiting: no suitable node/.test(one.status),
+  );
   await one.rollBack();
   await one.cluster.join(2);
   await one.cluster.manager.idle();
@@ -307,7 +309,7 @@ test("steps that cannot run are refused, and so are all steps while a manager wo
   const job = app("v1", [], { mode: { $case: "globalJob", value: {} } });
   const cases: readonly (readonly [ServiceSpec, RegExp])[] = [
     [labelled("[{"), /label tswarm.pre-start: it is not valid JSON/],
-    [labelled("migrate", job), /a job has no steps/],
+    [labelled("migrate", job), /jobs cannot have steps/],
     [labelled('[{"image":"tool"}]', processService("app", 1)), /step 1: image and privileged are for containers/],
     [labelled('[{"command":"a","working_dir":"here"}]', processService("app", 1)), /step 1: .*not an absolute path/],
   ];

@@ -106,7 +106,7 @@ test("one attachment has all networks of a container, or none of them", async (t
   );
   const refused = "PERMISSION_DENIED: network services not manually attachable";
   t.is(await refusal(attachAll("shop", "services")), refused);
-  t.is(await refusal(attachAll()), "INVALID_ARGUMENT: invalid argument: no network is named");
+  t.is(await refusal(attachAll()), "INVALID_ARGUMENT: invalid argument: no network specified");
 });
 
 test("containers on a node that is drained are attached, too", async (t) => {
@@ -132,19 +132,19 @@ test("invalid attachment requests are refused with a reason", async (t) => {
   const { attachmentId } = await attach(node, "shared");
   t.is(await refusal(attach(node, "nothing")), "NOT_FOUND: network nothing not found");
   t.is(await refusal(attach(node, "services")), "PERMISSION_DENIED: network services not manually attachable");
-  t.is(await refusal(attach(node, "")), "INVALID_ARGUMENT: invalid argument: no network is named");
+  t.is(await refusal(attach(node, "")), "INVALID_ARGUMENT: invalid argument: no network specified");
   t.is(
     await refusal(attach(node, "shared", "10.7.0.1")),
-    "INVALID_ARGUMENT: invalid argument: 10.7.0.1 is no address of network shared",
+    "INVALID_ARGUMENT: invalid argument: 10.7.0.1 is not an address of network shared",
   );
-  t.is(await refusal(attach(node, "shared", "x")), 'INVALID_ARGUMENT: invalid argument: "x" is no address');
+  t.is(await refusal(attach(node, "shared", "x")), 'INVALID_ARGUMENT: invalid argument: "x" is not a valid IP address');
   t.is(
     await refusal(call(other, detachNetwork, { attachmentId })),
     `PERMISSION_DENIED: attachment ${attachmentId} doesn't belong to this node`,
   );
   t.is(
     await refusal(call(node, detachNetwork, { attachmentId: "" })),
-    "INVALID_ARGUMENT: invalid argument: no attachment is named",
+    "INVALID_ARGUMENT: invalid argument: attachment ID is missing",
   );
   t.is(await refusal(call(node, detachNetwork, { attachmentId: "gone" })), "NOT_FOUND: attachment gone not found");
 });
@@ -165,6 +165,6 @@ test("a node that was taken over cannot fill the store with attachments", async 
   await store.batch(more, (tx, one) => tx.create("task", one));
   t.is(
     await refusal(attach(node, id)),
-    `RESOURCE_EXHAUSTED: node ${nodeId(2)} has ${MAX_ATTACHMENTS_PER_NODE} attachments: it can have no more`,
+    `RESOURCE_EXHAUSTED: node ${nodeId(2)} has reached the limit of ${MAX_ATTACHMENTS_PER_NODE} attachments`,
   );
 });

@@ -109,7 +109,7 @@ test("a container that waits for an engine leaves its node when none comes back;
   t.is(reasonOf(first!), undefined, "it may come back");
   world.clock.advance(1);
   await world.loop.idle();
-  t.is(reasonOf(first!), "assigned node runs no containers any more (the engine does not run)");
+  t.is(reasonOf(first!), "assigned node can no longer run containers (the engine does not run)");
   t.is(reasonOf(second!), undefined);
   const next = world.tasks().find(({ nodeId }) => nodeId === "b");
   t.is(next?.desiredState, TaskState.RUNNING, "nobody waits for what cannot have begun");

@@ -36,8 +36,7 @@ test("when a node has less, the oldest tasks stay as far as they fit", (t) => {
     ready("a", { description: { resources: { nanoCpus: cpus * 1e9, memoryBytes: gib * 2 ** 30 } } });
   const spec = (cpus: number, gib = 0) => ({ spec: reserves(cpus * 1e9, gib * 2 ** 30) });
   const tasks = on(spec(2), spec(1), {}, spec(1), spec(0, 4));
-  const lacks = (id: string, what: string) =>
-    `${id}: assigned node no longer has the resources that are reserved (${what})`;
+  const lacks = (id: string, what: string) => `${id}: assigned node no longer has the reserved resources (${what})`;
   t.deepEqual(plan(has(4, 8), tasks), []);
   t.deepEqual(plan(has(3, 8), tasks), [lacks("t3", "CPUs")]);
   t.deepEqual(plan(has(2, 1), tasks), [lacks("t1", "CPUs"), lacks("t3", "CPUs"), lacks("t4", "memory")]);

@@ -16,6 +16,6 @@ test("host-gateway needs an agent of this release", (t) => {
   t.false(hasPlugins(needed, node("volume-pins")));
   t.is(
     pluginAdvice(needed.at(-1)!, [node("volume-pins")]),
-    "no node's release of tswarm has host-gateway: upgrade one",
+    "no node's tswarm version supports host-gateway: upgrade a node",
   );
 });

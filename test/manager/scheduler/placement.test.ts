@@ -279,7 +279,7 @@ test("an unschedulable container gets advice from the node that is closest to ru
   );
   t.is(
     reasonOf(container({ "com.tswarm.privileged": "true" }), ready("a", runs)),
-    `${missing("1 node")}no node allows privileged containers: start tswarmd with --allow privileged on one that may`,
+    `${missing("1 node")}no node allows privileged containers: start tswarmd with --allow privileged on a suitable node`,
   );
   t.is(reasonOf(container({ "com.tswarm.gpus": "all" }), ready("a", runs)), undefined);
   const restricted = ready("a", engine({}, ["Runtime", "container"], ["Restriction", "no-host-access"]));
@@ -294,7 +294,7 @@ test("an unschedulable container gets advice from the node that is closest to ru
     ["Privilege", "devices"],
   ] as [string, string][];
   t.regex(reasonOf(named, ready("a", runs))!, /start tswarmd with --allow devices/);
-  t.regex(reasonOf(named, ready("a", engine({}, ...devices)))!, /no node that allows devices knows CDI names/);
+  t.regex(reasonOf(named, ready("a", engine({}, ...devices)))!, /no node that allows devices supports CDI names/);
   t.is(reasonOf(named, ready("a", engine({}, ...devices, ["Privilege", "cdi-devices"]))), undefined);
   const global = task("x", { ...container(), nodeId: "a" });
   const decision = placeOnItsNode(
@@ -321,7 +321,7 @@ test("an IPv6 task is placed only on nodes whose kernel and agent support IPv6",
   t.is(Object.keys(place(t, tasks(5, on({})), nodes).counts).length, 5);
   t.is(Object.keys(place(t, tasks(5, on({ ipv6Enabled: true, ingress: true })), nodes).counts).length, 5);
   t.deepEqual(place(t, tasks(1, on({ ipv6Enabled: true })), nodes.slice(2, 4)).reasons, [
-    "no suitable node (IPv6 networks not carried by 2 nodes)",
+    "no suitable node (IPv6 networks not supported on 2 nodes)",
   ]);
 });
 
@@ -346,10 +346,10 @@ test("a task on an encrypted network goes where it can be encrypted, and the rea
   t.is(Object.keys(place(t, tasks(5, on({ encrypted: "false" })), nodes).counts).length, 5);
   const reasons = (options: object, count: number) => place(t, tasks(1, on(options)), nodes.slice(1, count)).reasons;
   t.deepEqual(reasons({ encrypted: "" }, 4), [
-    "no suitable node (encrypted networks not carried by 3 nodes): no node encrypts by IPsec: the kernel has no ESP",
+    "no suitable node (encrypted networks not supported on 3 nodes): no node supports IPsec encryption: the kernel has no ESP",
   ]);
   t.deepEqual(place(t, tasks(1, on({ encryption: "wireguard" })), nodes.slice(3, 4)).reasons, [
-    "no suitable node (encrypted networks not carried by 1 node): no node encrypts by WireGuard: install this version of tswarm on the nodes too",
+    "no suitable node (encrypted networks not supported on 1 node): no node supports WireGuard encryption: install this version of tswarm on the nodes too",
   ]);
 });
 
@@ -467,7 +467,7 @@ test("a task with a node of its own: it fits or says why", (t) => {
     return entry ? entry.id : (rest as { readonly reason: string }).reason;
   };
   t.is(decide("a", [ready("a")]), "a");
-  t.is(decide("a", []), "no suitable node (its node is gone)");
+  t.is(decide("a", []), "no suitable node (its node was removed)");
   t.is(
     decide("a", [ready("a", { status: { state: NodeState.DOWN } }), ready("b")]),
     "no suitable node (1 node not available for new tasks)",

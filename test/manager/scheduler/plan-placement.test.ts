@@ -99,5 +99,5 @@ test("a plan from the store itself; one that would take long is refused", async 
     planPlacement(looked, spec(), 1, { serviceId: "web" }).nodes.map(({ nodeId }) => nodeId),
     ["b"],
   );
-  t.throws(() => planPlacement(looked, spec(), MAX_PLANNED_TASKS + 1), { message: /10000 tasks at most, not 10001/ });
+  t.throws(() => planPlacement(looked, spec(), MAX_PLANNED_TASKS + 1), { message: /at most 10000 tasks, not 10001/ });
 });

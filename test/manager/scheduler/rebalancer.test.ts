@@ -111,7 +111,7 @@ test("a moved task records the reason, and a failed move ends the rebalancing", 
   const all = () => world.store.view((read) => read.all("task"));
   const evicted = () => all().filter((task) => evictionReason(task) !== undefined);
   t.is(evicted().length, 1);
-  t.regex(evictionReason(evicted()[0]!)!, /^moved so that the service is spread evenly again: node c /);
+  t.regex(evictionReason(evicted()[0]!)!, /^moved to rebalance the service: node c /);
   await world.pass(120_000);
   t.is(evicted().length, 1, "no second one is sent after it");
 });
@@ -130,9 +130,9 @@ test("a service that cannot be rebalanced reports why", async (t) => {
       },
     },
   );
-  t.is((await world.rebalancer.plan("g")).reason, "only replicated services are spread over nodes");
-  t.regex((await world.rebalancer.plan("p")).reason!, /packed onto few nodes/);
-  t.is((await world.rebalancer.plan("none")).reason, "there is no such service");
+  t.is((await world.rebalancer.plan("g")).reason, "only replicated services can be rebalanced");
+  t.regex((await world.rebalancer.plan("p")).reason!, /uses the binpack strategy/);
+  t.is((await world.rebalancer.plan("none")).reason, "service not found");
 });
 
 for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {

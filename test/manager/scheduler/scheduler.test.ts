@@ -195,7 +195,7 @@ test("decisions and reasons that fail to commit are retried", async (t) => {
   const [placed, left] = task("t1").nodeId === "" ? ["t2", "t1"] : ["t1", "t2"];
   t.is(task(placed!).nodeId, "a");
   t.is(task(left!).status?.err, "no suitable node (insufficient resources on 1 node)");
-  t.is(task("t3").status?.err, "no suitable node (its node is gone)");
+  t.is(task("t3").status?.err, "no suitable node (its node was removed)");
 });
 
 test("a changed pending reason is written at once to a few tasks, and after a delay to many", async (t) => {

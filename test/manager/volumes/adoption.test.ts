@@ -46,7 +46,7 @@ test("a node that is down is waited for if a task has run there", async (t) => {
   await world.setNode("c", "down");
   await world.beginTerm();
   await world.pass(3_600_000);
-  t.regex(world.reason("db")!, /^volume data may be on a node that does not answer: c \(no answer\)/);
+  t.regex(world.reason("db")!, /^volume data may be on a node that is not responding: c \(no response\)/);
   await world.setNode("c", "up");
   t.deepEqual(world.nodesOf("db"), ["c"]);
 });

@@ -50,7 +50,7 @@ test("an at-most-one task on a node that is down is replaced only when the node 
   t.deepEqual(world.nodesOf("db"), [nodeId]);
   t.is(
     world.reason("db"),
-    `waits for task ${id} to stop on node ${nodeId}, which is down: if that host is off for good, run "tsctl node rm --force ${nodeId}"`,
+    `waits for task ${id} to stop on node ${nodeId}, which is down: if that host is permanently down, run "tsctl node rm --force ${nodeId}"`,
   );
   await world.removeNode(nodeId);
   t.is(world.running("db").length, 1);

@@ -128,10 +128,10 @@ for (const step of STEPS) {
 }
 
 const TROUBLE: readonly (readonly [string, (world: VolumeWorld) => Promise<unknown>, RegExp])[] = [
-  ["is cancelled", (world) => world.volumes.pins.cancelMove({ name: "data" }), /^the move was cancelled$/],
+  ["is cancelled", (world) => world.volumes.pins.cancelMove({ name: "data" }), /^the move was canceled$/],
   ["loses its target", (world) => world.setNode("b", "down"), /^node b is down$/],
   ["hears nothing of its target", async (world) => world.silent.add("b"), /^node b does not answer$/],
-  ["finds its target drained", (world) => world.setNode("b", "drained"), /^node b takes no tasks any more$/],
+  ["finds its target drained", (world) => world.setNode("b", "drained"), /^node b no longer accepts tasks$/],
 ];
 
 for (const [name, happen, error] of TROUBLE) {
@@ -157,7 +157,7 @@ test("a move fails when a user does not stop, and nothing starts beside it", asy
   world.slow.add(id);
   const record = await move(world);
   await world.pass(45_000);
-  t.regex(record().error, /^task db\.1\.\w+ has not stopped in time$/);
+  t.regex(record().error, /^task db\.1\.\w+ did not stop in time$/);
   t.like(world.running("db"), [{ id }, undefined]);
 });
 
@@ -175,7 +175,7 @@ const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unkn
   [
     "a constraint",
     (world) => world.deploy("db", { task: on("a") }),
-    /does not take service db \(scheduling constraints not satisfied\)$/,
+    /cannot run service db \(scheduling constraints not satisfied\)$/,
   ],
   [
     "a global user",
@@ -223,7 +223,7 @@ test("a release after a move does not start on the copy that the source has yet 
   await world.setNode("b", "drained");
   await world.volumes.pins.release("data");
   await world.setNode("a", "up");
-  t.regex(world.reason("db")!, /^volume data is to start empty, but no node without an old copy takes the task/);
+  t.regex(world.reason("db")!, /^volume data must start empty, but no node without an old copy can run the task/);
 });
 
 test("a job that completes while a move stops it does not run again, even without a task history", async (t) => {

@@ -93,7 +93,7 @@ const STRANDED: readonly (readonly [string, (world: VolumeWorld, home: string) =
   [
     "unsuitable",
     (world) => world.deploy("db", { task: { placement: { constraints: ["node.labels.disk==ssd"] } } }),
-    `does not take the task (scheduling constraints not satisfied): ${HELP}`,
+    `cannot run the task (scheduling constraints not satisfied): ${HELP}`,
   ],
   [
     "removed",
@@ -279,7 +279,7 @@ test("a new volume waits a while for a node that does not answer, and not for on
   world.put("c");
   world.silent.add("c");
   await world.deploy("db");
-  t.regex(world.reason("db")!, /^volume data may be on a node that does not answer: c \(no answer\)/);
+  t.regex(world.reason("db")!, /^volume data may be on a node that is not responding: c \(no response\)/);
   await world.deploy("other", { volumes: ["other"] });
   await world.pass(5000);
   world.silent.clear();

@@ -30,7 +30,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, Wish, read
       }),
     "web",
     { volumes: ["cache"] },
-    [/^volume cache exists, and keeps its labels: it stays per-node until it is removed$/],
+    [/^volume cache already exists and keeps its labels: it stays per-node until it is removed$/],
   ],
   ["a second user", NOTHING, "reader", {}, []],
   ["replicas on a new volume", NOTHING, "web", { replicas: 3, volumes: ["cache"] }, []],
@@ -39,7 +39,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, Wish, read
     NOTHING,
     "db",
     { task: on("b") },
-    [/^a new task would wait: volume data is on node a, which does not take the task/],
+    [/^a new task would wait: volume data is on node a, which cannot run the task/],
   ],
   [
     "a new service for a drained holder",
@@ -117,7 +117,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, Wish, read
     (world) => world.setNode("c", "down"),
     "new",
     { volumes: ["other"] },
-    [/^node c does not say whether it has volume other: it starts empty$/],
+    [/^node c did not report whether it has volume other: it starts empty$/],
   ],
 ];
 
@@ -139,8 +139,8 @@ test("changed driver options are refused with the node and the command, but not 
   const world = await VolumeWorld.of(t, ["a"]);
   await world.deploy("db", device("/dev/sdb"));
   const message =
-    'volume data exists on node a with another driver option "device", and a volume cannot be changed: ' +
-    'give the new one another name, or stop its users and run "tsctl volume rm --force --node a data"';
+    'volume data exists on node a with a different driver option "device", and a volume cannot be changed: ' +
+    'use another name, or stop the tasks that use it and run "tsctl volume rm --force --node a data"';
   await t.throwsAsync(check(world, "db", device("/dev/sdc")), { message });
   await t.throwsAsync(check(world, "new", device("/dev/sdc")), { message });
   await t.throwsAsync(
@@ -198,5 +198,5 @@ test("a plan puts each slot on its volume's node, and names those that would be 
   ]);
   const stranded = plan({ task: on("b") });
   t.like(stranded, { nodes: [{ nodeId: "b", tasks: 1 }], unplaced: 2 });
-  t.regex(stranded.reason, /^volume data1 is on node c, which does not take the task/);
+  t.regex(stranded.reason, /^volume data1 is on node c, which cannot run the task/);
 });

@@ -291,8 +291,8 @@ test("a user-defined kind is watched as a resource kind", async (t) => {
 
 const REFUSED: readonly [string, Parameters<typeof WatchRequest.fromPartial>[0], status, RegExp][] = [
   ["no entry", {}, status.INVALID_ARGUMENT, /no entries/],
-  ["no kind", { entries: [{ action: ALL }] }, status.INVALID_ARGUMENT, /names no kind/],
-  ["no action", { entries: [{ kind: "task" }] }, status.INVALID_ARGUMENT, /asks for no action/],
+  ["no kind", { entries: [{ action: ALL }] }, status.INVALID_ARGUMENT, /does not specify an object kind/],
+  ["no action", { entries: [{ kind: "task" }] }, status.INVALID_ARGUMENT, /specifies no action/],
   ["an empty filter", { entries: [{ kind: "task", action: 1, filters: [{}] }] }, status.INVALID_ARGUMENT, /is empty/],
   [
     "a filter of another kind",
@@ -304,7 +304,7 @@ const REFUSED: readonly [string, Parameters<typeof WatchRequest.fromPartial>[0],
     "a version to come",
     { entries: [{ kind: "task", action: 1 }], resumeFrom: { index: 99 } },
     status.FAILED_PRECONDITION,
-    /version 99 is not known here: the latest is 0/,
+    /version 99 is unknown: the latest is 0/,
   ],
 ];
 for (const [what, request, code, message] of REFUSED) {
@@ -352,7 +352,7 @@ test("what is compacted is refused with a clear text", async (t) => {
   t.true(store.oldestVersion > 0);
   const error = await watch({ entries: [{ kind: "secret", action: 1 }], resumeFrom: { index: 1 } }).failed();
   t.is(error.code, status.OUT_OF_RANGE);
-  t.regex(error.details, /compacted: they are known from version \d+ on; list the objects anew/);
+  t.regex(error.details, /compacted: history starts at version \d+; list the objects again/);
   const resumed = watch({
     entries: [{ kind: "secret", action: 1 }],
     resumeFrom: { index: store.oldestVersion },
@@ -387,7 +387,7 @@ test("a slow client loses nothing while the history holds it, and is cut off whe
   lost.call.resume();
   const error = await lost.failed();
   t.is(error.code, status.RESOURCE_EXHAUSTED);
-  t.regex(error.details, /more slowly than they come/);
+  t.regex(error.details, /the watcher is too slow/);
 });
 
 test("a manager that stops ends its watches; a client that goes is forgotten", async (t) => {

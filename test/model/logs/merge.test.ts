@@ -31,13 +31,13 @@ test("a source's change of state takes effect once its buffered items are consum
   a.offer([1, 2]);
   a.close();
   t.false(a.isClosed);
-  t.throws(() => a.offer([3]), { message: /before its last offer/ });
+  t.throws(() => a.offer([3]), { message: /before its previous ones/ });
   t.deepEqual(merge.take(1), [1]);
   t.deepEqual(usedUp, []);
   t.deepEqual(merge.take(1), [2]);
   t.deepEqual(usedUp, ["a"]);
   t.true(a.isClosed);
-  t.throws(() => a.offer([3]), { message: /after its end/ });
+  t.throws(() => a.offer([3]), { message: /after it ended/ });
 });
 
 test("equal items come out in the order in which their sources were opened", (t) => {

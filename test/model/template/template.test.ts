@@ -101,37 +101,40 @@ for (const [title, cases] of Object.entries(FILLED)) {
 }
 
 const REFUSED: readonly (readonly [string, RegExp])[] = [
-  ["{{.Nope}}", /^there is no \.Nope: \. has \.Name, \.Endpoints, /],
-  ["{{.Storage.Nope}}", /^there is no \.Storage\.Nope: \.Storage has \.MetadataPath, \.TLSPath$/],
-  ["{{.Name.Foo}}", /^there is no \.Name\.Foo: \.Name is a text$/],
-  ["{{.Storage.constructor}}", /^there is no/],
-  ["{{.Labels.nope}}", /^\.Labels has no entry nope \(index \.Labels "nope" is empty then\)$/],
-  ["{{foo}}", /^there is no function foo: there are and, eq, /],
-  ["{{constructor}}", /^there is no function constructor/],
-  ["{{$x}}", /no variable \$x/],
-  ["{{if true}}{{$x := 2}}{{end}}{{$x}}", /no variable \$x/],
+  ["{{.Nope}}", /^unknown field \.Nope: \. has \.Name, \.Endpoints, /],
+  ["{{.Storage.Nope}}", /^unknown field \.Storage\.Nope: \.Storage has \.MetadataPath, \.TLSPath$/],
+  ["{{.Name.Foo}}", /^unknown field \.Name\.Foo: \.Name is a text$/],
+  ["{{.Storage.constructor}}", /^unknown field/],
+  ["{{.Labels.nope}}", /^\.Labels has no key nope \(index \.Labels "nope" gives an empty value\)$/],
+  ["{{foo}}", /^function foo not defined: use and, eq, /],
+  ["{{constructor}}", /^function constructor not defined/],
+  ["{{$x}}", /undefined variable \$x/],
+  ["{{if true}}{{$x := 2}}{{end}}{{$x}}", /undefined variable \$x/],
   ["{{}}", /a value is missing/],
-  ["{{.Name", /never closed/],
-  ['{{"unclosed}}', /never ends/],
+  ["{{.Name", /unclosed/],
+  ['{{"unclosed}}', /unterminated string/],
   ["{{'x'}}", /double quotes/],
-  ["{{.Name)}}", /\) has no place/],
-  ["{{(.Name}}", /\( is never closed/],
+  ["{{.Name)}}", /unexpected \)/],
+  ["{{(.Name}}", /unclosed \(/],
   ["{{if .Name}}x", /\{\{if\}\} has no \{\{end\}\}/],
-  ["{{end}}", /ends nothing/],
-  ["{{break}}", /outside of a \{\{range\}\}/],
+  ["{{end}}", /unexpected \{\{/],
+  ["{{break}}", /outside \{\{range\}\}/],
   ['{{"a" | "b"}}', /only a function can follow/],
   ['{{"a"}}{{"a""b"}}', /a space is missing/],
-  ['{{.Name "x"}}', /no function/],
+  ['{{.Name "x"}}', /not a function/],
   ["{{upper}}", /^upper takes at least 1 argument, not 0$/],
   ['{{upper "a" "b"}}', /^upper takes at most 1 argument, not 2$/],
-  ["{{upper 3}}", /^upper: a text is needed, not a number$/],
+  ["{{upper 3}}", /^upper: expected a string, got a number$/],
   ['{{eq 1 "1"}}', /^eq: a number cannot be compared with a text$/],
-  ['{{index (split "a,b" ",") 2}}', /there is no entry 2: the list has 2/],
+  ['{{index (split "a,b" ",") 2}}', /index 2 out of range: the length is 2/],
   ['{{range "abc"}}{{end}}', /needs a list or a map/],
-  ['{{template "nope"}}', /there is no template "nope"/],
-  ['{{define "t"}}{{template "t"}}{{end}}{{template "t"}}', /without an end/],
+  ['{{template "nope"}}', /undefined template "nope"/],
+  ['{{define "t"}}{{template "t"}}{{end}}{{template "t"}}', /nested too deeply/],
   [`${"{{if true}}".repeat(200)}${"{{end}}".repeat(200)}`, /nested too deeply/],
-  ["{{range 1000}}{{range 1000}}{{end}}x{{end}}{{range 1000}}{{range 1000}}x{{end}}{{end}}", /does too much/],
+  [
+    "{{range 1000}}{{range 1000}}{{end}}x{{end}}{{range 1000}}{{range 1000}}x{{end}}{{end}}",
+    /exceeds the execution limit/,
+  ],
   ['{{$x := "ab"}}{{range 60}}{{$x = printf "%s%s" $x $x}}{{end}}', /too long/],
   ['{{pad "x" 999999999 0}}', /too many/],
 ];
@@ -166,7 +169,7 @@ test("a check finds errors in branches that are not taken, and ignores those tha
   }
   t.throws(() => check("{{.Labels.nope}}"));
   t.notThrows(() => check("{{.Labels.nope}}", "sample"));
-  t.throws(() => check("{{.Labels.nope}}{{.Nope}}", "sample"), { message: /no \.Nope/ });
+  t.throws(() => check("{{.Labels.nope}}{{.Nope}}", "sample"), { message: /unknown field \.Nope/ });
 });
 
 test("a very long run of white space is processed quickly", (t) => {

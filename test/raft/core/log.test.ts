@@ -185,10 +185,10 @@ test("stored entries are reconciled with the snapshot and commit index, and gaps
   t.like(new RaftLog(snapshotAt(4, 3), entries(3, 1, 2, 2), 4, 4), { first: 5, last: 4, lastTerm: 3 });
   t.like(new RaftLog(snapshotAt(9, 3), entries(3, 1, 2, 2), 9, 9), { first: 10, last: 9, lastTerm: 3 });
   t.throws(() => new RaftLog(snapshotAt(4, 2), entries(6, 2), 0, 4), {
-    message: "the log begins at entry 6, and the snapshot ends at 4",
+    message: "the log begins at entry 6, but the snapshot ends at 4",
   });
   t.throws(() => new RaftLog(snapshotAt(0, 0), [entry(1, 1), entry(3, 1)], 0, 0), {
-    message: "the log goes from entry 1 to entry 3",
+    message: "the log jumps from entry 1 to entry 3",
   });
 });
 

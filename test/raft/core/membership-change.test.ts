@@ -102,11 +102,15 @@ const REFUSED: readonly (readonly [name: string, attempt: () => unknown, message
   [
     "jointly while joint",
     () => enterJoint(enterJoint(voters("1"), false, parts("v2")), true, parts("v3")),
-    /joint configuration already/,
+    /already in a joint configuration/,
   ],
   ["jointly from nothing", () => enterJoint(NO_MEMBERSHIP, true, parts("v1")), /without voters/],
-  ["an end without a joint configuration", () => leaveJoint(voters("1")), /no joint configuration/],
-  ["an unknown kind", () => applySimpleChange(voters("1"), [{ type: 9 as ConfChangeType, nodeId: "2" }]), /kind 9/],
+  [
+    "an end without a joint configuration",
+    () => leaveJoint(voters("1")),
+    /(not in|cannot enter) a joint configuration/,
+  ],
+  ["an unknown kind", () => applySimpleChange(voters("1"), [{ type: 9 as ConfChangeType, nodeId: "2" }]), /type 9/],
   [
     "learner and voter",
     () => restoreMembership({ ...confStateOf(voters("1")), learners: ["1"] }),
@@ -120,14 +124,18 @@ const REFUSED: readonly (readonly [name: string, attempt: () => unknown, message
   [
     "to learn without going",
     () => restoreMembership({ ...confStateOf(voters("1")), votersOutgoing: ["1"], learnersNext: ["2"] }),
-    /does not go/,
+    /not an outgoing voter/,
   ],
   [
     "to learn and to vote",
     () => restoreMembership({ ...confStateOf(voters("1")), votersOutgoing: ["1"], learnersNext: ["1"] }),
     /learner and a voter/,
   ],
-  ["to leave nothing", () => restoreMembership({ ...confStateOf(voters("1")), autoLeave: true }), /there is none/],
+  [
+    "to leave nothing",
+    () => restoreMembership({ ...confStateOf(voters("1")), autoLeave: true }),
+    /without a joint configuration/,
+  ],
   ["learners alone", () => restoreMembership({ ...confStateOf(NO_MEMBERSHIP), learners: ["1"] }), /no voter/],
 ];
 
@@ -144,7 +152,7 @@ test("the transition and the number of changes decide between a simple and a joi
   t.is(by(ConfChangeTransitionAuto, "v2 v3"), "1 2 3|1|||auto");
   t.is(by(ConfChangeTransitionJointImplicit, "v2"), "1 2|1|||auto");
   t.is(by(ConfChangeTransitionJointExplicit, "v2"), "1 2|1||");
-  t.throws(() => by(ConfChangeTransitionAuto, ""), { message: /no joint configuration/ });
+  t.throws(() => by(ConfChangeTransitionAuto, ""), { message: /(not in|cannot enter) a joint configuration/ });
 });
 
 const anyChange = fc.record({

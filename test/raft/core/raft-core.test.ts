@@ -143,11 +143,11 @@ test("an invalid configuration is rejected at the start", (t) => {
         applied: 0,
       },
     );
-  t.throws(start({ id: NOBODY }), { message: /needs an id/ });
-  t.throws(start({ electionTicks: 1 }), { message: /must be longer/ });
-  t.throws(start({ heartbeatTicks: 0 }), { message: /must be longer/ });
+  t.throws(start({ id: NOBODY }), { message: /needs an ID/ });
+  t.throws(start({ electionTicks: 1 }), { message: /must be greater/ });
+  t.throws(start({ heartbeatTicks: 0 }), { message: /must be greater/ });
   t.throws(start({ maxInflightMessages: 0 }), { message: /at least one message/ });
-  t.throws(start({ readOnly: "lease" }), { message: /check of the quorum/ });
+  t.throws(start({ readOnly: "lease" }), { message: /quorum check/ });
 });
 
 test("the status describes the member and, on a leader, its followers", (t) => {

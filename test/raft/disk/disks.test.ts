@@ -115,7 +115,7 @@ test("a folder that is only read is not changed", (t) =>
       () => disk.remove("a"),
       () => disk.syncFolder(),
     ]) {
-      await t.throwsAsync(async () => change(), { instanceOf: DiskError, message: /reading alone/ });
+      await t.throwsAsync(async () => change(), { instanceOf: DiskError, message: /read-only/ });
     }
     await t.throwsAsync(new FolderDisk(join(folder, "none"), { readOnly: true }).list(), { instanceOf: DiskError });
     t.deepEqual(await readdir(folder), ["a"]);

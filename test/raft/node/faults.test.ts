@@ -56,7 +56,9 @@ test("a state machine that throws ends the member", async (t) => {
   const cluster = await TestCluster.of(1);
   const { node, machine, failures } = cluster.get("a");
   machine.fault = new Error("a fault of ours");
-  await t.throwsAsync(cluster.outcome(node.propose(Buffer.from("x"), "x")), { message: /may have happened/ });
+  await t.throwsAsync(cluster.outcome(node.propose(Buffer.from("x"), "x")), {
+    message: /may or may not have been applied/,
+  });
   t.is(failures[0]?.message, "a fault of ours");
 });
 

@@ -257,7 +257,7 @@ test("no further voter is added while one that never started is unreachable", as
     instanceOf: RaftError,
   });
   t.is(refused?.code, "membership-refused");
-  t.regex(refused?.message ?? "", /of 3 managers only 2 can be reached/);
+  t.regex(refused?.message ?? "", /only 2 of 3 managers are reachable/);
   await cluster.join("c");
   await cluster.join("d");
   await cluster.write("four");

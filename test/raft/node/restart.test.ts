@@ -46,7 +46,7 @@ test("bootstrap and join count only for a new log", async (t) => {
 test("there is nothing to restart, or to force, without a log", async (t) => {
   const cluster = new TestCluster();
   for (const kind of ["restart", "force-new-cluster"] as const) {
-    await t.throwsAsync(cluster.start("a", { kind }), { instanceOf: RaftStartError, message: /no log/ });
+    await t.throwsAsync(cluster.start("a", { kind }), { instanceOf: RaftStartError, message: /no Raft log/ });
   }
 });
 

@@ -80,7 +80,7 @@ test("a snapshot truncated at a frame boundary is reported as damaged", async (t
   for (const { offset } of frames) {
     const other = await written([Buffer.alloc(FRAME_BYTES), Buffer.alloc(FRAME_BYTES), Buffer.from("end")]);
     other.file(NAME).truncate(offset);
-    const error = await t.throwsAsync(read(other), { instanceOf: LogDamagedError, message: /ends too early/ });
+    const error = await t.throwsAsync(read(other), { instanceOf: LogDamagedError, message: /is truncated/ });
     t.is(error.offset, offset);
   }
 });
@@ -93,11 +93,11 @@ test("reordered or duplicated frames fail to decrypt", async (t) => {
   t.is(first.length, second.length);
   const [one, two] = [file.read(first.offset, first.length), file.read(second.offset, second.length)];
   file.write(first.offset, two);
-  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 0 cannot be opened/ });
+  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 0 cannot be decrypted/ });
   file.write(second.offset, one);
-  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 0 cannot be opened/ });
+  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 0 cannot be decrypted/ });
   file.write(first.offset, one);
-  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 1 cannot be opened/ });
+  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 1 cannot be decrypted/ });
 });
 
 test("any flipped bit and any trailing data are detected", async (t) => {
@@ -110,5 +110,5 @@ test("any flipped bit and any trailing data are detected", async (t) => {
   }
   const longer = await written([Buffer.from("some state")]);
   longer.file(NAME).write(size, Buffer.from([0]));
-  await t.throwsAsync(read(longer), { instanceOf: LogDamagedError, message: /goes on after the last frame/ });
+  await t.throwsAsync(read(longer), { instanceOf: LogDamagedError, message: /unexpected data after the last frame/ });
 });

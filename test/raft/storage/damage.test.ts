@@ -160,7 +160,7 @@ test("a segment of another log with the same key and name is reported", async (t
   const file = disk.file(name);
   file.truncate(0);
   file.write(0, bytes);
-  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /does not follow|cannot be opened/ });
+  await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /does not follow|cannot be decrypted/ });
 });
 
 test("with an unknown key it is locked, not damaged; the key is named, its bytes are not", async (t) => {
@@ -179,7 +179,7 @@ test("a key with the right id and other bytes is damage that names the file", as
   const ring = Object.assign(testKeyRing(9), wrong);
   await t.throwsAsync(openLogStorage({ disk, keyRing: ring }).load(), {
     instanceOf: LogDamagedError,
-    message: /cannot be opened with key/,
+    message: /cannot be decrypted with key/,
   });
 });
 
@@ -207,7 +207,7 @@ test("a torn write at the end is cut off with a note, and the log goes on", asyn
   const found = await read(disk);
   t.is(found.text, text);
   t.is(found.state.notes.length, 1);
-  t.regex(found.state.notes[0]!, new RegExp(`^torn tail of \\d+ bytes dropped: ${name} at ${end}$`));
+  t.regex(found.state.notes[0]!, new RegExp(`^dropped a torn write of \\d+ bytes: ${name} at ${end}$`));
 });
 
 test("recovered entries survive an immediate power failure, even if they were never acknowledged", async (t) => {

@@ -104,7 +104,7 @@ for (const operation of ["write-durably", "rename", "sync-folder"] as const) {
     }
     isBroken = false;
     const later = await t.throwsAsync(storage.append(batch(entries(4, 4))), {
-      message: /takes no more writes.*does not answer/,
+      message: /accepts no more writes.*does not answer/,
     });
     t.is(later.cause, failure);
     await storage.close();
@@ -249,7 +249,7 @@ test("a log whose committed entries are not all there is damaged", async (t) => 
   await storage.close();
   await t.throwsAsync(open(disk).load(), {
     instanceOf: LogDamagedError,
-    message: /index 9 is committed, and the log ends at 2/,
+    message: /index 9 is committed, but the log ends at 2/,
   });
 });
 
@@ -257,6 +257,6 @@ test("the storage must be loaded before use, and only once", async (t) => {
   const storage = open(new MemoryDisk());
   t.throws(() => storage.append(batch(entries(1, 1))), { message: /was not loaded/ });
   await storage.load();
-  await t.throwsAsync(storage.load(), { message: /loaded before/ });
+  await t.throwsAsync(storage.load(), { message: /already loaded/ });
   await storage.close();
 });

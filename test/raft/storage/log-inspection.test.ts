@@ -105,7 +105,7 @@ test("a missing segment and a corrupt header are reported", async (t) => {
   flipBit(disk, names[0]!, 100 * 8);
   const damage = ofKind(await itemsOf(disk, keyRing), "damage");
   t.is(damage[0]!.file, names[0]!);
-  t.is(damage[0]!.reason, "the header fails its checksum");
+  t.is(damage[0]!.reason, "header checksum mismatch");
 });
 
 test("a truncated snapshot is reported with its readable part", async (t) => {

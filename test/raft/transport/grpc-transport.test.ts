@@ -76,7 +76,7 @@ test("an unreachable peer is reported, and gets messages once it returns at the 
   await until(() => moved.told.received.length > 0, say);
   t.like(a.transport.peers(), [{ id: "2", address: moved.address, connected: true }]);
   // One line is logged when the connection breaks, not one per retry.
-  t.is(a.logged.filter((line) => line.includes(`member 2 at ${b.address} broke`)).length, 2);
+  t.is(a.logged.filter((line) => line.includes(`lost the connection to member 2 at ${b.address}`)).length, 2);
   t.true(a.told.unreachable.every((id) => id === "2"));
 });
 
@@ -187,7 +187,7 @@ test("the connection to a peer that acknowledges no batches is reopened", async 
     () => a.transport.send([heartbeat("1", "2")]),
   );
   t.true(a.told.unreachable.includes("2"));
-  t.true(a.logged.some((line) => line.includes("no receipt within 50 ms")));
+  t.true(a.logged.some((line) => line.includes("no acknowledgment within 50 ms")));
 });
 
 test("a host that takes the connection and never answers is tried again", async (t) => {
@@ -202,7 +202,7 @@ test("a host that takes the connection and never answers is tried again", async 
   const a = await startMember(t, "1", { limits: { connectTimeoutMs: 50 } });
   a.transport.setPeer("2", `127.0.0.1:${port}`);
   await until(() => sockets.length >= 3 && a.told.unreachable.length > 0);
-  t.true(a.logged.some((line) => line.includes("no greeting within 50 ms")));
+  t.true(a.logged.some((line) => line.includes("no handshake within 50 ms")));
   await until(() => sockets.slice(0, 2).every(({ destroyed }) => destroyed));
   t.pass("old connections are closed");
 });
@@ -241,13 +241,13 @@ test("a member that does not run yet answers UNAVAILABLE, and gets messages once
   const b = await startMember(t, "2", { isNotRunning: true });
   a.transport.setPeer("2", b.address);
   await until(() => a.logged.length > 0);
-  t.regex(a.logged[0]!, /member 2 at .* cannot be reached: this manager is not running yet/);
+  t.regex(a.logged[0]!, /member 2 at .* is unreachable: this manager is not running yet/);
   b.services.setHandler(b.handler);
   const say = () => a.transport.send([heartbeat("1", "2")]);
   await until(() => b.told.received.length > 0, say);
   b.services.setHandler(undefined);
   await until(() => !isConnected(a, "2"), say);
-  t.is(a.logged.filter((line) => line.includes("broke: this manager is not running yet")).length, 1);
+  t.is(a.logged.filter((line) => /lost the .*: this manager is not running yet/.test(line)).length, 1);
 });
 
 test("an incoming connection from a peer ends the reconnect backoff", async (t) => {

@@ -59,7 +59,7 @@ test("a stream lives as long as receipts come for what is sent, and no longer", 
   clock.advance(DEFAULT_LIMITS.receiptTimeoutMs - 1);
   t.deepEqual(ends, []);
   clock.advance(1);
-  t.like(ends, [{ details: "no receipt within 2000 ms" }]);
+  t.like(ends, [{ details: "no acknowledgment within 2000 ms" }]);
   t.is(clock.pending, 0);
 });
 

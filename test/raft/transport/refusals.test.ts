@@ -44,21 +44,21 @@ const REFUSED = [
     path: RaftTransportService.messages.path,
     parts: [batch("1", heartbeat("3", "2"))],
     code: status.INVALID_ARGUMENT,
-    details: "a batch of member 1 holds a message of member 3",
+    details: "a batch from member 1 contains a message from member 3",
   },
   {
     title: "a batch of nobody",
     path: RaftTransportService.messages.path,
     parts: [batch("0", heartbeat("0", "2"))],
     code: status.INVALID_ARGUMENT,
-    details: "a batch does not say which member it is from",
+    details: "a batch has no sender ID",
   },
   {
     title: "a batch with a snapshot in it",
     path: RaftTransportService.messages.path,
     parts: [batch("1", snap)],
     code: status.INVALID_ARGUMENT,
-    details: "a snapshot came without its data",
+    details: "received a snapshot without data",
   },
   {
     title: "a batch that is too large",
@@ -72,14 +72,14 @@ const REFUSED = [
     path: RaftTransportService.messages.path,
     parts: [Buffer.from("not protobuf")],
     code: status.INTERNAL,
-    details: /^a batch cannot be read: /,
+    details: /^cannot decode a batch: /,
   },
   {
     title: "a snapshot that begins in the middle",
     path: RaftTransportService.snapshot.path,
     parts: [chunk({ data: Buffer.from("x") })],
     code: status.INVALID_ARGUMENT,
-    details: "a snapshot's stream begins with its MsgSnap",
+    details: "a snapshot stream must begin with a MsgSnap",
   },
   {
     title: "a snapshot that ends in the middle",
@@ -100,7 +100,7 @@ const REFUSED = [
     path: RaftTransportService.snapshot.path,
     parts: [chunk({ message: snap }), Buffer.from("not protobuf")],
     code: status.INTERNAL,
-    details: /^a chunk of a snapshot cannot be read: /,
+    details: /^cannot decode a snapshot chunk: /,
   },
 ] as const;
 
@@ -201,7 +201,7 @@ const MEMBERS = [
 
 for (const [title, caller, from, expected] of [
   ["its own", { nodeId: "n1", role: NodeRole.MANAGER }, "1", undefined],
-  ["another's", { nodeId: "n1", role: NodeRole.MANAGER }, "2", /node n1 does not speak for member 2/],
+  ["another's", { nodeId: "n1", role: NodeRole.MANAGER }, "2", /node n1 cannot send as member 2/],
   ["one that is not known here", { nodeId: "n3", role: NodeRole.MANAGER }, "3", undefined],
   ["its own, which it is no more", { nodeId: "n1", role: NodeRole.WORKER }, "1", /not part of OUs: \[swarm-manager\]/],
   ["its own, by way of another", { nodeId: "n1", role: NodeRole.MANAGER, forwardedBy: "n2" }, "1", /not part of OUs/],

@@ -114,7 +114,7 @@ test("a snapshot that breaks off: the receiver throws it away, the sender is tol
   await until(() => a.told.snapshots.length > 0 && to.taken.broken.length > 0);
   t.deepEqual(a.told.snapshots, [{ id: "2", delivered: false }]);
   t.is(to.taken.whole, 0);
-  t.regex(to.taken.broken[0]!, /the sender of the snapshot went away: the client went away/);
+  t.regex(to.taken.broken[0]!, /the sender of the snapshot disconnected: the client disconnected/);
   t.true(a.logged.some((line) => line.includes("the disk is gone")));
 });
 
@@ -136,7 +136,7 @@ test("a receiver that dies in the middle, or that refuses", async (t) => {
     await until(() => a.told.snapshots.length > 0);
     t.deepEqual(a.told.snapshots, [{ id: "2", delivered: false }]);
     t.true(from.counted.isClosed);
-    t.true(a.logged.some((line) => line.includes("the snapshot was not taken: no space left")));
+    t.true(a.logged.some((line) => line.includes("the snapshot was rejected: no space left")));
   }
 
   const from = source(50 * MIB);
@@ -174,7 +174,7 @@ test("a receiver that stops taking: the sender gives up", async (t) => {
   a.transport.send([snapshotMessage("1", "2")]);
   await until(() => a.told.snapshots.length > 0);
   t.deepEqual(a.told.snapshots, [{ id: "2", delivered: false }]);
-  t.true(a.logged.some((line) => line.includes("nothing moved for 100 ms")));
+  t.true(a.logged.some((line) => line.includes("no progress for 100 ms")));
 });
 
 test("without a snapshot, or to a host that is away, the core is told so", async (t) => {

@@ -230,7 +230,7 @@ test("a stream that SwarmKit breaks off is not taken for a whole snapshot", asyn
   call = stream;
   stream.write({ message: snap(Buffer.from("half of it")) });
   await until(() => broken.length > 0 || whole > 0);
-  t.deepEqual([whole, broken], [0, ["the sender of the snapshot went away: the client went away"]]);
+  t.deepEqual([whole, broken], [0, ["the sender of the snapshot disconnected: the client disconnected"]]);
 });
 
 test("streams that do not fit together are refused, with SwarmKit's texts", async (t) => {

@@ -79,7 +79,7 @@ test("a broken record with another behind it is damage, even with a sector of ze
   t.regex(look(first, start, 1), /^damage: a record is missing before the one at \d+/);
   const middle = Buffer.from(whole.bytes);
   middle.fill(0, sectorAfter(start + 1), sectorAfter(start + 1) + SECTOR_BYTES);
-  t.is(look(middle, start, 1), "damage: a record fails its checksum, and the log goes on behind it");
+  t.is(look(middle, start, 1), "damage: record checksum mismatch in the middle of the log");
 });
 
 test("a torn record with bytes behind its end is damage: a later write had begun", (t) => {
@@ -92,7 +92,7 @@ test("a torn record with bytes behind its end is damage: a later write had begun
 
 test("a record of another number is damage; the mark of the next segment may stand anywhere", (t) => {
   const { bytes, offsets } = segment(10, 10);
-  t.is(look(bytes, offsets[1]!, 2), "damage: record 1 stands where record 2 belongs");
+  t.is(look(bytes, offsets[1]!, 2), "damage: found record 1, expected record 2");
   const mark = encodeRecord(Buffer.alloc(2), KEY, CONTINUATION_NUMBER, offsets[2]!);
   mark.copy(bytes, offsets[2]!);
   t.is(look(bytes, offsets[2]!, 2), "record");

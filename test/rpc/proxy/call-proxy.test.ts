@@ -109,11 +109,11 @@ for (const { name, requests, responses } of KINDS) {
     bed.leader.forceShutdown();
     t.like(await dying, {
       code: status.UNAVAILABLE,
-      details: "the call was passed on to the manager that leads, but the connection to it broke",
+      details: "the request was forwarded to the leader, but the connection was lost",
     });
     t.like(await call(bed.client, WORDS[name], requests, new Metadata()), {
       code: status.UNAVAILABLE,
-      details: "the call was passed on to the manager that leads, but it cannot be reached",
+      details: "the request was forwarded to the leader, but it is unreachable",
     });
     bed.target = undefined;
     t.like(await call(bed.client, WORDS[name], requests, new Metadata()), {
@@ -319,7 +319,7 @@ test("a reset ends streams, and leaves unary calls to be answered", async (t) =>
   bed.proxy.reset();
   t.like(await stream, {
     code: status.UNAVAILABLE,
-    details: "another manager leads now: open the stream again",
+    details: "the leader has changed: reopen the stream",
   });
   await cancelled;
   t.is(bed.proxy.active, 1);

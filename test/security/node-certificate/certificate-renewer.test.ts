@@ -208,7 +208,7 @@ test("an unanswered request times out and is aborted", async (t) => {
   bed.clock.advance(1);
   t.true(bed.last.signal.aborted);
   t.false(await renewal);
-  t.regex(bed.failures[0]!.message, /no answer within 120 s/);
+  t.regex(bed.failures[0]!.message, /no response within 120 s/);
   // A response after the timeout is ignored.
   await bed.grant();
   t.is(bed.saved.length, 0);
@@ -245,7 +245,7 @@ test("a certificate for another key is not stored", async (t) => {
     rootCa: root.certificatePem,
   });
   t.false(await renewal);
-  t.regex(bed.failures[0]!.message, /not for the key that was asked for/);
+  t.regex(bed.failures[0]!.message, /does not match the requested key/);
 });
 
 test("listeners are not notified of a certificate that could not be stored", async (t) => {

@@ -109,7 +109,7 @@ const BROKEN: readonly (readonly [string, (folder: string) => Promise<void>, Cer
     "another's key",
     (folder) => writeFile(join(folder, KEY_FILE), second.keyPem),
     "key-mismatch",
-    /swarm-node\.key is not the key of the certificate in .*swarm-node\.crt/,
+    /swarm-node\.key does not match the certificate in .*swarm-node\.crt/,
   ],
   [
     "another's roots",
@@ -122,7 +122,7 @@ const BROKEN: readonly (readonly [string, (folder: string) => Promise<void>, Cer
     "half a certificate",
     (folder) => writeFile(join(folder, CERTIFICATE_FILE), first.certificatePem.slice(0, 200)),
     "damaged",
-    /swarm-node\.crt: .* has no end/,
+    /swarm-node\.crt: .* has no END line/,
   ],
   ["no roots in it", (folder) => writeFile(join(folder, ROOT_FILE), "x"), "damaged", /swarm-root-ca\.crt: no cert/],
   [

@@ -50,14 +50,19 @@ test("a node's certificate chains to its root, which signed it", (t) => {
 const FAULTS: readonly (readonly [string, Partial<ChainOptions>, CertificateFault, RegExp])[] = [
   ["another root", { rootPem: next.certificatePem }, "untrusted", /does not chain to a trusted root \("swarm-ca"/],
   ["too late", { nowMs: NOW + 91 * DAY_MS }, "expired", /expired at 2026-08-30T00:00:00Z/],
-  ["too early", { nowMs: NOW - DAY_MS }, "not-yet-valid", /this host's clock says 2026-05-31T00:00:00Z: is it right\?/],
+  [
+    "too early",
+    { nowMs: NOW - DAY_MS },
+    "not-yet-valid",
+    /this host's clock says 2026-05-31T00:00:00Z: check the clock/,
+  ],
   ["another cluster", { expected: { clusterId: "c2" } }, "wrong-organization", /for cluster "cluster1", not for c2/],
   ["another node", { expected: { nodeId: "node2" } }, "wrong-node", /for node "node1", not for node2/],
   ["another role", { expected: { role: NodeRole.MANAGER } }, "wrong-role", /a "swarm-worker", not for a swarm-manager/],
   ["no certificate", { certificatePem: "" }, "missing", /no certificate found/],
-  ["a node as root", { rootPem: certificatePem }, "no-ca", /is no CA certificate/],
+  ["a node as root", { rootPem: certificatePem }, "no-ca", /is not a CA certificate/],
   ["no root", { rootPem: "nothing" }, "missing", /no certificate found/],
-  ["half a certificate", { certificatePem: certificatePem.slice(0, 300) }, "malformed", /has no end/],
+  ["half a certificate", { certificatePem: certificatePem.slice(0, 300) }, "malformed", /has no END line/],
 ];
 
 for (const [name, options, expected, message] of FAULTS) {

@@ -77,7 +77,7 @@ for (const form of [
     const keyFile = openssl.write("node.key", openssl.run("ecparam", "-name", "prime256v1", "-genkey", "-noout"));
     const other = openssl.write("other.key", openssl.run("ec", "-in", keyFile, ...form));
     const csr = openssl.run("req", "-new", "-key", other, "-subj", "/CN=y");
-    t.throws(() => readCsr(csr), { instanceOf: CsrError, message: /refused: .*(unsupported|damaged)/ });
+    t.throws(() => readCsr(csr), { instanceOf: CsrError, message: /rejected: .*(unsupported|damaged)/ });
   });
 }
 
@@ -97,9 +97,9 @@ test("a request that is not signed with its own key is rejected", (t) => {
 test("a malformed or oversized request is rejected with a one-line error", (t) => {
   const { csrPem } = makeCsr();
   for (const text of ["", "hello", csrPem + csrPem, csrPem.replaceAll("CERTIFICATE REQUEST", "CERTIFICATE")]) {
-    t.throws(() => readCsr(text), { instanceOf: CsrError, message: /not one PEM block/ });
+    t.throws(() => readCsr(text), { instanceOf: CsrError, message: /must be a single CERTIFICATE REQUEST/ });
   }
-  t.throws(() => readCsr(csrPem.replace("-----END", "-----FIN")), { instanceOf: CsrError, message: /no end/ });
-  t.throws(() => readCsr("x".repeat(MAX_CSR_BYTES + 1)), { instanceOf: CsrError, message: /at most 16384/ });
+  t.throws(() => readCsr(csrPem.replace("-----END", "-----FIN")), { instanceOf: CsrError, message: /no END line/ });
+  t.throws(() => readCsr("x".repeat(MAX_CSR_BYTES + 1)), { instanceOf: CsrError, message: /the limit is 16384/ });
   t.deepEqual(readCsr(Buffer.from(csrPem)), readCsr(csrPem));
 });

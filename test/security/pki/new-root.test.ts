@@ -40,7 +40,7 @@ const REFUSED: readonly (readonly [string, ForeignRootOptions, CertificateFault,
     "a rule that is not known",
     { extensions: ["basicConstraints=critical,CA:TRUE", "1.2.3.4=critical,DER:0500"] },
     "malformed",
-    /critical extension that is not known \(1\.2\.3\.4\)/,
+    /unknown critical extension \(1\.2\.3\.4\)/,
   ],
 ];
 

@@ -22,7 +22,7 @@ const MAX_PLANTED_SEEDS = 12;
 const PLAIN_ACTS = ["create", "update", "drain", "move"];
 
 test.serial(`${SEEDS} seeds: no write is lost, no slot has two writers, and nothing is left of a move`, async (t) => {
-  const unseen = new Set([/has moved from node/, /the move of volume .* has failed/, /has expired and is removed/]);
+  const unseen = new Set([/has moved from node/, /the move of volume .* has failed/, /expired: removing it/]);
   for (let seed = 1; seed <= SEEDS; seed++) {
     const replay = `npm run sim -- --seed ${seed} --world volumes --steps ${FAULTS}`;
     const { outcome, text } = await simulateClusterAndReport(seed, { hasVolumes: true, steps: FAULTS }, replay);

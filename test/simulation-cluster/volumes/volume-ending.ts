@@ -150,7 +150,7 @@ function remedyFor(task: Task, world: ClusterWorld, swarm: Swarm): Remedy | unde
       name === SPREAD_VOLUME || having.some(({ nodeId }) => givenUp.has(disks.get(nodeId)!.copies.get(name)!));
     return isAllowed ? (leader) => giveUp(world, leader, name, having[0]!.nodeId) : undefined;
   }
-  if (rest.startsWith("is to start empty") && pins.get(name)?.isReleased && having.length > 0) {
+  if (rest.startsWith("must start empty") && pins.get(name)?.isReleased && having.length > 0) {
     const closed = swarm.nodes.find((node) => !open.includes(node));
     return closed ? activate(closed.nodeId) : removal(having[0]!.nodeId, name, world);
   }

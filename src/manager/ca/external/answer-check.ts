@@ -26,12 +26,12 @@ export function checkLeaf(pem: string, { request, clusterId, rootPem, nowMs }: E
   return withAuthorityError(() => {
     const leaf = parseCertificatePem(pem);
     const { nodeId, role, csr } = request;
-    if (!leaf.publicKeyDer.equals(csr.publicKey)) throw new AuthorityError("it signed another key");
+    if (!leaf.publicKeyDer.equals(csr.publicKey)) throw new AuthorityError("it signed a different key");
     const certificatePem = encodePem("CERTIFICATE", leaf.der);
     checkChain({ certificatePem, rootPem, nowMs, expected: { clusterId, nodeId, role } });
-    if (leaf.isCa) throw new AuthorityError("it signed a certificate that may sign others");
+    if (leaf.isCa) throw new AuthorityError("it issued a CA certificate");
     const missing = [ORGANIZATIONAL_UNIT[role], nodeId].filter((name) => !leaf.dnsNames.includes(name));
-    if (missing.length > 0) throw new AuthorityError(`its certificate lacks the server's name ${missing[0]}`);
+    if (missing.length > 0) throw new AuthorityError(`its certificate lacks the server name ${missing[0]}`);
     return certificatePem;
   });
 }
@@ -46,12 +46,12 @@ export function checkCrossSigned(pem: string, nextRootPem: string, presentRootPe
     const crossSigned = parseCertificatePem(pem);
     const next = parseCertificatePem(nextRootPem);
     const faults = [
-      crossSigned.publicKeyDer.equals(next.publicKeyDer) ? "" : "is of another key",
-      crossSigned.subjectDer.equals(next.subjectDer) ? "" : "has another name",
+      crossSigned.publicKeyDer.equals(next.publicKeyDer) ? "" : "has a different key",
+      crossSigned.subjectDer.equals(next.subjectDer) ? "" : "has a different subject",
       isTakenForSelfSigned(crossSigned)
-        ? "looks self-signed, as it bears the name of the present root: give the next root another name"
+        ? "looks self-signed because it has the subject of the current root: give the new root a different subject"
         : "",
-      maySignCertificates(crossSigned) ? "" : `may not sign others: its profile "CA" must say so ("is_ca")`,
+      maySignCertificates(crossSigned) ? "" : `is not a CA certificate: set "is_ca" in the profile "CA"`,
       isSignedBy(crossSigned, presentRootPem) ? "" : "is not signed by the cluster's root",
     ].filter(Boolean);
     if (faults.length > 0) throw new AuthorityError(`the certificate that it signed ${faults.join(", ")}`);
@@ -73,7 +73,7 @@ function withAuthorityError<T>(check: () => T): T {
   try {
     return check();
   } catch (error) {
-    if (error instanceof CertificateError) throw new AuthorityError(`its certificate is refused: ${error.message}`);
+    if (error instanceof CertificateError) throw new AuthorityError(`its certificate is invalid: ${error.message}`);
     throw error;
   }
 }

@@ -48,11 +48,11 @@ export function readAnswer(status: number, body: string): string {
   const answer = parsed(body);
   const errors = Array.isArray(answer?.errors) ? answer.errors.map(textOfError).filter(Boolean) : [];
   const details = errors.length > 0 ? `: ${errors.join("; ").slice(0, MAX_QUOTED_LENGTH)}` : "";
-  if (status !== 200) throw new AuthorityError(`it answers with status ${status}${details}`);
-  if (!answer) throw new AuthorityError("its answer is no JSON object");
-  if (answer.success !== true) throw new AuthorityError(`it refuses${details}`);
+  if (status !== 200) throw new AuthorityError(`it responded with status ${status}${details}`);
+  if (!answer) throw new AuthorityError("its response is not a JSON object");
+  if (answer.success !== true) throw new AuthorityError(`it rejected the request${details}`);
   const { certificate } = (answer.result ?? {}) as { readonly certificate?: unknown };
-  if (typeof certificate !== "string") throw new AuthorityError("its answer holds no certificate");
+  if (typeof certificate !== "string") throw new AuthorityError("its response contains no certificate");
   return certificate;
 }
 

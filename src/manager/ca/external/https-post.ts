@@ -29,7 +29,7 @@ export function post(options: PostOptions): Promise<{ readonly status: number; r
       reject(new AuthorityError(reason));
       call.destroy();
     };
-    const cancelTimer = clock.after(TIMEOUT_MS, () => fail(`no answer within ${TIMEOUT_MS} ms`));
+    const cancelTimer = clock.after(TIMEOUT_MS, () => fail(`no response within ${TIMEOUT_MS} ms`));
     const call = request(
       url,
       {
@@ -45,7 +45,7 @@ export function post(options: PostOptions): Promise<{ readonly status: number; r
         let bytes = 0;
         answer.on("data", (chunk: Buffer) => {
           bytes += chunk.length;
-          if (bytes > MAX_ANSWER_BYTES) fail(`its answer has more than ${MAX_ANSWER_BYTES} bytes`);
+          if (bytes > MAX_ANSWER_BYTES) fail(`its response is larger than ${MAX_ANSWER_BYTES} bytes`);
           else chunks.push(chunk);
         });
         answer.on("error", (error) => fail(error.message));

@@ -139,7 +139,7 @@ async function startRotation(change: RootChange, next: NewRoot, present: readonl
         : await authorities.crossSign({ certificatePem, keyPem: keyPem! }, present, presentPem);
   } catch (error) {
     const { message } = error as Error;
-    log(`the next root cannot be signed by the present one: ${message}`, "warning");
+    log(`cannot cross-sign the new root with the current one: ${message}`, "warning");
     throw internal(`unable to generate a cross-signed certificate for root rotation: ${message}`);
   }
   const rootRotation = {

@@ -67,7 +67,7 @@ export class RootRotator implements Reconciler {
       if (await this.#finish(cluster!.rootCa!, issuer)) return undefined;
     } else if (plan.behind !== this.#lastLoggedCount) {
       this.#lastLoggedCount = plan.behind;
-      log(`the cluster turns to another root: ${plan.behind} nodes do not have a certificate of it yet`);
+      log(`root CA rotation in progress: ${plan.behind} nodes still need a new certificate`);
     }
     if (plan.mark.length > 0) await this.#mark(plan.mark, nowMs);
     this.#nextMs = nowMs + INTERVAL_MS;
@@ -132,7 +132,7 @@ export class RootRotator implements Reconciler {
       tx.update("cluster", { ...cluster, rootCa: next });
       return true;
     });
-    if (isComplete) log("the cluster has turned to another root; join tokens have changed");
+    if (isComplete) log("root CA rotation completed; join tokens have changed");
     return isComplete;
   }
 }

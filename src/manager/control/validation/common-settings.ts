@@ -50,7 +50,7 @@ export function checkUlimit({ name, soft, hard }: ContainerSpec_Ulimit, names: r
     number,
   ];
   if (!(least >= 0 && least <= most)) {
-    throw invalidArgument(`${of}: ulimit ${name}: ${soft}:${hard} is not a soft limit up to a hard one`);
+    throw invalidArgument(`${of}: ulimit ${name}: ${soft}:${hard} is invalid: soft must be between 0 and hard`);
   }
 }
 

@@ -24,10 +24,10 @@ function checkMount(mount: Mount): void {
   }
   if (type === MountType.NPIPE) {
     throw unimplemented(
-      `ContainerSpec: mount ${target}: named pipes are for Windows nodes, which tswarm does not have`,
+      `ContainerSpec: mount ${target}: named pipes need Windows nodes, which tswarm does not support`,
     );
   }
-  if ([source, target].some((text) => text.includes("\0"))) throw refuse("a NUL character has no place in a path");
+  if ([source, target].some((text) => text.includes("\0"))) throw refuse("a path must not contain a NUL character");
   // The value of a template is known only on the node.
   const isKnown = (text: string) => !text.includes("{{");
   if (isKnown(target)) {
@@ -36,7 +36,7 @@ function checkMount(mount: Mount): void {
   }
   switch (type) {
     case MountType.BIND:
-      if (volumeOptions) throw refuse(`mount ${target}: a bind mount has no volume options`);
+      if (volumeOptions) throw refuse(`mount ${target}: volume options are not allowed on a bind mount`);
       if (isKnown(source) && !source.startsWith("/")) {
         throw refuse(`invalid bind mount source, must be an absolute path: ${source}`);
       }
@@ -63,7 +63,7 @@ function checkVolume({ source, target, bindOptions, volumeOptions }: Mount, refu
     if (why !== undefined) throw refuse(`mount ${target}: the image ${JSON.stringify(source)} ${why}`);
     return;
   }
-  if (bindOptions) throw refuse(`mount ${target}: a volume has no bind options`);
+  if (bindOptions) throw refuse(`mount ${target}: bind options are not allowed on a volume`);
   if (source.startsWith("/")) throw refuse(`invalid volume mount source, must not be an absolute path: ${source}`);
   const whyNot = source === "" || !["", "local"].includes(driver) ? undefined : volumeNameProblem(source);
   if (whyNot !== undefined) throw refuse(`mount ${target}: ${whyNot}`);
@@ -77,7 +77,7 @@ function checkVolume({ source, target, bindOptions, volumeOptions }: Mount, refu
 
 /** Checks the options of a tmpfs, which are JSON, as Docker's managers write them: `[["noexec"]]`. */
 function checkTmpfs({ target, tmpfsOptions }: Mount, refuse: Refuse): void {
-  if ((tmpfsOptions?.sizeBytes ?? 0) < 0) throw refuse(`mount ${target}: the size is negative`);
+  if ((tmpfsOptions?.sizeBytes ?? 0) < 0) throw refuse(`mount ${target}: the size cannot be negative`);
   const text = tmpfsOptions?.options ?? "";
   if (text === "") return;
   let options: unknown;
@@ -88,6 +88,6 @@ function checkTmpfs({ target, tmpfsOptions }: Mount, refuse: Refuse): void {
   }
   const isOption = (one: unknown) => Array.isArray(one) && one.length === 1 && ["exec", "noexec"].includes(one[0]);
   if (options !== null && !(Array.isArray(options) && options.every(isOption))) {
-    throw refuse(`mount ${target}: the options ${text} of a tmpfs are not exec or noexec`);
+    throw refuse(`mount ${target}: invalid tmpfs options ${text}: only exec and noexec are allowed`);
   }
 }

@@ -65,7 +65,7 @@ function checkImage(image: string): void {
 
 function checkCommand({ command, args, env, dir, user, stopSignal }: ContainerSpec): void {
   if ([...command, ...args, ...env, dir, user].some((text) => text.includes("\0"))) {
-    throw invalidArgument(`${OF}: a NUL character has no place in a command, a variable, a folder or a user`);
+    throw invalidArgument(`${OF}: NUL character in the command, environment, working directory or user`);
   }
   const nameless = env.find((text) => text === "" || text.startsWith("="));
   if (nameless !== undefined) {
@@ -93,16 +93,16 @@ function checkNames({ hostname, hosts, dnsConfig }: ContainerSpec): void {
     const [address = "", ...names] = line.trim().split(/\s+/);
     // Docker ignores a line that names no host.
     if ((names.length > 0 && isIP(address) === 0 && address !== HOST_GATEWAY) || /[\n\0]/.test(line)) {
-      throw invalidArgument(`${OF}: ${JSON.stringify(line)} is no line of a hosts file: ADDRESS NAME`);
+      throw invalidArgument(`${OF}: ${JSON.stringify(line)} is not a valid hosts entry: expected ADDRESS NAME`);
     }
   }
   const server = dnsConfig?.nameservers.find((text) => isIP(text) === 0);
-  if (server !== undefined) throw invalidArgument(`${OF}: ${JSON.stringify(server)} is no IP address of a name server`);
+  if (server !== undefined) throw invalidArgument(`${OF}: ${JSON.stringify(server)} is not a valid DNS server address`);
 }
 
 function checkLimits({ pidsLimit, oomScoreAdj, ulimits, sysctls }: ContainerSpec, { resources }: TaskSpec): void {
   // Docker writes -1 or 0 for no limit.
-  if (pidsLimit < -1) throw invalidArgument(`${OF}: the limit on processes cannot be negative`);
+  if (pidsLimit < -1) throw invalidArgument(`${OF}: the pids limit cannot be negative`);
   if (Math.abs(oomScoreAdj) > MAX_OOM_SCORE) {
     throw invalidArgument(`${OF}: Invalid value ${oomScoreAdj}, range for oom score adj is [-1000, 1000]`);
   }
@@ -132,7 +132,7 @@ function checkRights({ capabilityAdd, capabilityDrop, isolation, labels, privile
   }
   if (isolation !== Isolation.ISOLATION_DEFAULT) {
     const name = Isolation[isolation]?.replace("ISOLATION_", "").toLowerCase() ?? isolation;
-    throw unimplemented(`${OF}: isolation '${name}' is for Windows nodes, which tswarm does not have`);
+    throw unimplemented(`${OF}: isolation '${name}' needs Windows nodes, which tswarm does not support`);
   }
   const { problem } = readHostPrivileges(labels);
   if (problem !== undefined) throw invalidArgument(`${OF}: ${problem}`);
@@ -142,7 +142,7 @@ function checkRights({ capabilityAdd, capabilityDrop, isolation, labels, privile
 /** Checks privileges. SELinux contexts are passed on, because an engine without SELinux ignores them. */
 function checkPrivileges(privileges: Privileges | undefined): void {
   if (privileges?.credentialSpec?.source) {
-    throw unimplemented(`${OF}: credential specs are for Windows nodes, which tswarm does not have`);
+    throw unimplemented(`${OF}: credential specs need Windows nodes, which tswarm does not support`);
   }
   const { seccomp } = privileges ?? {};
   if (seccomp?.mode !== SeccompMode.CUSTOM) return;
@@ -154,5 +154,5 @@ function checkPrivileges(privileges: Privileges | undefined): void {
   } catch {
     // The error is thrown below.
   }
-  throw invalidArgument(`${OF}: Decoding seccomp profile failed: it is no JSON object`);
+  throw invalidArgument(`${OF}: Decoding seccomp profile failed: not a JSON object`);
 }

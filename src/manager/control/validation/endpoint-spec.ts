@@ -47,13 +47,13 @@ export function checkEndpoint(endpoint: EndpointSpec | undefined, reserved: read
   const published = new Set<string>();
   for (const port of endpoint.ports) {
     if (port.targetPort < 1 || port.targetPort > LAST_PORT) {
-      throw invalidArgument(`EndpointSpec: target port ${port.targetPort} is not in 1-${LAST_PORT}`);
+      throw invalidArgument(`EndpointSpec: target port ${port.targetPort} must be between 1 and ${LAST_PORT}`);
     }
     if (port.publishedPort > LAST_PORT) {
-      throw invalidArgument(`EndpointSpec: published port ${port.publishedPort} is not in 1-${LAST_PORT}`);
+      throw invalidArgument(`EndpointSpec: published port ${port.publishedPort} must be between 1 and ${LAST_PORT}`);
     }
     if (Protocol[port.protocol] === undefined || PublishMode[port.publishMode] === undefined) {
-      throw invalidArgument(`EndpointSpec: port ${port.publishedPort} has no protocol or mode that is known`);
+      throw invalidArgument(`EndpointSpec: port ${port.publishedPort} has an unknown protocol or publish mode`);
     }
     if (endpoint.mode === Mode.DNSRR && port.publishMode === PublishMode.INGRESS) {
       throw invalidArgument("EndpointSpec: port published with ingress mode can't be used with dnsrr mode");
@@ -65,7 +65,7 @@ export function checkEndpoint(endpoint: EndpointSpec | undefined, reserved: read
     const own = reserved.find((one) => one.port === port.publishedPort && one.protocol === port.protocol);
     if (own) {
       throw invalidArgument(
-        `port ${key} is used by the cluster itself (${own.use}): to publish it would cut nodes off`,
+        `port ${key} is used by the cluster itself (${own.use}): publishing it would disconnect nodes`,
       );
     }
   }
@@ -120,7 +120,7 @@ export function checkRemoteLogin(
   if (taken === undefined) return;
   const nodes = ssh.filter((port) => Number(port) === taken).length;
   throw invalidArgument(
-    `port ${taken} is where sshd of ${nodes === 1 ? "a node" : `${nodes} nodes`} listens: publish another, or give the service the label ${SSH_PORT_TAKEN_LABEL}=yes`,
+    `port ${taken} is used by sshd on ${nodes === 1 ? "a node" : `${nodes} nodes`}: publish another port, or add the service label ${SSH_PORT_TAKEN_LABEL}=yes`,
   );
 }
 

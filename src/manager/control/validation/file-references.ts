@@ -27,13 +27,13 @@ export function checkFileReferences(task: TaskSpec): void {
     if (id === "" || name === "") throw invalidArgument(`malformed ${kind} reference`);
     if (!hasTarget) throw invalidArgument(`malformed ${kind} reference, no target provided`);
     if (!file) {
-      if (isProcess) throw invalidArgument(`config ${name}: a process is given configs as files only`);
+      if (isProcess) throw invalidArgument(`config ${name}: a process supports only file targets`);
       continue;
     }
     if (file.name === "") throw invalidArgument(`malformed file ${kind} reference, invalid target file name provided`);
     checkFile(name, kind, file);
     if (isProcess && file.mode > 0o777) {
-      throw invalidArgument(`${kind} ${name}: the mode ${file.mode.toString(8)} is more than 777`);
+      throw invalidArgument(`${kind} ${name}: the mode ${file.mode.toString(8)} must be at most 777`);
     }
     const folder = kind === "secret" ? SECRETS_FOLDER : isProcess ? CONFIGS_FOLDER : "";
     const path = file.name.startsWith("/") ? file.name : `${folder}/${file.name}`;
@@ -85,7 +85,7 @@ function checkFile(name: string, kind: string, { name: target, uid, gid }: FileT
   if (why !== undefined) throw invalidArgument(`${kind} ${name}: the target ${JSON.stringify(target)} ${why}`);
   for (const id of [uid, gid]) {
     if (id !== "" && !(/^\d{1,10}$/.test(id) && Number(id) < 2 ** 32 - 1)) {
-      throw invalidArgument(`${kind} ${name}: ${JSON.stringify(id)} is not the number of a user or group`);
+      throw invalidArgument(`${kind} ${name}: ${JSON.stringify(id)} is not a numeric user or group ID`);
     }
   }
 }

@@ -27,6 +27,6 @@ export function checkName(annotations: Annotations | undefined): string {
  * @throws StatusError (INVALID_ARGUMENT) for an empty id
  */
 export function checkId(kind: string, id: string): string {
-  if (id === "") throw invalidArgument(`invalid argument: the id of the ${kind} is missing`);
+  if (id === "") throw invalidArgument(`invalid argument: ${kind} ID is missing`);
   return id;
 }

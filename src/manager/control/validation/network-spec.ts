@@ -46,17 +46,17 @@ export function checkNetworkSpec(spec: NetworkSpec): void {
     );
   }
   const driver = spec.driverConfig?.name || "overlay";
-  if (driver !== "overlay") throw unimplemented(`network driver "${driver}" is not available: overlay is the only one`);
-  if (spec.configFrom)
-    throw unimplemented("networks made from another one are not available in this version of tswarm");
+  if (driver !== "overlay")
+    throw unimplemented(`network driver "${driver}" is not available: only overlay is supported`);
+  if (spec.configFrom) throw unimplemented("config-from networks are not available in this version of tswarm");
   if (spec.ingress && spec.attachable) throw invalidArgument("ingress network cannot be attachable");
   if (spec.ingress && spec.internal) throw invalidArgument("ingress network cannot be internal");
   const ipamDriver = spec.ipam?.driver?.name || "default";
   if (ipamDriver !== "default")
-    throw unimplemented(`IPAM driver "${ipamDriver}" is not available: default is the only one`);
+    throw unimplemented(`IPAM driver "${ipamDriver}" is not available: only default is supported`);
   if (spec.ingress && spec.ipv6Enabled) {
     throw unimplemented(
-      "an ingress network with IPv6 is not available in this version of tswarm: published ports are answered over IPv4 alone",
+      "an ingress network with IPv6 is not available in this version of tswarm: published ports are IPv4 only",
     );
   }
   checkOptions(spec.driverConfig?.options ?? {}, spec.ipv6Enabled);
@@ -67,7 +67,7 @@ export function checkNetworkSpec(spec: NetworkSpec): void {
     throw invalidArgument("ipam configuration: an IPv6 subnet needs IPv6 enabled");
   for (const family of [4, 6] as const) {
     if (counts[family] < 2) continue;
-    throw unimplemented(`a network has one IPv${family} subnet in this version of tswarm, not ${counts[family]}`);
+    throw unimplemented(`tswarm supports only one IPv${family} subnet per network, not ${counts[family]}`);
   }
 }
 
@@ -95,11 +95,11 @@ function checkOptions(options: Readonly<Record<string, string>>, ipv6Enabled: bo
   if (encryption !== undefined) throw invalidArgument(encryption);
   const mtu = options[MTU_OPTION];
   if (mtu !== undefined && !(/^\d+$/.test(mtu) && Number(mtu) >= MIN_MTU && Number(mtu) <= MAX_MTU)) {
-    throw invalidArgument(`${MTU_OPTION}: "${mtu}" is not in ${MIN_MTU}-${MAX_MTU}`);
+    throw invalidArgument(`${MTU_OPTION}: "${mtu}" must be between ${MIN_MTU} and ${MAX_MTU}`);
   }
   const least = leastMtuOfIpv6(encryptionOf(options));
   if (mtu !== undefined && ipv6Enabled && Number(mtu) < least) {
-    throw invalidArgument(`${MTU_OPTION}: ${mtu} is too small for IPv6, which needs ${least} below an overlay`);
+    throw invalidArgument(`${MTU_OPTION}: ${mtu} is too small for IPv6, which needs ${least} on an overlay`);
   }
   try {
     readVni(options);
@@ -121,7 +121,7 @@ function checkIpam(config: IPAMConfig): IpFamily {
   }
   const subnet = readSubnet(config.subnet);
   if (asksForIpv6 && subnet.family === 4) {
-    throw invalidArgument(`ipam configuration: subnet ${config.subnet} is no IPv6 subnet`);
+    throw invalidArgument(`ipam configuration: subnet ${config.subnet} is not an IPv6 subnet`);
   }
   if (config.range) {
     const range = parseRange(config.range);
@@ -148,17 +148,17 @@ function readSubnet(text: string): IpRange {
   const range = parseRange(text);
   if (!range) {
     const meant = rangeAround(text);
-    const hint = meant ? `: host bits are set, ${formatRange(meant)} has none` : "";
+    const hint = meant ? `: host bits are set, use ${formatRange(meant)}` : "";
     throw invalidArgument(`ipam configuration: invalid subnet ${text}${hint}`);
   }
   const [largest, smallest] = PREFIX_LENGTHS[range.family];
   if (range.length < largest || range.length > smallest) {
-    throw invalidArgument(`ipam configuration: subnet ${text} must be from /${largest} to /${smallest}`);
+    throw invalidArgument(`ipam configuration: subnet ${text} must be between /${largest} and /${smallest}`);
   }
   const unusable = UNUSABLE.find((other) => overlaps(parseRange(other)!, range));
   if (unusable) {
     const first = formatIp(range.family, range.first);
-    throw invalidArgument(`ipam configuration: subnet ${text} cannot be used: ${first} lies in ${unusable}`);
+    throw invalidArgument(`ipam configuration: subnet ${text} cannot be used: ${first} is in ${unusable}`);
   }
   return range;
 }

@@ -18,16 +18,16 @@ export function checkNodeLocalUse({ task, endpoint, networks: older }: ServiceSp
   const container = containerOf(task);
   if (!container) {
     throw unimplemented(
-      `TaskSpec: only containers can be on network ${name}: a process has a network of its own, and reaches the outside without one`,
+      `TaskSpec: only containers can be on network ${name}: a process has its own network namespace, with outbound access`,
     );
   }
   const isShared = name === "host";
   const refuse = isShared ? invalidArgument : unimplemented;
   if (ids.size > 1) {
     const why = isShared
-      ? "its containers use the node's own network alone"
-      : "containers on other networks reach the outside without it";
-    throw refuse(`TaskSpec: a service on network ${name} cannot be on others: ${why}`);
+      ? "its containers use only the node's network stack"
+      : "containers on other networks already have outbound access";
+    throw refuse(`TaskSpec: a service on network ${name} cannot join other networks: ${why}`);
   }
   const sysctl = isShared && Object.keys(container.sysctls).find((one) => /^net[./]/.test(one));
   if (sysctl) throw invalidArgument(`ContainerSpec: sysctl "${sysctl}" not allowed in host network namespace`);

@@ -15,7 +15,7 @@ const MAX_NAME_LENGTH = 64;
  */
 export function checkSecretSpec(spec: SecretSpec): void {
   checkName(spec.annotations);
-  if (spec.driver) throw unimplemented("secrets that a driver provides are not available in this version of tswarm");
+  if (spec.driver) throw unimplemented("secret drivers are not available in this version of tswarm");
   checkSize("secret", spec.data, MAX_SECRET_BYTES);
   checkPayloadTemplate("secret", spec);
 }

@@ -22,15 +22,15 @@ function checkMount(mount: Mount): void {
   const { type, source, target, tmpfsOptions } = mount;
   const refuse: Refuse = (reason) => invalidArgument(`ProcessSpec: mount ${target}: ${reason}`);
   if (![MountType.BIND, MountType.VOLUME, MountType.TMPFS].includes(type)) {
-    throw refuse("a process can have bind mounts, volumes and tmpfs only");
+    throw refuse("a process supports only bind, volume and tmpfs mounts");
   }
   const why = target.startsWith("/") ? fileTargetProblem(target) : "is not an absolute path";
   if (why !== undefined) throw invalidArgument(`ProcessSpec: the mount target ${JSON.stringify(target)} ${why}`);
   if (type === MountType.VOLUME) checkVolume(mount, refuse);
   else if (type === MountType.TMPFS) {
-    if (source !== "") throw refuse("a tmpfs has no source");
-    if ((tmpfsOptions?.sizeBytes ?? 0) < 0) throw refuse("the size is negative");
-    if (tmpfsOptions?.options) throw refuse("a tmpfs has size and mode only");
+    if (source !== "") throw refuse("a tmpfs mount cannot have a source");
+    if ((tmpfsOptions?.sizeBytes ?? 0) < 0) throw refuse("the size cannot be negative");
+    if (tmpfsOptions?.options) throw refuse("a tmpfs mount supports only size and mode");
   } else if (!source.startsWith("/") || /[\0\n]/.test(source)) {
     throw refuse(`the source ${JSON.stringify(source)} is not an absolute path`);
   }
@@ -40,13 +40,13 @@ function checkMount(mount: Mount): void {
 function checkVolume({ source, volumeOptions }: Mount, refuse: Refuse): void {
   const { driverConfig, subpath = "" } = volumeOptions ?? {};
   if (driverConfig?.name === IMAGE_VOLUME_DRIVER) {
-    throw refuse("a process runs on the host's files: it cannot mount an image");
+    throw refuse("image mounts are not supported for a process");
   }
   // The value of a template is known only on the node.
   const why = source === "" || source.includes("{{") ? undefined : volumeNameProblem(source);
   if (why !== undefined) throw refuse(why);
   if (subpath === "") return;
-  if (source === "") throw refuse("a volume without a name has nothing in it yet: leave the subpath out");
+  if (source === "") throw refuse("an anonymous volume starts empty: remove the subpath");
   const whyNot = subpathProblem(subpath);
   if (whyNot !== undefined) throw refuse(`the subpath ${JSON.stringify(subpath)} ${whyNot}`);
 }

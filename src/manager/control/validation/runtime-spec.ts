@@ -57,21 +57,21 @@ function checkProcess(process: ProcessSpec): void {
 /** Refuses a command that no node could start. */
 function checkCommand({ command, env, dir, user, stopSignal, pidsLimit }: ProcessSpec): void {
   if ([...command, ...env, dir, user].some((text) => text.includes("\0"))) {
-    throw invalidArgument("ProcessSpec: a NUL character has no place in a command, a variable, a folder or a user");
+    throw invalidArgument("ProcessSpec: NUL character in the command, environment, working directory or user");
   }
   if (dir !== "" && !dir.startsWith("/")) {
-    throw invalidArgument(`ProcessSpec: the working folder ${JSON.stringify(dir)} is not an absolute path`);
+    throw invalidArgument(`ProcessSpec: the working directory ${JSON.stringify(dir)} is not an absolute path`);
   }
   const name = env.map((text) => text.split("=", 1)[0]!).find((one) => !isVariableName(one));
   if (name !== undefined) {
-    throw invalidArgument(`ProcessSpec: the environment variable name ${JSON.stringify(name)} cannot be used`);
+    throw invalidArgument(`ProcessSpec: invalid environment variable name ${JSON.stringify(name)}`);
   }
   if (stopSignal !== "" && !isSignal(stopSignal)) {
     throw invalidArgument(
-      `ProcessSpec: ${JSON.stringify(stopSignal)} is no signal that stops a process: SIGTERM is, or a number from 1 to 31`,
+      `ProcessSpec: ${JSON.stringify(stopSignal)} is not a valid stop signal: use a name such as SIGTERM, or a number from 1 to 31`,
     );
   }
-  if (pidsLimit < 0) throw invalidArgument("ProcessSpec: the limit on processes cannot be negative");
+  if (pidsLimit < 0) throw invalidArgument("ProcessSpec: the pids limit cannot be negative");
 }
 
 /** Checks the memory settings; swap is added to a memory limit. */
@@ -81,7 +81,7 @@ function checkMemory({ resources }: TaskSpec): void {
     throw invalidArgument("ProcessSpec: a swap limit needs a memory limit");
   }
   if (memorySwappiness !== undefined && !(memorySwappiness >= -1 && memorySwappiness <= 100)) {
-    throw invalidArgument("ProcessSpec: memory swappiness is a number from 0 to 100, or -1");
+    throw invalidArgument("ProcessSpec: memory swappiness must be between 0 and 100, or -1");
   }
 }
 
@@ -92,5 +92,5 @@ function checkTest(health: HealthConfig | undefined): void {
   const isGood =
     kind === "CMD" ? (words[0] ?? "") !== "" : kind === "CMD-SHELL" && words.length === 1 && words[0] !== "";
   if (!isGood)
-    throw invalidArgument("ProcessSpec: the test of a HealthConfig is CMD with words, CMD-SHELL with a line, or NONE");
+    throw invalidArgument("ProcessSpec: the test in HealthConfig must be CMD ARG..., CMD-SHELL COMMAND or NONE");
 }

@@ -87,5 +87,5 @@ function checkGeneric({ resource }: GenericResource): void {
   if (kind === "") throw invalidArgument("invalid generic resource: its kind is missing");
   const isGood = resource?.$case === "discreteResourceSpec" ? resource.value.value > 0 : resource?.value.value !== "";
   if (!isGood)
-    throw invalidArgument(`invalid argument for resource ${kind}: it must be more than 0, or a value's name`);
+    throw invalidArgument(`invalid argument for resource ${kind}: it must be greater than 0, or a named value`);
 }

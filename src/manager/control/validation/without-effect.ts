@@ -42,10 +42,11 @@ function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: Sto
     const predefined = predefinedNetwork(network);
     local ??= predefined;
     if (!network?.spec?.internal) isCutOff = false;
-    for (const alias of predefined ? aliases : []) yield `${of} has no names, so the alias ${alias} has no effect`;
-    for (const address of addresses) yield `${of}: the address ${address} cannot be chosen: use an alias`;
+    for (const alias of predefined ? aliases : [])
+      yield `${of} has no service discovery, so the alias ${alias} has no effect`;
+    for (const address of addresses) yield `${of}: the static address ${address} is not supported: use an alias`;
     for (const option of Object.keys(driverAttachmentOpts)) {
-      yield `${of}: the driver option ${option} has no effect in this version of tswarm: leave it out`;
+      yield `${of}: the driver option ${option} has no effect in this version of tswarm: remove it`;
     }
   }
   for (const { publishMode, publishedPort, targetPort } of ports) {
@@ -54,7 +55,7 @@ function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: Sto
       yield `EndpointSpec: on network host, port ${targetPort} cannot be published as ${publishedPort}: the container listens on the node's own ports`;
     }
     if (local === undefined && publishedPort === 0) {
-      yield `EndpointSpec: port ${targetPort} in host mode needs a published port: nodes choose one only on network bridge`;
+      yield `EndpointSpec: port ${targetPort} in host mode needs a published port: one is assigned automatically only on network bridge`;
     }
     if (isCutOff) {
       yield `EndpointSpec: port ${targetPort} cannot be published in host mode: all networks of the service are internal: add one that is not, or use ingress mode`;
@@ -67,7 +68,7 @@ function* ofTask({ task }: ServiceSpec): Iterable<string> {
     const text = preference.Preference?.value.spreadDescriptor ?? "";
     // Tasks are spread over the nodes themselves in any case.
     if (spreadLabels([preference]).length > 0 || /^node\.(?:id|hostname)$/i.test(text)) continue;
-    yield `TaskSpec: the placement preference ${JSON.stringify(text)} names no label: write node.labels.NAME or engine.labels.NAME`;
+    yield `TaskSpec: the placement preference ${JSON.stringify(text)} does not name a label: use node.labels.NAME or engine.labels.NAME`;
   }
   if (task?.resources?.limits?.generic.length) yield "TaskSpec: generic resources can be reserved, but not limited";
   const container = containerOf(task);
@@ -80,6 +81,7 @@ function* ofTask({ task }: ServiceSpec): Iterable<string> {
   }
   for (const { type, target, tmpfsOptions } of container.mounts) {
     const isSet = tmpfsOptions && (tmpfsOptions.sizeBytes !== 0 || tmpfsOptions.mode !== 0);
-    if (isSet && type !== MountType.TMPFS) yield `ContainerSpec: mount ${target}: only a tmpfs has tmpfs options`;
+    if (isSet && type !== MountType.TMPFS)
+      yield `ContainerSpec: mount ${target}: tmpfs options are allowed only on a tmpfs mount`;
   }
 }

@@ -78,7 +78,7 @@ test("the key goes to cfssl: nodes join, renew and ask as SwarmKit's do, and the
   shown.own = undefined;
   t.regex(
     await outcomeOf(bed.join(bed.tokens.worker)),
-    /^UNAVAILABLE: the certificate cannot be signed now: external CA https:\/\/127/,
+    /^UNAVAILABLE: cannot sign the certificate: external CA https:\/\/127/,
     "cfssl asks for a member's certificate",
   );
   shown.own = bed.manager.current;
