@@ -116,7 +116,7 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["pre_start: [{comand: a}]", "pre_start[0].comand: unknown key: did you mean command?"],
   ["pre_start: [{command: a, per_replica: true}]", "pre_start[0].per_replica: a step runs once for the service"],
   ["pre_start: [{command: a}, {user: a}]", "pre_start: step 2: it needs a command or an image"],
-  ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has upper-case letters'],
+  ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has uppercase letters'],
   [
     "pre_start: [{command: a}]\ndeploy: {labels: [tswarm.pre-start=b]}",
     "pre_start: the label tswarm.pre-start also defines steps",
