@@ -3,19 +3,18 @@ import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import test from "ava";
 import { readMovedExports } from "../../scripts/compat/moved-exports.js";
+import { readReleasedExports } from "../../scripts/compat/package-exports.js";
 import { PROJECT, sourceText } from "../sources.js";
 
 const moved = readMovedExports(PROJECT);
 const builtPath = (module: string) => join(PROJECT, "build", `${module}.js`);
 
 test.serial("every released value is at its released path, and classes have their methods", async (t) => {
-  const lines = sourceText("test/data/released-exports.txt")
-    .split("\n")
-    .filter((line) => /^\w/.test(line));
+  // Modules without values include programs, which would run.
+  const lines = readReleasedExports(PROJECT).filter((line) => line.length > 1);
   t.true(lines.length > 500);
   const missing: string[] = [];
-  for (const line of lines) {
-    const [module = "", ...entries] = line.split(" ");
+  for (const [module, ...entries] of lines) {
     const exported = (await import(`tswarm/build/${module}.js`)) as Record<string, { prototype: object } | undefined>;
     for (const entry of entries) {
       const [name = "", ...methods] = entry.split(/[:,]/);
@@ -33,7 +32,7 @@ test.serial("every released value is at its released path, and classes have thei
 
 test.serial("the package exports no module that was added after the releases", async (t) => {
   for (const module of ["src/async/timeout", "src/compat/calls/cli", "src/cli/ask-each-node", "test/sources"]) {
-    await t.throwsAsync(import(`tswarm/build/${module}.js`), { code: "ERR_PACKAGE_PATH_NOT_EXPORTED" });
+    await t.throwsAsync(import(`tswarm/build/${module}.js`), { code: "ERR_MODULE_NOT_FOUND" });
   }
 });
 
