@@ -14,6 +14,7 @@ import { type Clock, systemClock } from "../src/store/clock.js";
 import { MemoryProposer } from "../src/store/proposer.js";
 import { Store } from "../src/store/store.js";
 import { type Figure, printFigures, spread } from "./table.js";
+import { cpuMs } from "./timing.js";
 
 const ROUNDS = 5;
 const OPERATIONS = 100_000;
@@ -193,11 +194,6 @@ async function storeWith(held: number): Promise<Store> {
   await loop.idle();
   await loop.stop();
   return store;
-}
-
-function cpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
 }
 
 function newAllocator(store: Store): Allocator {

@@ -4,10 +4,12 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { Cluster } from "../scripts/fabric/cluster.js";
+import { commandLine } from "../scripts/fabric/host-processes.js";
 import { NodeClient } from "../scripts/fabric/node-client.js";
 import { until } from "../scripts/fabric/poll.js";
 import { DAEMON } from "../scripts/fabric/programs.js";
 import { localSockets } from "../src/model/local-sockets.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { printFigures, spread } from "./table.js";
 
 const HERE = resolve(import.meta.dirname, "../../bench");
@@ -22,9 +24,7 @@ const cluster = await Cluster.start({
   hosts: ["host1", "host2", "host3"],
   clients: ["client"],
 });
-const leave = () => void cluster.remove().then(() => process.exit(130));
-process.once("SIGINT", leave);
-process.once("SIGTERM", leave);
+removeOnSignal(cluster);
 try {
   const idleMb = agentMb("host2");
   const nodeStartMs = await nodeStart();
@@ -155,8 +155,4 @@ function agentMb(node: string): number {
 /** Returns the proportional set size (PSS), which divides shared pages among the processes that use them. */
 function proportionalMb(pid: number): number {
   return Number(/^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))![1]) / 1024;
-}
-
-function commandLine(pid: number): string {
-  return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
 }

@@ -15,6 +15,7 @@ import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskWatch } from "./containers/task-watch.js";
 import { updateUnderLoad } from "./containers/update-load.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
@@ -34,9 +35,7 @@ const asked = process.argv.slice(2);
 const parts = asked.length > 0 ? ALL.filter((part) => asked.includes(part)) : ALL;
 const figures: Figure[] = [];
 const cluster = Cluster.prepare({ tag: `k${process.pid % 10000}`, hosts: HOSTS, clients: CLIENTS, engines: {} });
-const leave = () => void cluster.remove().then(() => process.exit(130));
-process.once("SIGINT", leave);
-process.once("SIGTERM", leave);
+removeOnSignal(cluster);
 try {
   await cluster.begin();
   await cluster.engines.load(

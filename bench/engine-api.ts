@@ -16,6 +16,7 @@ import { PORT, SwarmPeer } from "./containers/swarm-peer.js";
 import { eventTimes } from "./engine-api/listeners.js";
 import type { LoadOrder, LoadResult } from "./engine-api/load.js";
 import type { NodesOrder } from "./engine-api/nodes.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
@@ -35,9 +36,7 @@ const parts = asked.length > 0 ? ALL.filter((part) => asked.includes(part)) : AL
 const figures: Figure[] = [];
 const tag = `a${process.pid % 10000}`;
 const cluster = Cluster.prepare({ tag, hosts: HOSTS, managers: HOSTS, clients: ["client"], engines: {} });
-const leave = () => void cluster.remove().then(() => process.exit(130));
-process.once("SIGINT", leave);
-process.once("SIGTERM", leave);
+removeOnSignal(cluster);
 const ours = localSockets(cluster.socket).docker;
 const loadBefore = loadavg()[0]!;
 try {

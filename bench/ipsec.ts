@@ -14,6 +14,7 @@ import { inNamespace } from "../netns/namespace.js";
 import { runDebianKernel } from "../scripts/bed/debian-kernel.js";
 import { ip, keyOf, VNI, VXLAN_PORT, Wire, type WiredHost, wantedOf } from "../test/ipsec/wire.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
+import { timed } from "./timing.js";
 import { type Path, Traffic } from "./traffic.js";
 import { association, translateAddresses, tunnelByHand, tunnelOfDocker } from "./tunnels-by-hand.js";
 
@@ -175,10 +176,4 @@ function wantsPeers(localAddress: string): IpsecWanted {
       receiveKeys,
     })),
   };
-}
-
-function timed(work: () => unknown): number {
-  const start = performance.now();
-  work();
-  return performance.now() - start;
 }

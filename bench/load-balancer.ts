@@ -6,6 +6,7 @@ import type { Destination, LoadBalancer, VirtualService } from "../ipvs/load-bal
 import { addAddress, RouteSocket } from "../native-bindings/route/index.js";
 import { createNamespace, inNamespace, type Namespace, openNamespace, removeNamespace } from "../netns/index.js";
 import { type Figure, printFigures, spread } from "./table.js";
+import { timed } from "./timing.js";
 
 type Driver = Exclude<LoadBalancerChoice, { name: "none" }>;
 
@@ -185,12 +186,6 @@ function spare(index: number): string {
 
 function repeat(count: number, work: (round: number) => void): number[] {
   return Array.from({ length: count }, (_, round) => timed(() => work(round)));
-}
-
-function timed(work: () => void): number {
-  const start = performance.now();
-  work();
-  return performance.now() - start;
 }
 
 /** Returns memory usage in bytes. The slab figure covers the whole kernel, so it includes other work on the machine. */

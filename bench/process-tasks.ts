@@ -7,6 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { Operator } from "../scripts/fabric/operator.js";
 import { TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
@@ -43,9 +44,7 @@ async function withCluster(
 ): Promise<void> {
   const cluster = await Cluster.start({ tag: `${tag}${process.pid % 10000}`, hosts: HOSTS, daemonArguments });
   const operator = Operator.of(cluster);
-  const leave = () => void cluster.remove().then(() => process.exit(130));
-  process.once("SIGINT", leave);
-  process.once("SIGTERM", leave);
+  removeOnSignal(cluster);
   try {
     await work(cluster, operator);
   } finally {

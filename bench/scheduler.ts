@@ -11,6 +11,7 @@ import { systemClock } from "../src/store/clock.js";
 import { MemoryProposer } from "../src/store/proposer.js";
 import { Store } from "../src/store/store.js";
 import { type Figure, printFigures, spread } from "./table.js";
+import { cpuMs } from "./timing.js";
 
 const ROUNDS = 3;
 const WARM_UP = 4;
@@ -156,11 +157,6 @@ function tasksOf({ tasks, services, more }: Case): readonly Task[] {
     specVersion: services === 0 ? undefined : { index: 1 },
     slot: services === 0 ? 1 : 1 + Math.floor(i / services),
   }));
-}
-
-function cpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
 }
 
 function count(number: number): string {

@@ -8,6 +8,7 @@ import { Cluster } from "../scripts/fabric/cluster.js";
 import { timestampMs } from "../src/api/time.js";
 import { openConnection } from "../src/client/connection.js";
 import { listTasks } from "../src/client/objects.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, printFigures, spread } from "./table.js";
 
 const SIZES = (process.env.STACK_SIZES ?? "3,100,1000").split(",").map(Number);
@@ -22,9 +23,7 @@ const cluster = await Cluster.start({
   hosts: ["host1"],
   daemonArguments: ["--engine-socket", "off"],
 });
-const leave = () => void cluster.remove().then(() => process.exit(130));
-process.once("SIGINT", leave);
-process.once("SIGTERM", leave);
+removeOnSignal(cluster);
 try {
   const figures: Figure[] = [];
   for (const size of SIZES) {

@@ -15,6 +15,7 @@ import { VolumeMove_Phase as Phase, VolumePinsService } from "../src/api/generat
 import { timestampMs } from "../src/api/time.js";
 import { callUnary, openChannel } from "../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../src/security/transport.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 import { PlainRsync } from "./volume-move/plain-rsync.js";
 
@@ -39,9 +40,7 @@ const cluster = Cluster.prepare({
   ...{ tag: `m${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, clients: ["client"] },
   ...{ engines: {}, timeoutMs: 180_000 },
 });
-const leave = () => void cluster.remove().then(() => process.exit(130));
-process.once("SIGINT", leave);
-process.once("SIGTERM", leave);
+removeOnSignal(cluster);
 try {
   await cluster.begin();
   printFigures(await measure());

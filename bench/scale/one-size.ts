@@ -19,6 +19,7 @@ import type { CallerIdentity } from "../../src/security/identity.js";
 import { systemClock as clock } from "../../src/store/clock.js";
 import type { Proposal } from "../../src/store/proposer.js";
 import { ReplicatedStore } from "../../src/store/replicated-store.js";
+import { cpuMs } from "../timing.js";
 import { SimulatedAgent, type TaskCounts } from "./simulated-agent.js";
 
 export interface Step {
@@ -189,9 +190,4 @@ async function until(what: string, holds: () => boolean): Promise<void> {
 
 function nodeIdOf(number: number): string {
   return `node${number}`.padStart(25, "0");
-}
-
-function cpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
 }

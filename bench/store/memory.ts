@@ -18,6 +18,7 @@ import { systemClock } from "../../src/store/clock.js";
 import { systemRandom } from "../../src/store/object-id.js";
 import type { Proposal } from "../../src/store/proposer.js";
 import { ReplicatedStore } from "../../src/store/replicated-store.js";
+import { cpuMs } from "../timing.js";
 import { SampleCluster } from "./sample-tasks.js";
 
 const TASKS = 100_000;
@@ -125,12 +126,6 @@ async function snapshot(): Promise<void> {
   figures.snapshotMb = bytes / 1e6;
   figures.snapshotMs = workMs;
   closeSync(parts);
-}
-
-/** Returns the CPU time of all threads of this process, which excludes other load on the machine. */
-function cpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
 }
 
 function writeFramed(file: number, bytes: Uint8Array): void {

@@ -1,6 +1,7 @@
 /** Debian's PostgreSQL as a service with one replica on a named volume, in a container or as a process. */
-import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { procText } from "../fabric/host-processes.js";
 import { type Runtime, Witness } from "./witness.js";
 
 /** The files of the package, which scripts/setup.sh unpacks. */
@@ -84,17 +85,7 @@ export class Postgres {
   get servers(): readonly number[] {
     const command = `${join(this.#package, PROGRAMS)}/postgres\0-D\0`;
     return readdirSync("/proc")
-      .filter((entry) => /^\d+$/.test(entry) && commandLine(entry).startsWith(command))
+      .filter((entry) => /^\d+$/.test(entry) && procText(Number(entry), "cmdline").startsWith(command))
       .map(Number);
-  }
-}
-
-/** @returns an empty text for a process that has ended */
-function commandLine(pid: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8");
-  } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
-    throw error;
   }
 }

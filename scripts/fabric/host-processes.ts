@@ -36,11 +36,22 @@ export function childRunning(parent: number, program: string): number | undefine
 }
 
 /** @returns an empty text for a process that has ended */
-function procText(pid: number, file: string): string {
+export function procText(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
   } catch (error) {
     if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
     throw error;
   }
+}
+
+/** @returns the arguments of a process, separated by spaces, or an empty text for a process that has ended */
+export function commandLine(pid: number): string {
+  return procText(pid, "cmdline").replaceAll("\0", " ");
+}
+
+/** Returns the resident memory of a process in MiB. */
+export function memoryOf(pid: number): number {
+  const [, kib] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))!;
+  return Math.round(Number(kib) / 1024);
 }

@@ -5,6 +5,7 @@ import test from "ava";
 import { GatewayAddresses } from "../../src/agent/network/gateway-addresses.js";
 import { NetworkStateFile } from "../../src/agent/network/network-state-file.js";
 import { replaceStateFile } from "../../src/agent/state-file.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 /** The contents that a power failure can leave on file systems that persist a rename before the file's data. */
 const DAMAGED = { empty: "", zeros: "\0".repeat(512) };
@@ -30,14 +31,10 @@ for (const [name, contents] of Object.entries(DAMAGED)) {
 }
 
 test("a state file that was damaged since the last boot is an error, because tasks may depend on it", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "tswarm-state-"));
-  try {
-    await replaceStateFile(join(directory, "local.json"), "{");
-    t.deepEqual(readdirSync(directory), ["local.json"]);
-    t.throws(() => new NetworkStateFile(directory).readLocal(), {
-      message: /local\.json is corrupt .*: remove it when/,
-    });
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = temporaryDirectory(t);
+  await replaceStateFile(join(directory, "local.json"), "{");
+  t.deepEqual(readdirSync(directory), ["local.json"]);
+  t.throws(() => new NetworkStateFile(directory).readLocal(), {
+    message: /local\.json is corrupt .*: remove it when/,
+  });
 });

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
-import anyTest, { type ExecutionContext, type TestFn } from "ava";
+import anyTest, { type TestFn } from "ava";
 import { Cluster, Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
@@ -20,6 +20,7 @@ import { CLUSTER, HOST1, HOST2, id, processService, taskOf } from "./fixtures.js
 import { NodePeer } from "./node-peer.js";
 import { Peer, Refusal } from "./peer.js";
 import { start, tsctl } from "./run.js";
+import { output } from "./shop.js";
 
 const test = anyTest as TestFn<{ peer: Peer; directory: string }>;
 const NOW = Date.now();
@@ -77,12 +78,6 @@ test.afterEach.always((t) => {
   t.context.peer?.stop();
   rmSync(t.context.directory, { recursive: true, force: true });
 });
-
-async function output(t: ExecutionContext<{ peer: Peer }>, ...args: string[]): Promise<string> {
-  const { status: code, stdout, stderr } = await tsctl(t.context.peer, ...args);
-  t.deepEqual([code, stderr], [0, ""], args.join(" "));
-  return stdout;
-}
 
 const line = (role: string, token: string) => `To add a ${role} to this swarm, run the following command:
 

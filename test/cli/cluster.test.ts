@@ -1,13 +1,12 @@
 /** Tests tsctl against the real manager, with agents that report every task as running. */
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Manager } from "../../src/manager/manager.js";
 import { admit, agentIdentity, LONG_LIVED } from "../manager/admitted-nodes.js";
 import { FakeAgent } from "../manager/fake-agent.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { id } from "./fixtures.js";
 import { execute, type Outcome, type Running, start } from "./run.js";
 
@@ -22,8 +21,7 @@ interface Cluster {
 }
 
 async function startCluster(t: ExecutionContext): Promise<Cluster> {
-  const directory = mkdtempSync(join(tmpdir(), "tswarm-ctl-"));
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(t);
   const socket = join(directory, "control.sock");
   const manager = new Manager({
     stateDir: join(directory, "state"),

@@ -1,12 +1,12 @@
 /** Tests the completion scripts in the real shells. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import type { Command } from "commander";
 import { completionModel } from "../../src/cli/completion/model.js";
 import { buildProgram, completionScript } from "../../src/cli/program.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { HOST1, HOST2, processService, SHOP, taskOf } from "./fixtures.js";
 import { Peer } from "./peer.js";
 import { tsctl } from "./run.js";
@@ -80,8 +80,7 @@ test("bash: names are looked up at the socket on the command line", (t) => {
 
 for (const [words, offered] of TYPED) {
   test(`fish: tsctl ${words.join(" ")}`, (t) => {
-    const directory = mkdtempSync(join(tmpdir(), "tswarm-fish-"));
-    t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+    const directory = temporaryDirectory(t);
     const script = join(directory, "tsctl.fish");
     writeFileSync(script, `function tsctl; printf 'alpha\\nbeta\\n'; end\n${completionScript("fish")}`);
     const line = ["tsctl", ...words].join(" ");

@@ -1,6 +1,5 @@
 /** Tests which ContainerSpec follows from the flags of a service. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import type { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -11,6 +10,7 @@ import { draftService } from "../../src/cli/service/spec/create.js";
 import { mountText } from "../../src/cli/service/spec/mounts.js";
 import { emptyContainer } from "../../src/cli/service/spec/runtime.js";
 import { asksForChange, readServiceUpdate } from "../../src/cli/service/spec/update.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { processService } from "./fixtures.js";
 
 type Flags = Record<string, unknown>;
@@ -78,9 +78,7 @@ for (const [flags, expected] of FLAGS) {
 }
 
 test("security options change what they name", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-seccomp-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const profile = join(folder, "profile.json");
+  const profile = join(temporaryDirectory(t), "profile.json");
   writeFileSync(profile, '{ "defaultAction": "SCMP_ACT_ERRNO" }\n');
   const none = { credentialSpec: undefined, selinuxContext: undefined, apparmor: undefined, noNewPrivileges: false };
   const begun = draft({ securityOpt: [`seccomp=${profile}`, "apparmor=unconfined", "no-new-privileges"] }).spec;

@@ -1,13 +1,12 @@
 /** Tests contexts, which are in a file of the user that may contain anything. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { execute } from "./run.js";
 
 function person(t: ExecutionContext) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-context-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const tsctl = async (args: readonly string[], env: Readonly<Record<string, string>> = {}) => {
     const { status, stdout, stderr } = await execute(args, { TSWARM_CONFIG: folder, ...env });
     return { status, text: stdout + stderr };

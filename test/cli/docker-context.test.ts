@@ -1,13 +1,12 @@
 /** Tests the command that tells docker where tswarm listens. */
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { execute } from "./run.js";
 
 test("docker-context prints a line for the shell, or has docker make a context", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-docker-context-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const tsctl = async (...args: readonly string[]) => {
     const env = { TSWARM_CONFIG: folder, PATH: join(folder, "bin") };
     const { status, stdout, stderr } = await execute(["-s", join(folder, "manager", "s.sock"), ...args], env);

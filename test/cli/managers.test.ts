@@ -1,12 +1,13 @@
 /** Tests the commands about managers against a fake manager. */
 import { status } from "@grpc/grpc-js";
-import anyTest, { type ExecutionContext, type TestFn } from "ava";
+import anyTest, { type TestFn } from "ava";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ManagerState, RaftRole, ReplicationState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { formatUnlockKey } from "../../src/security/at-rest/unlock-key.js";
 import { CLUSTER, HOST1, HOST2 } from "./fixtures.js";
 import { Peer, Refusal } from "./peer.js";
 import { start, tsctl } from "./run.js";
+import { output } from "./shop.js";
 
 const test = anyTest as TestFn<{ peer: Peer }>;
 const KEK = Buffer.alloc(32, 7);
@@ -20,12 +21,6 @@ test.beforeEach(async (t) => {
   t.context = { peer };
 });
 test.afterEach.always((t) => t.context.peer?.stop());
-
-async function output(t: ExecutionContext<{ peer: Peer }>, ...args: string[]): Promise<string> {
-  const { status: code, stdout, stderr } = await tsctl(t.context.peer, ...args);
-  t.deepEqual([code, stderr], [0, ""], args.join(" "));
-  return stdout;
-}
 
 const ADVICE = `To unlock a swarm manager after it restarts, run the \`tsctl unlock\`
 command and provide the following key:

@@ -1,12 +1,12 @@
 /** Man pages are made from the command tree; man itself reads them where it is installed. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { tsctlPages } from "../../scripts/manual/tsctl-pages.js";
 import { tswarmdPage } from "../../scripts/manual/tswarmd-page.js";
 import { buildProgram } from "../../src/cli/program.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const pages = tsctlPages("1.2.3");
 const plain = (text: string) =>
@@ -54,8 +54,7 @@ test("tswarmd.8 has the flags that the daemon knows", (t) => {
 const onMan = spawnSync("man", ["--version"]).status === 0 ? test : test.skip;
 
 onMan("man reads every page without a warning", (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "tswarm-man-"));
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(t);
   for (const [name, text] of [...pages, ["tswarmd.8", tswarmdPage("1.2.3")] as const]) {
     writeFileSync(join(directory, name), text);
     const run = spawnSync("man", ["--warnings", "-l", join(directory, name)], {

@@ -9,6 +9,7 @@ import { documentedKeys } from "./documentation.js";
 import { id, processService } from "./fixtures.js";
 import { Peer } from "./peer.js";
 import { start, tsctl } from "./run.js";
+import { output } from "./shop.js";
 
 const test = anyTest as TestFn<{ peer: Peer }>;
 
@@ -26,13 +27,6 @@ test.beforeEach(async (t) => {
   t.context = { peer };
 });
 test.afterEach.always((t) => t.context.peer?.stop());
-
-async function output(t: ExecutionContext<{ peer: Peer }>, ...args: string[]): Promise<string> {
-  const { status, stdout, stderr } = await tsctl(t.context.peer, ...args);
-  t.is(stderr, "", args.join(" "));
-  t.is(status, 0, args.join(" "));
-  return stdout;
-}
 
 async function refused(t: ExecutionContext<{ peer: Peer }>, status: number, message: RegExp, ...args: string[]) {
   const outcome = await tsctl(t.context.peer, ...args);

@@ -35,7 +35,7 @@ test.beforeEach(async (t) => {
 test.afterEach.always((t) => t.context.peer?.stop());
 
 /** Runs tsctl, asserts that it succeeds with nothing on standard error, and returns its output. */
-export async function output(t: ExecutionContext<Context>, ...args: string[]): Promise<string> {
+export async function output(t: ExecutionContext<{ peer: Peer }>, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await tsctl(t.context.peer, ...args);
   t.is(stderr, "", args.join(" "));
   t.is(status, 0, args.join(" "));

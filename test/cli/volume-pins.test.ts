@@ -1,6 +1,5 @@
 /** Tests what tsctl says about pinned volumes: in lists, before changes, and while it waits. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
@@ -18,6 +17,7 @@ import { progressDisplay } from "../../src/cli/service/progress/display.js";
 import type { Terminal } from "../../src/cli/terminal.js";
 import { openConnection } from "../../src/client/connection.js";
 import { assess } from "../../src/client/convergence/assess.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
 import { Refusal } from "./peer.js";
 import { DB, MOVE, PIN, setPins, USE } from "./pinned-shop.js";
@@ -201,8 +201,7 @@ test("the leader is asked only about services with volumes, and its refusal chan
 
 test("all services of a stack are checked before its first change", async (t) => {
   const { peer } = t.context;
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-pins-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   const service = (volume: string) => `{ x-tswarm-process: true, command: [sleep, "1"], volumes: ["${volume}:/mnt"] }`;
   const file = join(folder, "compose.yaml");
   writeFileSync(

@@ -1,6 +1,5 @@
 /** Tests `tsctl debug wal` on real log folders that are intact, damaged or locked. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { Secret, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -13,6 +12,7 @@ import { textFileAt } from "../../src/security/at-rest/text-file.js";
 import { formatUnlockKey } from "../../src/security/at-rest/unlock-key.js";
 import type { Change } from "../../src/store/change.js";
 import { EntryCodec } from "../../src/store/encoding/entry-codec.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { id } from "./fixtures.js";
 import { execute, start } from "./run.js";
 
@@ -48,8 +48,7 @@ const ENTRIES: readonly Entry[] = [
 
 /** A stopped manager's state folder with {@link ENTRIES}, each in a record of its own. */
 async function stateFolder(t: ExecutionContext, kek?: Uint8Array): Promise<string> {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-wal-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const raft = join(folder, "manager", "raft");
   mkdirSync(raft, { recursive: true });
   const keyRing = await KeyFile.create({ file: textFileAt(join(raft, "keys.json")), kek });
@@ -143,8 +142,7 @@ test("a locked log shows only its structure, and its entries with the unlock key
 });
 
 test("a folder without a log is one clear line", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-wal-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const { status, stderr } = await wal(folder);
   t.is(status, 1);
   t.regex(stderr, /tsctl: \S+ contains no Raft log \(use --state-dir to choose another directory\)\n$/);

@@ -1,15 +1,14 @@
 /** Tests restoring a lost cluster from a backup that was taken while it ran. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { DAEMON } from "../../scripts/fabric/programs.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { answersAt, running, webServer, withCluster } from "./with-cluster.js";
 
 test("a lost cluster comes back from its backup, with its services, secrets and nodes", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "tswarm-backup-"));
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(t);
   const setting = { hosts: ["host1", "host2"], clients: ["client"], daemonArguments: ["--engine-socket", "off"] };
   await withCluster(t, "bk", setting, async (cluster) => {
     const secret = join(directory, "secret");

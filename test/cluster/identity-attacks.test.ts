@@ -1,5 +1,5 @@
 /** Tests what an attacker who has taken over a worker or a manager can do at a whole manager. */
-import { type Client, type ClientDuplexStream, Metadata, type ServiceError, status } from "@grpc/grpc-js";
+import { type Client, type ClientDuplexStream, Metadata } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -19,6 +19,7 @@ import {
 import { agentIdentity } from "../manager/admitted-nodes.js";
 import { StreamAgent } from "../manager/dispatcher/stream-agent.js";
 import { nodeId, processService, TestCluster } from "../manager/test-cluster.js";
+import { outcomeOf } from "../rpc/call-outcome.js";
 import { Authority } from "../security/authority.js";
 import { RemoteBed } from "../security/remote-bed.js";
 
@@ -45,13 +46,7 @@ async function outcome<Request, Response>(
   request: Request,
   metadata = new Metadata(),
 ): Promise<string> {
-  try {
-    await callUnary(client, method, request, { timeoutMs: 10_000, metadata });
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]}: ${details}`;
-  }
+  return outcomeOf(callUnary(client, method, request, { timeoutMs: 10_000, metadata }));
 }
 
 test("a compromised worker gets only its own node's tasks from the dispatcher, whatever identity it claims", async (t) => {

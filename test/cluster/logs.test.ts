@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { killIfThere } from "../../scripts/fabric/host-processes.js";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
 import { tasks, withCluster } from "./with-cluster.js";
 
@@ -222,11 +223,3 @@ test.serial(
     });
   },
 );
-
-function killIfThere(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
-  }
-}

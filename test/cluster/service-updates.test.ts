@@ -1,10 +1,11 @@
 /** Tests that managers do not leak memory while a hundred services are updated hundreds of times. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { Managers } from "../../bench/raft/managers.js";
 import { joinTokens } from "../../scripts/fabric/control-client.js";
+import { memoryOf } from "../../scripts/fabric/host-processes.js";
 import { Operator } from "../../scripts/fabric/operator.js";
 import { LightRunner } from "./orchestration/light-runner.js";
 
@@ -15,12 +16,6 @@ const WARM_UPDATES = 150;
 const NODES = 5;
 /** One task, which counts as updated as soon as it runs. */
 const ONE = { mode: { $case: "replicated", value: { replicas: 1 } }, update: { monitor: { nanos: 1 } } } as const;
-
-/** Returns the resident memory of a process in MiB. */
-function memoryOf(pid: number): number {
-  const [, kib] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))!;
-  return Math.round(Number(kib) / 1024);
-}
 
 test(`${SERVICES} services, updated ${UPDATES} times each, leave no memory behind`, async (t) => {
   t.timeout(3_600_000);

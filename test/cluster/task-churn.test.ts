@@ -1,7 +1,7 @@
 /** Tests that agent and manager do not leak memory while ten thousand tasks come and go on one host, each on a new network. */
-import { readFileSync } from "node:fs";
 import test from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { memoryOf } from "../../scripts/fabric/host-processes.js";
 import { withCluster } from "./with-cluster.js";
 
 const ROUNDS = 40;
@@ -9,12 +9,6 @@ const TASKS = 250;
 /** The number of rounds after which the caches are full. */
 const WARM_ROUNDS = 16;
 const AT_ONCE = 25;
-
-/** Returns the resident memory of a process in MiB. */
-function memoryOf(pid: number): number {
-  const [, kib] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))!;
-  return Math.round(Number(kib) / 1024);
-}
 
 async function round(cluster: Cluster, name: string): Promise<void> {
   cluster.control(["network", "create", name]);

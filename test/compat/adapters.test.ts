@@ -1,6 +1,5 @@
 /** Checks that the adapters answer as the release did. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { credentials } from "@grpc/grpc-js";
@@ -23,11 +22,10 @@ import { filesOf, overlaps, readSubnet, subnetHolds } from "../../src/compat/mod
 import type { ServiceStoreView } from "../../src/manager/orchestrator/service-store-view.js";
 import type { ClusterContext } from "../../src/manager/orchestrator/slot.js";
 import type { StoreReader } from "../../src/store/tables.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 function unusedPath(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-compat-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return join(folder, "file");
+  return join(temporaryDirectory(t), "file");
 }
 
 test("subnets are compared as texts, as bytes and with reverse names", (t) => {

@@ -1,15 +1,14 @@
 /** Writes the aliases of a small project. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test from "ava";
 import { type MovedExports, withoutAliases, writeAliases } from "../../scripts/compat/moved-exports.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const COMPILED = "export const now = 1;\n//# sourceMappingURL=kept.js.map";
 
 test("aliases replace stale output, are written once, and go with their entries", async (t) => {
-  const project = mkdtempSync(join(tmpdir(), "tswarm-aliases-"));
-  t.teardown(() => rmSync(project, { recursive: true }));
+  const project = temporaryDirectory(t);
   const write = (path: string, text: string) => {
     mkdirSync(dirname(join(project, path)), { recursive: true });
     writeFileSync(join(project, path), text);

@@ -1,19 +1,13 @@
 /** Tests wrong command lines of tswarmd: each gives a one-line error and an exit status other than 0, and leaves nothing behind. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { writeMembership } from "../../src/daemon/state/membership.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const DAEMON = resolve(import.meta.dirname, "../../src/daemon/main.js");
 const asRoot = process.getuid?.() === 0 ? test : test.skip;
-
-function folder(t: ExecutionContext): string {
-  const path = mkdtempSync(join(tmpdir(), "tswarmd-"));
-  t.teardown(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
 
 /** @returns the one line of standard error */
 function refused(t: ExecutionContext, ...args: readonly string[]): string {
@@ -39,14 +33,14 @@ const wrong: readonly (readonly [readonly string[], RegExp])[] = [
 
 for (const [args, message] of wrong) {
   test(args.join(" "), (t) => {
-    const state = folder(t);
+    const state = temporaryDirectory(t);
     t.regex(refused(t, "-d", state, ...args), message);
     t.deepEqual(readdirSync(state), []);
   });
 }
 
 asRoot("flags that a new node cannot have", (t) => {
-  const state = folder(t);
+  const state = temporaryDirectory(t);
   const socket = ["--listen-control-api", join(state, "manager", "swarmd.sock")];
   const refusedHere = (...args: readonly string[]) => refused(t, "-d", state, ...socket, ...args);
   t.regex(refusedHere("--join-addr", "10.0.0.1"), /^tswarmd: --join-addr needs --join-token-file/);
@@ -61,7 +55,7 @@ asRoot("flags that a new node cannot have", (t) => {
 });
 
 asRoot("a manager that others count on does not leave without force", (t) => {
-  const state = folder(t);
+  const state = temporaryDirectory(t);
   const managers = ["one", "two"].map((nodeId) => ({ nodeId, address: `${nodeId}:2377` }));
   const about = { nodeId: "me".padEnd(25, "0"), isExpelled: false, joinAddresses: [], settings: {} } as const;
   writeMembership(state, { ...about, role: "manager", managers });

@@ -1,7 +1,6 @@
 /** Tests that the Engine API's thread starts with the first connection and ends without any, and that clients do not notice. */
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
@@ -9,13 +8,13 @@ import { until } from "../../scripts/fabric/poll.js";
 import { deadMountsIn } from "../../src/daemon/engine-api/dead-mounts.js";
 import { EngineApiListener } from "../../src/daemon/engine-api/engine-api-listener.js";
 import { listenForTasks, listenUnix, removeUnserved } from "../../src/daemon/engine-api/listening-socket.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const IDLE_MS = 60;
 
 test("connections are answered while the thread that serves them begins, ends and begins again", async (t) => {
   t.timeout(60_000);
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-door-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const path = join(folder, "docker.sock");
   const nowhere = join(folder, "nowhere.sock");
   const listener = new EngineApiListener({
@@ -61,17 +60,14 @@ test("connections are answered while the thread that serves them begins, ends an
 });
 
 test("a file in the place of the socket is not removed", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-door-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const path = join(folder, "docker.sock");
+  const path = join(temporaryDirectory(t), "docker.sock");
   writeFileSync(path, "mine");
   await t.throwsAsync(listenUnix(path, undefined), { message: /a file exists at that path/ });
   t.is(statSync(path).size, 4);
 });
 
 test("the socket replaces the package's empty file and the engine's empty folder, and may stay when it is closed", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-door-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const path = join(folder, "docker.sock");
   for (const make of [() => writeFileSync(path, ""), () => mkdirSync(path)]) {
     make();

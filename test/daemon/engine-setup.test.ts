@@ -1,19 +1,17 @@
 import {
   chmodSync,
   existsSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { setUpEngine, withRuntime } from "../../src/daemon/engine-setup.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const PATH = "/var/lib/swarmd/runtime/tswarm";
 const OURS = { runtimes: { tswarm: { path: PATH } } };
@@ -53,8 +51,7 @@ for (const text of ["{", "[]", "null", '{"a": 1,}']) {
 }
 
 test("set-up makes the runtime and the configuration, and its removal leaves neither", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-setup-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const setup = {
     configFile: join(folder, "docker/daemon.json"),
     pidFile: join(folder, "docker.pid"),
@@ -76,8 +73,7 @@ test("set-up makes the runtime and the configuration, and its removal leaves nei
 });
 
 test("a configuration that is a link stays one, with its permissions", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-setup-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const kept = join(folder, "kept.json");
   const configFile = join(folder, "daemon.json");
   writeFileSync(kept, "{}");

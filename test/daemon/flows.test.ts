@@ -2,23 +2,17 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type ServiceError, status } from "@grpc/grpc-js";
+import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { nodeStates, removeNode } from "../../scripts/fabric/control-client.js";
 import { ClusterSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { type InitClusterResponse, LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
+import { refusedAs } from "../manager/control/refused-as.js";
 import { IS_SOAK } from "../soak.js";
 import { type DaemonHost, DaemonHosts, succeeds, until } from "./daemon-host.js";
 
 const asRoot = process.getuid?.() === 0 ? test.serial : test.serial.skip;
-
-async function refused(t: ExecutionContext, work: Promise<unknown>, code: status, details: string | RegExp) {
-  const error = await t.throwsAsync<Error & ServiceError>(work);
-  t.is(error?.code, code, error?.message);
-  if (typeof details === "string") t.is(error?.details, details);
-  else t.regex(error?.details ?? "", details);
-}
 
 const modeOf = (path: string) => (statSync(path).mode & 0o777).toString(8);
 
@@ -47,17 +41,17 @@ asRoot("init, joins by token, promotion, leaving: as Docker says it", async (t) 
   await Promise.all(hosts.map((host) => host.start()));
   t.like(await one.node.info(), { state: LocalNodeState.NODE_INACTIVE, nodeId: "", hostname: "h1" });
   t.is(modeOf(one.node.socket), "600");
-  await refused(t, one.node.leave(), status.FAILED_PRECONDITION, "This node is not part of a swarm");
+  await refusedAs(t, one.node.leave(), status.FAILED_PRECONDITION, "This node is not part of a swarm");
 
   // An invalid request leaves no state behind.
-  await refused(
+  await refusedAs(
     t,
     one.node.init({ advertiseAddr: "eth9" }),
     status.INVALID_ARGUMENT,
     /^eth9: advertise address must be/,
   );
-  await refused(t, one.node.init({ dataPathPort: 80 }), status.INVALID_ARGUMENT, /between 1024 and 49151/);
-  await refused(
+  await refusedAs(t, one.node.init({ dataPathPort: 80 }), status.INVALID_ARGUMENT, /between 1024 and 49151/);
+  await refusedAs(
     t,
     one.node.init({ defaultAddrPool: ["10.0.0.0/8", "10.1.0.0/16"] }),
     status.INVALID_ARGUMENT,
@@ -74,7 +68,7 @@ asRoot("init, joins by token, promotion, leaving: as Docker says it", async (t) 
     controlAvailable: true,
     managerUser: "nobody",
   });
-  await refused(
+  await refusedAs(
     t,
     one.node.init(),
     status.FAILED_PRECONDITION,
@@ -118,19 +112,24 @@ async function joins(
 ): Promise<void> {
   const at = { remoteAddrs: [one.host.address] };
   const wrong = begun.workerJoinToken.replace(/.{25}$/, "0".repeat(25));
-  await refused(
+  await refusedAs(
     t,
     two.node.join({ ...at, joinToken: wrong }),
     status.INVALID_ARGUMENT,
     "A valid join token is necessary to join this cluster",
   );
-  await refused(t, two.node.join({ ...at, joinToken: "SWMTKN-1-a-b" }), status.INVALID_ARGUMENT, /^invalid join token/);
-  await refused(t, two.node.join({ joinToken: wrong }), status.INVALID_ARGUMENT, /at least 1 RemoteAddr/);
+  await refusedAs(
+    t,
+    two.node.join({ ...at, joinToken: "SWMTKN-1-a-b" }),
+    status.INVALID_ARGUMENT,
+    /^invalid join token/,
+  );
+  await refusedAs(t, two.node.join({ joinToken: wrong }), status.INVALID_ARGUMENT, /at least 1 RemoteAddr/);
   const foreign = begun.workerJoinToken.replace(
     /-(.)(.{49})-/,
     (_, first, rest) => `-${first === "1" ? "2" : "1"}${rest}-`,
   );
-  await refused(
+  await refusedAs(
     t,
     two.node.join({ ...at, joinToken: foreign }),
     status.FAILED_PRECONDITION,
@@ -165,7 +164,7 @@ async function joins(
   await until("the log has both", async () => (await one.node.info()).managers.length === 2);
   await three.node.leave();
   t.deepEqual(three.files(), []);
-  await refused(
+  await refusedAs(
     t,
     one.node.leave(),
     status.FAILED_PRECONDITION,
@@ -271,7 +270,7 @@ asRoot("a manager that outlived the others begins the cluster anew, with its nod
   const { hosts } = new DaemonHosts(t, `n${process.pid % 10000}`, 2);
   const [one, two] = hosts as [DaemonHost, DaemonHost];
   await Promise.all(hosts.map((host) => host.start()));
-  await refused(
+  await refusedAs(
     t,
     one.node.init({ forceNewCluster: true }),
     status.FAILED_PRECONDITION,
@@ -281,7 +280,7 @@ asRoot("a manager that outlived the others begins the cluster anew, with its nod
   const at = { remoteAddrs: [one.host.address] };
   await two.node.join({ ...at, joinToken: begun.managerJoinToken });
   await two.leave();
-  await refused(
+  await refusedAs(
     t,
     one.node.init({ forceNewCluster: true, dataPathPort: 4790 }),
     status.INVALID_ARGUMENT,

@@ -4,17 +4,14 @@ import {
   linkSync,
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readlinkSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import { linkedSocket } from "../../src/daemon/manager/linked-socket.js";
 import {
   allowTraversal,
@@ -25,6 +22,7 @@ import {
   inaccessibleAncestor,
   managerEnvironment,
 } from "../../src/daemon/manager/manager-user.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const PASSWD =
   "root:x:0:0::/root:/bin/sh\ntswarm-manager:x:990:991::/:/usr/sbin/nologin\nbob:x:1000:1000::/:\nbroken\n";
@@ -54,14 +52,8 @@ test("the manager's process has no groups or capabilities, cannot gain privilege
   t.deepEqual(managerEnvironment(own), { PATH: "/bin", TZ: "UTC" });
 });
 
-function folder(t: ExecutionContext): string {
-  const path = mkdtempSync(join(tmpdir(), "tswarm-user-"));
-  t.teardown(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
-
 asRoot("a folder becomes its own, but nothing that a name in it leads to", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   const own = join(path, "a", "manager");
   const [foreign, linked] = [join(path, "foreign"), join(path, "linked")];
   for (const file of [foreign, linked]) writeFileSync(file, "");
@@ -81,18 +73,18 @@ asRoot("a folder becomes its own, but nothing that a name in it leads to", (t) =
 });
 
 asRoot("it goes through what is root's, and reads nothing there", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   allowTraversal(path, USER);
   t.like(statSync(path), { uid: 0, gid: USER.gid });
   t.is(statSync(path).mode & 0o777, 0o710);
-  const open = folder(t);
+  const open = temporaryDirectory(t);
   chmodSync(open, 0o711);
   allowTraversal(open, USER);
   t.is(statSync(open).gid, 0, "open to all it was before");
 });
 
 asRoot("whether it can make a socket is seen before it tries", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   t.false(canWriteIn(path, USER));
   t.true(canWriteIn(path, undefined));
   chmodSync(path, 0o777);
@@ -100,7 +92,7 @@ asRoot("whether it can make a socket is seen before it tries", (t) => {
 });
 
 asRoot("a socket where it can make none is a link to one that it can", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   const socket = join(path, "swarm.sock");
   chmodSync(path, 0o755);
   for (let start = 0; start < 2; start++) {
@@ -120,7 +112,7 @@ asRoot("a socket where it can make none is a link to one that it can", (t) => {
 });
 
 asRoot("whether it can reach its program is seen before it tries", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   mkdirSync(join(path, "bin"));
   writeFileSync(join(path, "bin/program"), "");
   t.is(inaccessibleAncestor(join(path, "bin/program"), USER), path);

@@ -1,7 +1,6 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import { checkLeave, removeClusterState } from "../../src/daemon/node/leave.js";
 import {
   isMarkedJoining,
@@ -13,12 +12,7 @@ import {
   writeMembership,
 } from "../../src/daemon/state/membership.js";
 import { StateDirectory } from "../../src/daemon/state/state-directory.js";
-
-function folder(t: ExecutionContext): string {
-  const path = mkdtempSync(join(tmpdir(), "tswarm-member-"));
-  t.teardown(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const ME = "me".padEnd(25, "0");
 const MEMBER: Membership = {
@@ -34,7 +28,7 @@ const MEMBER: Membership = {
 };
 
 test("the membership file round-trips, is private to its owner, and leaves no temporary file", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   t.is(readMembership(path), undefined);
   writeMembership(path, MEMBER);
   writeMembership(path, { ...MEMBER, role: "worker" });
@@ -44,7 +38,7 @@ test("the membership file round-trips, is private to its owner, and leaves no te
 });
 
 test("a corrupt membership file is rejected in one line with a remedy", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   for (const text of [
     "",
     "{",
@@ -77,7 +71,7 @@ test("a stopped manager with peers needs --force to leave", (t) => {
 });
 
 test("the joining marker is set and cleared, and clearing is idempotent", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   t.false(isMarkedJoining(path));
   markJoining(path);
   t.true(isMarkedJoining(path));
@@ -87,7 +81,7 @@ test("the joining marker is set and cleared, and clearing is idempotent", (t) =>
 });
 
 test("removing the cluster state leaves only volumes, even after an interrupted write", (t) => {
-  const path = folder(t);
+  const path = temporaryDirectory(t);
   const state = StateDirectory.open(path);
   for (const part of ["tasks", "task-volumes", "manager", "certificates", "volumes"]) mkdirSync(join(path, part));
   markJoining(path);

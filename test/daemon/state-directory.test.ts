@@ -1,19 +1,18 @@
 /** The lock on a state folder, between real processes. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../scripts/fabric/poll.js";
 import { StateDirectory } from "../../src/daemon/state/state-directory.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const MODULE = new URL("../../src/daemon/state/state-directory.js", import.meta.url).href;
 const OPEN = `const { StateDirectory } = await import(${JSON.stringify(MODULE)}); StateDirectory.open(process.argv[1]);`;
 
 function folder(t: ExecutionContext): { readonly path: string; readonly lockFile: string } {
-  const path = mkdtempSync(join(tmpdir(), "tswarm-state-"));
-  t.teardown(() => rmSync(path, { recursive: true, force: true }));
+  const path = temporaryDirectory(t);
   return { path, lockFile: join(path, "tswarmd.pid") };
 }
 

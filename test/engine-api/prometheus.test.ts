@@ -1,10 +1,10 @@
 /** Prometheus finds the nodes, services and tasks of a cluster as it finds those of Docker's Swarm. Needs root. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import test from "ava";
 import { localSockets } from "../../src/model/local-sockets.js";
 import { withCluster } from "../cluster/with-cluster.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const PROMETHEUS = resolve(import.meta.dirname, "../../prometheus/usr/bin/prometheus");
 const ADDRESS = "127.0.0.1:9090";
@@ -15,8 +15,7 @@ interface Target {
 }
 
 test("Prometheus discovers nodes, services and tasks", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-prometheus-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   await withCluster(t, "pr", { hosts: ["host1"], daemonArguments: ["--engine-socket", "off"] }, async (cluster) => {
     cluster.control([
       ...["service", "create", "--name", "web", "--label", "team=shop", "--publish", "8080:80", "--"],

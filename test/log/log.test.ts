@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { closeSync, fstatSync, mkdtempSync, openSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, fstatSync, openSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { LOG_LEVELS } from "../../src/log/level.js";
 import { isJournal, logTo } from "../../src/log/log.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 function sink(isRead: boolean) {
   const lines: string[] = [];
@@ -131,8 +131,7 @@ test("no more lines are remembered than a thousand", (t) => {
 });
 
 test("the journal is detected by JOURNAL_STREAM", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-log-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const fd = openSync(join(folder, "log"), "w");
   t.teardown(() => closeSync(fd));
   const { dev, ino } = fstatSync(fd);

@@ -9,6 +9,7 @@ import { NodeRole, TaskState, TaskStatus } from "../../src/api/generated/docker/
 import { NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
+import { outcomeOf } from "../rpc/call-outcome.js";
 import { agentIdentity } from "./admitted-nodes.js";
 import { nodeId, processService, TestCluster } from "./test-cluster.js";
 
@@ -25,13 +26,7 @@ async function outcome<Request, Response>(
   method: UnaryMethod<Request, Response>,
   request: Request,
 ): Promise<string> {
-  try {
-    await callUnary(client, method, request, { timeoutMs: 10_000 });
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]}: ${details}`;
-  }
+  return outcomeOf(callUnary(client, method, request, { timeoutMs: 10_000 }));
 }
 
 function assignments(client: Client, sessionId: string): Promise<string> {

@@ -1,8 +1,7 @@
 /** The manager as a process. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Metadata } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
@@ -17,6 +16,7 @@ import { logLevelFile } from "../../src/log/level.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { nodeId } from "./test-cluster.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 interface Outcome {
   readonly code: number | null;
@@ -48,11 +48,6 @@ function run(t: ExecutionContext, args: readonly string[], stdin: "pipe" | "igno
   return { child, ready, ended };
 }
 
-function folder(t: ExecutionContext): string {
-  const dir = mkdtempSync(join(tmpdir(), "tsw-main-"));
-  t.teardown(() => rmSync(dir, { recursive: true, force: true }));
-  return dir;
-}
 
 /** Writes an empty bootstrap file, which requests a cluster with default settings. @returns the flags that name it */
 function bootstrap(dir: string): readonly string[] {
@@ -69,7 +64,7 @@ const flags = (dir: string, ...more: readonly string[]) => [
 ];
 
 test("the manager reports readiness, serves, and exits cleanly on SIGTERM", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   const { child, ready, ended } = run(t, flags(dir, "--listen-remote-api", "127.0.0.1:0", ...bootstrap(dir)));
   t.regex(await ready, /^ready control=\S+\/control\.sock remote=127\.0\.0\.1:\d+\n$/);
   t.is(statSync(join(dir, "control.sock")).mode & 0o777, 0o660);
@@ -88,7 +83,7 @@ test("the manager reports readiness, serves, and exits cleanly on SIGTERM", asyn
 });
 
 test("the manager exits when its parent's pipe closes, and restarts from its state", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   const first = run(t, flags(dir, ...bootstrap(dir)));
   await first.ready;
   first.child.stdin!.end();
@@ -105,7 +100,7 @@ test("the manager exits when its parent's pipe closes, and restarts from its sta
 });
 
 test("calls during startup are answered once the manager has started", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   const first = run(t, flags(dir, ...bootstrap(dir)));
   await first.ready;
   first.child.kill("SIGTERM");
@@ -128,7 +123,7 @@ async function oneLine(t: ExecutionContext, args: readonly string[], line: RegEx
 }
 
 test("a startup failure prints one line and exits with status 1", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   const busy = run(t, flags(dir, ...bootstrap(dir)));
   await busy.ready;
   await oneLine(t, flags(dir), /^tswarm-manager: cannot listen on the control socket \S+: address already in use/);
@@ -136,7 +131,7 @@ test("a startup failure prints one line and exits with status 1", async (t) => {
   t.teardown(() => server.close());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as { port: number };
-  const other = folder(t);
+  const other = temporaryDirectory(t);
   const remote = ["--listen-remote-api", `127.0.0.1:${port}`];
   await oneLine(
     t,
@@ -144,7 +139,7 @@ test("a startup failure prints one line and exits with status 1", async (t) => {
     new RegExp(`^tswarm-manager: cannot listen for nodes on 127.0.0.1:${port}: address already in use`),
   );
   t.is(statSync(join(other, "control.sock"), { throwIfNoEntry: false }), undefined, "nothing is left open");
-  const third = folder(t);
+  const third = temporaryDirectory(t);
   await oneLine(
     t,
     flags(third, "--listen-remote-api", "192.0.2.1:2377", ...bootstrap(third)),
@@ -153,13 +148,13 @@ test("a startup failure prints one line and exits with status 1", async (t) => {
 });
 
 test("unusable folders and files are reported", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   writeFileSync(join(dir, "state"), "");
   await oneLine(t, flags(dir, ...bootstrap(dir)), /^tswarm-manager: cannot use the state directory \S+\/state: /);
-  const other = folder(t);
+  const other = temporaryDirectory(t);
   writeFileSync(join(other, "control.sock"), "");
   await oneLine(t, flags(other), /^tswarm-manager: cannot create the control socket \S+: a file exists there/);
-  const third = folder(t);
+  const third = temporaryDirectory(t);
   mkdirSync(join(third, "state", "certificates"), { recursive: true });
   writeFileSync(join(third, "state", "certificates", "swarm-node.key"), "{");
   await oneLine(
@@ -170,7 +165,7 @@ test("unusable folders and files are reported", async (t) => {
 });
 
 test("a manager without a cluster does not create one by itself", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate and no CA to request one from$/m);
   const support = ["--support-socket", join(dir, "agent.sock")];
   await oneLine(
@@ -186,7 +181,7 @@ test("a manager without a cluster does not create one by itself", async (t) => {
 });
 
 test("a manager with --while-exists follows its log level, and exits when that file is removed", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   const file = join(dir, "enabled");
   writeFileSync(file, "");
   const { child, ready, ended } = run(t, flags(dir, "--while-exists", file, ...bootstrap(dir)), "ignore");
@@ -205,7 +200,7 @@ test("a manager with --while-exists follows its log level, and exits when that f
 });
 
 test("invalid flags are refused", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   await oneLine(t, ["--state-dir", dir], /--node-id is required/);
   await oneLine(t, flags(dir, "--data-path-port", "x"), /--data-path-port: "x" must be between 1 and 65535/);
   await oneLine(t, [...flags(dir), "--node-id", "me"], /--node-id: "me" is not a valid node ID/);
@@ -213,7 +208,7 @@ test("invalid flags are refused", async (t) => {
 });
 
 test("a stopped manager does not keep the process alive", async (t) => {
-  const dir = folder(t);
+  const dir = temporaryDirectory(t);
   const options = {
     stateDir: dir,
     controlSocket: join(dir, "c.sock"),

@@ -1,11 +1,10 @@
 /** Tests the notifications to systemd over a real datagram socket. */
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import test, { type ExecutionContext } from "ava";
 import { notifier, watchdogMs } from "../../native-bindings/service-notifier.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 /** A receiver of datagrams that prints each as a line of JSON. */
 const RECEIVER = `
@@ -24,15 +23,9 @@ async function receive(t: ExecutionContext, path: string): Promise<() => Promise
   return async () => JSON.parse(String((await lines.next()).value)) as string;
 }
 
-function folder(t: ExecutionContext): string {
-  const path = mkdtempSync(join(tmpdir(), "tsw-notify-"));
-  t.teardown(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
-
 for (const kind of ["a path", "an abstract name"]) {
   test(`ready, status, signs of life, stopping: to ${kind}`, async (t) => {
-    const path = kind === "a path" ? join(folder(t), "notify") : `@tswarm-notify-${process.pid}`;
+    const path = kind === "a path" ? join(temporaryDirectory(t), "notify") : `@tswarm-notify-${process.pid}`;
     const next = await receive(t, path);
     const told = notifier({ NOTIFY_SOCKET: path, WATCHDOG_USEC: "20000" }, t.fail);
     told.ready("waits for a cluster");
@@ -54,7 +47,7 @@ test("without systemd nothing is sent, and a missing socket is logged once", (t)
   const silent = notifier({}, t.fail, () => t.fail());
   silent.ready("x");
   const lines: string[] = [];
-  const gone = notifier({ NOTIFY_SOCKET: join(folder(t), "none") }, (line) => lines.push(line));
+  const gone = notifier({ NOTIFY_SOCKET: join(temporaryDirectory(t), "none") }, (line) => lines.push(line));
   gone.ready("x");
   gone.stopping();
   t.is(lines.length, 1);

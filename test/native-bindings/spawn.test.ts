@@ -1,25 +1,19 @@
 import { spawnSync } from "node:child_process";
-import { constants, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { reapChild, spawnChild } from "../../native-bindings/spawn.js";
 import { until } from "../../scripts/fabric/poll.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const { O_CREAT, O_RDONLY, O_WRONLY } = constants;
-
-function scratch(t: { teardown(work: () => void): void }): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-spawn-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
 
 async function ended(pid: number): Promise<void> {
   await until("the child has ended", () => reapChild(pid));
 }
 
 test("a child has its own session, the files, folder and environment that were given, and nothing else of ours", async (t) => {
-  const folder = scratch(t);
+  const folder = temporaryDirectory(t);
   const script =
     'read -r pid _ _ _ group session _ </proc/$$/stat; echo "$pid $group $session $PWD"; echo /proc/$$/fd/*; env';
   const pid = spawnChild({

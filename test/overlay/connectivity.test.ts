@@ -12,8 +12,7 @@ kernelTest(
   "sandboxes of three hosts reach each other on two networks, with packets of full size",
   { needs: ["vxlan", "bridge"] },
   (t) => {
-    const bed = new HostBed({ hosts: 3 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 3 });
     const cluster = sampleCluster(bed.hosts, { networks: 2 });
     for (const [index, host] of bed.hosts.entries()) {
       const { failures, drift, done } = host.reconcile(cluster.wanted[index]!);
@@ -34,8 +33,7 @@ kernelTest(
 );
 
 kernelTest("a TCP stream arrives whole across the tunnel", { needs: ["vxlan", "bridge"] }, async (t) => {
-  const bed = new HostBed({ hosts: 2 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 2 });
   const cluster = sampleCluster(bed.hosts, { networks: 1 });
   for (const [index, host] of bed.hosts.entries()) host.reconcile(cluster.wanted[index]!);
   const [from, to] = cluster.sandboxes as readonly [string, string];
@@ -51,8 +49,7 @@ kernelTest(
   "the gateway bridge leads out to other hosts, in from its own, and not from sandbox to sandbox",
   { needs: ["vxlan", "bridge", "iptables-legacy"] },
   (t) => {
-    const bed = new HostBed({ hosts: 1 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 1 });
     const [host] = bed.hosts;
     const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
     const second = {
@@ -84,8 +81,7 @@ kernelTest(
   "a task reaches a published port of its own host, whether or not the packet filter sees bridged frames",
   { needs: ["vxlan", "bridge", "iptables-legacy"] },
   (t) => {
-    const bed = new HostBed({ hosts: 1 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 1 });
     const [host] = bed.hosts;
     const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
     const target = {
@@ -125,8 +121,7 @@ kernelTest(
 );
 
 kernelTest("an underlay of jumbo frames carries overlays of them", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const cluster = sampleCluster(bed.hosts, { networks: 1, mtu: 8950 });
   const { drift, failures } = bed.hosts[0]!.reconcile(cluster.wanted[0]!);
   t.deepEqual([drift, failures], [[], []]);
@@ -136,8 +131,7 @@ kernelTest(
   "tunnels use a source address that is routed to the host, and follow its changes",
   { needs: ["vxlan", "bridge"] },
   (t) => {
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 2 });
     const [one, two] = bed.hosts as readonly [TestHost, TestHost];
     const cluster = sampleCluster(bed.hosts, { networks: 1 });
     const [first, second] = cluster.sandboxes as readonly [string, string];
@@ -168,8 +162,7 @@ kernelTest(
 );
 
 kernelTest("a reassigned gateway address is reachable at once", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const [host] = bed.hosts;
   const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
   const gateway = { name: "eth0", addressPrefix: "172.31.0.60/24" };
@@ -183,8 +176,7 @@ kernelTest("a reassigned gateway address is reachable at once", { needs: ["vxlan
 });
 
 kernelTest("a sandbox without a gateway has no way out", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const cluster = sampleCluster(bed.hosts, { networks: 1, internal: true });
   bed.hosts[0]!.reconcile(cluster.wanted[0]!);
   const [sandbox] = cluster.sandboxes;
@@ -193,8 +185,7 @@ kernelTest("a sandbox without a gateway has no way out", { needs: ["vxlan", "bri
 });
 
 kernelTest("marked packets leave by the gateway of their return route", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const cluster = sampleCluster(bed.hosts, { networks: 1 });
   bed.hosts[0]!.reconcile(cluster.wanted[0]!);
   const [sandbox] = cluster.sandboxes;
@@ -203,8 +194,7 @@ kernelTest("marked packets leave by the gateway of their return route", { needs:
 });
 
 kernelTest("what ip(8) and bridge(8) say of a network's namespace", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 2 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 2 });
   const [host] = bed.hosts;
   const cluster = sampleCluster(bed.hosts, { networks: 1 });
   host!.reconcile(cluster.wanted[0]!);
@@ -228,8 +218,7 @@ kernelTest("what ip(8) and bridge(8) say of a network's namespace", { needs: ["v
 });
 
 kernelTest("the underlay's MTU is that of the path to other nodes", { needs: ["bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1, mtu: 1400 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1, mtu: 1400 });
   const [host] = bed.hosts;
   const path = (address: string) => host!.run(() => underlayPath(address));
   t.deepEqual(path(bed.clientAddress), { family: 4, mtu: 1400 });

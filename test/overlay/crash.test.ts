@@ -1,8 +1,7 @@
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -12,6 +11,7 @@ import type { NodeWanted } from "../../overlay/wanted.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { probe } from "../kernel/probes.js";
 import { rounds } from "../soak.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { HostBed, pings, pings6, run } from "./host-bed.js";
 import { sampleCluster } from "./sample-cluster.js";
 
@@ -25,10 +25,8 @@ kernelTest(
   { needs: ["vxlan", "bridge", "native-speed"] },
   async (t) => {
     t.timeout(60_000 + KILLS * 5_000);
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
-    const folder = mkdtempSync(join(tmpdir(), "overlay-crash-"));
-    t.teardown(() => rmSync(folder, { recursive: true }));
+    const bed = HostBed.of(t, { hosts: 2 });
+    const folder = temporaryDirectory(t);
     const [host, other] = bed.hosts;
     const cluster = sampleCluster(bed.hosts, { networks: 2, ipv6: HAS_IPV6 });
     const [wanted] = cluster.wanted;

@@ -3,6 +3,7 @@
  * of the code under test. All names contain the process id.
  */
 import { execFileSync, spawnSync } from "node:child_process";
+import type { ExecutionContext } from "ava";
 import { namespacePrefix } from "../../netns/names.js";
 import { inNamespace, listNamespaces, openNamespace, removeNamespace } from "../../netns/namespace.js";
 import { remainingDrift } from "../../overlay/drift.js";
@@ -77,6 +78,13 @@ export class HostBed {
       this.remove();
       throw error;
     }
+  }
+
+  /** Creates a bed that is removed after the test. */
+  static of(t: ExecutionContext, options: BedOptions): HostBed {
+    const bed = new HostBed(options);
+    t.teardown(() => bed.remove());
+    return bed;
   }
 
   /** Removes everything that the hosts and the bed have created. It is safe to call at any time. */

@@ -10,8 +10,7 @@ kernelTest(
   "sandboxes of three hosts reach each other by IPv6 on two networks, with packets of full size",
   { needs: ["vxlan", "bridge", "ipv6"] },
   (t) => {
-    const bed = new HostBed({ hosts: 3 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 3 });
     const cluster = sampleCluster(bed.hosts, { networks: 2, ipv6: true });
     for (const [index, host] of bed.hosts.entries()) {
       const { failures, drift } = host.reconcile(cluster.wanted[index]!);
@@ -37,8 +36,7 @@ kernelTest(
   "IPv6 is on for the links that need it alone, and has none but its wanted addresses",
   { needs: ["vxlan", "bridge", "ipv6"] },
   (t) => {
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 2 });
     const [host] = bed.hosts;
     const [both] = sampleCluster(bed.hosts, { networks: 2, ipv6: true }).wanted;
     const wanted = withIpv4Alone(both!, "network1");
@@ -66,8 +64,7 @@ kernelTest(
   "sandboxes of one host, and of two, speak TCP over IPv6; no group packet leaves the host",
   { needs: ["vxlan", "bridge", "ipv6"] },
   async (t) => {
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 2 });
     const cluster = sampleCluster(bed.hosts, { networks: 1, ipv6: true });
     const [first, second] = bed.hosts;
     const [wanted, others] = cluster.wanted;
@@ -96,8 +93,7 @@ kernelTest(
 );
 
 kernelTest("an endpoint that moves is reached where it is now", { needs: ["vxlan", "bridge", "ipv6"] }, (t) => {
-  const bed = new HostBed({ hosts: 3 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 3 });
   const cluster = sampleCluster(bed.hosts, { networks: 1, ipv6: true });
   const [first, second, third] = bed.hosts;
   const [caller, from, to] = cluster.wanted;

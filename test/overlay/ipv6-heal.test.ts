@@ -147,8 +147,7 @@ kernelTest(
   "scope entries: a VXLAN device that somebody has made anew gets its neighbours of both families",
   { needs: ["vxlan", "bridge", "ipv6"] },
   (t) => {
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 2 });
     const cluster = sampleCluster(bed.hosts, { networks: 1, ipv6: true });
     for (const [index, host] of bed.hosts.entries()) host.reconcile(cluster.wanted[index]!);
     const [host] = bed.hosts;

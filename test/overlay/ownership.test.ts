@@ -21,8 +21,7 @@ function namespacesOf({ nodeId }: TestHost): readonly string[] {
 }
 
 kernelTest("a VNI that a stale namespace of this node holds is taken over", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const [host] = bed.hosts;
   const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
   const stale = networkNamespace(host!.nodeId, "stale");
@@ -38,8 +37,7 @@ kernelTest("a VNI that a stale namespace of this node holds is taken over", { ne
 });
 
 kernelTest("another program's device keeps its VNI, and the error names both", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const [host] = bed.hosts;
   const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
   run("ip", "-n", host!.namespace, "link", "add", "flannel", "type", "vxlan", "id", "4096", "dstport", "4789");
@@ -61,8 +59,7 @@ kernelTest("another program's device keeps its VNI, and the error names both", {
 });
 
 kernelTest("a foreign link with the gateway bridge's name is not touched", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const [host] = bed.hosts;
   const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
   run("ip", "-n", host!.namespace, "link", "add", GATEWAY_BRIDGE, "type", "veth", "peer", "name", "x");
@@ -78,8 +75,7 @@ kernelTest(
   "this node's orphaned and half-created namespaces and links are removed, and those of other nodes are kept",
   { needs: ["vxlan", "bridge"] },
   (t) => {
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 2 });
     const [host, other] = bed.hosts;
     const { wanted } = sampleCluster(bed.hosts, { networks: 1 });
     other!.reconcile(wanted[1]!);
@@ -106,8 +102,7 @@ kernelTest(
 );
 
 kernelTest("removeAll leaves nothing of the node and all of others", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 2 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 2 });
   const [host, other] = bed.hosts;
   const { wanted } = sampleCluster(bed.hosts, { networks: 2 });
   const before = linksOf(host!.namespace);
@@ -122,8 +117,7 @@ kernelTest("removeAll leaves nothing of the node and all of others", { needs: ["
 });
 
 kernelTest("an invalid wanted state is refused, and nothing is written", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const [host] = bed.hosts;
   const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
   const [network] = wanted!.networks;
@@ -136,8 +130,7 @@ kernelTest("an invalid wanted state is refused, and nothing is written", { needs
 });
 
 kernelTest("a setting that the kernel lacks is reported, and the rest is done", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 1 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 1 });
   const [host] = bed.hosts;
   const cluster = sampleCluster(bed.hosts, { networks: 1 });
   const [sandbox] = cluster.wanted[0]!.sandboxes;

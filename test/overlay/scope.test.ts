@@ -6,8 +6,7 @@ import { HostBed, pings, run } from "./host-bed.js";
 import { sampleCluster } from "./sample-cluster.js";
 
 function setUp(t: ExecutionContext) {
-  const bed = new HostBed({ hosts: 2 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 2 });
   const cluster = sampleCluster(bed.hosts, { networks: 2 });
   for (const [index, host] of bed.hosts.entries()) host.reconcile(cluster.wanted[index]!);
   const host = bed.hosts[0]!;
@@ -74,8 +73,7 @@ kernelTest(
 );
 
 kernelTest("scope sandboxes: a network that is not there yet is made", { needs: ["vxlan", "bridge"] }, (t) => {
-  const bed = new HostBed({ hosts: 2 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 2 });
   const cluster = sampleCluster(bed.hosts, { networks: 1 });
   for (const [index, host] of bed.hosts.entries()) {
     t.deepEqual(host.reconcile(cluster.wanted[index]!, { scope: { sandboxes: [`task${index}`] } }).drift, []);

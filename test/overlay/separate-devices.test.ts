@@ -24,8 +24,7 @@ kernelTest(
   "the sending device uses only its lower link, drops and counts what it receives, and is repaired after tampering",
   { needs: ["vxlan", "bridge", "nftables"] },
   (t) => {
-    const bed = new HostBed({ hosts: 2 });
-    t.teardown(() => bed.remove());
+    const bed = HostBed.of(t, { hosts: 2 });
     const [host, other] = bed.hosts as readonly [TestHost, TestHost];
     const cluster = sampleCluster(bed.hosts, { networks: 1 });
     const wanted = separate(cluster.wanted[0]!, host);

@@ -22,8 +22,7 @@ export function eachIsHealed(
   shape: { readonly ipv6?: boolean },
   reaches: (names: TamperNames, cluster: Cluster, when: string) => void,
 ): void {
-  const bed = new HostBed({ hosts: 2 });
-  t.teardown(() => bed.remove());
+  const bed = HostBed.of(t, { hosts: 2 });
   const cluster = sampleCluster(bed.hosts, { networks: 1, ...shape });
   for (const [index, host] of bed.hosts.entries()) host.reconcile(cluster.wanted[index]!);
   const host = bed.hosts[0]!;

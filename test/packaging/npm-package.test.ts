@@ -1,19 +1,18 @@
 /** Tests that the npm package, packed and installed globally, runs a service. */
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { DaemonHosts, until } from "../daemon/daemon-host.js";
 import { PROJECT } from "../sources.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end("hello\\n")).listen(80)';
 
 test("the packed project holds the programs alone; installed, they run a service that every host reaches", async (t) => {
   t.timeout(600_000);
-  const work = mkdtempSync(join(tmpdir(), "tswarm-npm-"));
-  t.teardown(() => rmSync(work, { recursive: true, force: true }));
+  const work = temporaryDirectory(t);
   // The manager runs as another user.
   chmodSync(work, 0o755);
   const npm = (args: readonly string[]) =>

@@ -1,12 +1,12 @@
 /** Tests the package's text files. lifecycle.test.ts builds a whole package. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { debianChangelog, mailDate } from "../../scripts/package/changelog.js";
 import { controlText } from "../../scripts/package/control-files.js";
 import { PROJECT } from "../sources.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const FACTS = {
   version: "1.2.3-4",
@@ -22,9 +22,7 @@ test("dates are formatted as in RFC 5322", (t) => {
 });
 
 test("the changelog is one that dpkg can read", (t) => {
-  const work = mkdtempSync(join(tmpdir(), "tswarm-changelog-"));
-  t.teardown(() => rmSync(work, { recursive: true, force: true }));
-  const path = join(work, "changelog");
+  const path = join(temporaryDirectory(t), "changelog");
   writeFileSync(path, debianChangelog(FACTS.version, FACTS.maintainer, FACTS.epochSeconds));
   const parsed = execFileSync("perl", ["-MDpkg::Changelog::Debian", "-e", PARSE, path], { encoding: "utf8" });
   t.is(parsed, "tswarm 1.2.3-4, not understood: 0");

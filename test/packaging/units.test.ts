@@ -1,12 +1,12 @@
 /** Checks the unit files with systemd's own tools, and that they agree with the programs. */
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import { MANAGER_NODE_OPTIONS, MANAGER_PRIORITY } from "../../src/daemon/manager/manager-process.js";
 import { PROJECT } from "../sources.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const run = promisify(execFile);
 const FOLDER = join(PROJECT, "packaging/systemd");
@@ -71,8 +71,7 @@ test("both say why MemoryDenyWriteExecute is off", (t) => {
 });
 
 test("systemd finds no fault in the units", async (t) => {
-  const root = mkdtempSync(join(tmpdir(), "tswarm-units-"));
-  t.teardown(() => rmSync(root, { recursive: true, force: true }));
+  const root = temporaryDirectory(t);
   const names = ["tswarmd.service", "tswarm-manager.service", "tswarm-manager.path", "tswarm-shutdown.service"];
   // systemd checks that the executables exist, and the package's are not installed on this machine.
   for (const name of names) {

@@ -1,5 +1,5 @@
 /** A test bed with a listener for nodes, services that report their caller, and the cluster's view of its nodes. */
-import { ChannelCredentials, type Client, Metadata, type ServiceError, status } from "@grpc/grpc-js";
+import { ChannelCredentials, type Client, Metadata, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import {
@@ -16,6 +16,7 @@ import { type CallContext, type ResponseStream, serverStream, unary } from "../.
 import { type Caller, type CallOrigin, CertificateIdentity } from "../../src/security/identity.js";
 import type { NodeCertificate } from "../../src/security/node-certificate/node-certificate.js";
 import type { TlsIdentity } from "../../src/security/tls/tls-identity.js";
+import { outcomeOf } from "../rpc/call-outcome.js";
 import { Authority, CLUSTER } from "./authority.js";
 
 const TIMEOUT_MS = 60_000;
@@ -163,15 +164,5 @@ export class RemoteBed {
   async stop(): Promise<void> {
     for (const client of this.#clients) client.close();
     await this.server.shutDown();
-  }
-}
-
-export async function outcomeOf(answer: Promise<unknown>): Promise<string> {
-  try {
-    await answer;
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]}: ${details}`;
   }
 }

@@ -5,6 +5,7 @@ import type { TransferStepRequest } from "../../src/api/generated/tswarm/v1/volu
 import type { Store } from "../../src/store/store.js";
 import type { Kind, ObjectTypes } from "../../src/store/tables.js";
 import type { Transaction } from "../../src/store/transaction.js";
+import { instead } from "../simulation/instead.js";
 
 export interface PlantedInCluster {
   /** Alters an object that a manager writes. Returning undefined drops the write. */
@@ -43,16 +44,5 @@ export function plantedStore(store: Store, flaws: PlantedInCluster): Store {
     update: ((change: (tx: Transaction) => unknown) => store.update((tx) => change(flawed(tx)))) as never,
     batch: ((items: readonly unknown[], change: (tx: Transaction, item: unknown) => void) =>
       store.batch(items, (tx, item) => change(flawed(tx), item))) as never,
-  });
-}
-
-/** Returns a proxy for `sound` with the members in `changed` overridden. */
-function instead<T extends object>(sound: T, changed: Partial<T>): T {
-  return new Proxy(sound, {
-    get(target, name) {
-      if (name in changed) return changed[name as keyof T];
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
   });
 }

@@ -5,6 +5,7 @@ import type { CommittedEntry } from "../../src/raft/node/raft.js";
 import type { LogStorage, StoredState } from "../../src/raft/storage/log-storage.js";
 import type { TransportFactory, TransportHandler } from "../../src/raft/transport/transport.js";
 import type { Proposal } from "../../src/store/proposer.js";
+import { instead } from "./instead.js";
 import { DEFAULT_OPTIONS, type PlanOptions, planOf } from "./plan.js";
 import type { PlantedBugs } from "./planted.js";
 import { simulate } from "./simulate.js";
@@ -14,17 +15,6 @@ const MAX_SEEDS = 40;
 /** Plants a bug that alters the state which the storage loads on restart. */
 function recalls(change: (stored: StoredState) => StoredState): PlantedBugs {
   return { storage: (sound) => instead(sound, { load: async () => change(await sound.load()) }) };
-}
-
-/** Returns a proxy for `sound` with the members in `changed` overridden. */
-function instead<T extends object>(sound: T, changed: Partial<T>): T {
-  return new Proxy(sound, {
-    get(target, name) {
-      if (name in changed) return changed[name as keyof T];
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
 }
 
 /** A transport that changes or answers messages. */

@@ -1,11 +1,11 @@
 /** `tsctl stack config` writes a file that means the same as those that it was made of. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { parse } from "yaml";
 import { loadStack, type StackRequest } from "../../src/stacks/compose/load.js";
 import { fileText, mergedFile } from "../../src/stacks/merged-file.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { deployByDocker, hasDockerClient } from "./docker-client.js";
 
 const withDocker = (await hasDockerClient()) ? test : test.skip;
@@ -101,8 +101,7 @@ test("a merged file with included files deploys the same stack", (t) => {
 
 withDocker("Docker accepts the merged file, and reads the same values", async (t) => {
   t.timeout(120_000);
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-merged-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   writeFileSync(join(folder, "merged.yaml"), fileText(mergedFile(requestOf(LOOSE, ["/a.yaml", "/b.yaml"]))));
   const { services } = await deployByDocker("shop", [join(folder, "merged.yaml")]);
   const container = services.get("shop_web")?.TaskTemplate.ContainerSpec;

@@ -1,14 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { PROJECT } from "../sources.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 test("npm installs both programs from the repository, also where they are already", (t) => {
   t.timeout(900_000);
-  const prefix = mkdtempSync(join(tmpdir(), "tswarm-repository-"));
-  t.teardown(() => rmSync(prefix, { recursive: true, force: true }));
+  const prefix = temporaryDirectory(t);
   for (const what of ["first", "again"]) {
     execFileSync("npm", ["install", "--global", `--prefix=${prefix}`, "--loglevel=error", `git+file://${PROJECT}`], {
       cwd: prefix,

@@ -1,10 +1,9 @@
 /** The archive and the RPM under a real systemd: installed, used, upgraded while a task runs, removed. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import test from "ava";
 import { buildPackage, type PackageFormat } from "../../scripts/package/build-package.js";
 import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end(String(process.pid))).listen(80)';
 
@@ -31,8 +30,7 @@ const WAYS: Readonly<Partial<Record<PackageFormat, Way>>> = {
 for (const [format, way] of Object.entries(WAYS) as [PackageFormat, Way][]) {
   test.serial(`${format}: installed, used, upgraded while a task runs, removed`, async (t) => {
     t.timeout(900_000);
-    const work = mkdtempSync(join(tmpdir(), "tswarm-formats-"));
-    t.teardown(() => rmSync(work, { recursive: true, force: true }));
+    const work = temporaryDirectory(t);
     const bed = await SystemdBed.boot();
     t.teardown(() => bed.stop());
     const name = basename(buildPackage({ work, output: bed.shared, revision: "1", compression: "none", format }));

@@ -1,13 +1,12 @@
 /** Tests upgrading three managers from the released version one at a time, while a service receives requests. */
 import { execFile, execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { RELEASED, releasedPackage } from "./released.js";
 
 const run = promisify(execFile);
@@ -15,8 +14,7 @@ const SERVER = 'require("http").createServer((q, r) => r.setHeader("connection",
 
 test(`managers of ${RELEASED} are upgraded one after the other, and no request is lost`, async (t) => {
   t.timeout(600_000);
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-released-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   execFileSync("dpkg-deb", ["-x", releasedPackage(), folder]);
   execFileSync("chmod", ["755", folder]);
   const old = join(folder, "usr/lib/tswarm/build/src/daemon/main.js");

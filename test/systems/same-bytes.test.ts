@@ -1,14 +1,13 @@
 /** Tests that a package depends on its sources alone: built twice, it is the same. */
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { buildPackage, fetchDependencies } from "../../scripts/package/build-package.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 test("the package build is reproducible", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-bytes-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const dependencies = fetchDependencies(folder);
   const digests = ["first", "again"].map((name) => {
     const work = join(folder, `${name}-work`);

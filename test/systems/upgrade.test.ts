@@ -1,10 +1,10 @@
 /** Tests upgrading from the released package and downgrading again, while a service receives requests. */
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import test from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
 import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 import { RELEASED, releasedPackage } from "./released.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end(String(process.pid))).listen(80)';
@@ -23,8 +23,7 @@ async function stateOf(bed: SystemdBed): Promise<unknown> {
 
 test(`from ${RELEASED} with a service running: nothing is lost, and there is a way back`, async (t) => {
   t.timeout(1_200_000);
-  const work = mkdtempSync(join(tmpdir(), "tswarm-upgrade-"));
-  t.teardown(() => rmSync(work, { recursive: true, force: true }));
+  const work = temporaryDirectory(t);
   const bed = await SystemdBed.boot();
   t.teardown(() => bed.stop());
   const old = releasedPackage();

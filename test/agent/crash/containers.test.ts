@@ -11,10 +11,10 @@ import test from "ava";
 import { askEngine } from "../../../scripts/fabric/engine-api.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { rounds } from "../../soak.js";
 import { EngineProxy } from "../runtime/docker/engine-proxy.js";
 import { EngineBed } from "../runtime/engine-bed.js";
-import { randomNumbers } from "./random-state.js";
 
 const SEQUENCES = Number(process.env.SEQUENCES ?? rounds(5, 50));
 const SEED = Number(process.env.SEED ?? 1);

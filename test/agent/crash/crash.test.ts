@@ -8,8 +8,9 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
+import { randomNumbers } from "../../random-numbers.js";
 import { rounds } from "../../soak.js";
-import { randomNumbers, randomState } from "./random-state.js";
+import { randomState } from "./random-state.js";
 
 const CRASHES = Number(process.env.CRASHES ?? rounds(8, 100));
 const SEED = Number(process.env.SEED ?? 1);

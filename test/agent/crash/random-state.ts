@@ -5,6 +5,7 @@ import type { DataPlaneChange, IngressFacts } from "../../../src/agent/network/d
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { EndpointKind, type RowUpdate, ServiceResolution } from "../../../src/api/generated/tswarm/v1/link.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { endpoint, update } from "../network/rows.js";
 
 export interface RandomState {
@@ -12,17 +13,6 @@ export interface RandomState {
   readonly ingress: IngressFacts;
   readonly tasks: readonly LocalTask[];
   readonly rows: RowUpdate;
-}
-
-/** mulberry32: 32 bits of state, the same numbers for the same seed everywhere. */
-export function randomNumbers(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1);
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
-  };
 }
 
 const INGRESS: NetworkFacts = {

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { parseNameServers, parseResolverConfig, ResolvConfFile } from "../../../src/agent/dns/resolv-conf.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("name servers of a file: the first three, each once", (t) => {
   const text = [
@@ -38,9 +38,7 @@ test("the last search or domain line wins, and all options lines are combined", 
 });
 
 test("a change of the file is seen within a second, without a file the local machine is asked", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-dns-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const path = join(folder, "resolv.conf");
+  const path = join(temporaryDirectory(t), "resolv.conf");
   let now = 0;
   const file = new ResolvConfFile(path, () => now);
   const look = () => file.servers().map((server) => server.address);

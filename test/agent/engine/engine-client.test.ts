@@ -1,14 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { EngineClient } from "../../../src/agent/engine/engine-client.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("the API version is renegotiated when an older engine takes over between two requests", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-client-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const socketPath = join(folder, "engine.sock");
+  const socketPath = join(temporaryDirectory(t), "engine.sock");
   let newest = "1.51";
   const server = createServer((request, response) => {
     const asked = /^\/v1\.(\d+)\//.exec(request.url ?? "")?.[1];

@@ -1,8 +1,7 @@
 /** Tests which images may be removed, where an engine keeps them, and which log options a container gets. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import type { LogConfig } from "../../../src/agent/engine/engine-types.js";
 import type { EngineImage } from "../../../src/agent/images/engine-images.js";
 import { imageFolder } from "../../../src/agent/images/image-disk.js";
@@ -15,6 +14,7 @@ import { namedImages } from "../../../src/manager/images/image-needs.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../src/model/labels/spec-labels.js";
 import { PRE_START_LABEL } from "../../../src/model/pre-start.js";
 import { IMAGE_IDS_LABEL } from "../../../src/model/service-images.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 const sha = (digit: string) => `sha256:${digit.repeat(64)}`;
 const [ID, DIGEST] = [sha("1"), sha("d")];
@@ -22,12 +22,6 @@ const APP: EngineImage = { id: ID, names: [`app@${DIGEST}`], sizeBytes: 1, paren
 const RECORD = { reference: `app:1@${DIGEST}`, names: APP.names, usedMs: 5 };
 const TAG_NAMED = { key: "docker.io/library/app:1", current: ["web"], previous: [] };
 const FACTS: ImageFacts = { images: [APP], uses: [], pulled: new Map([[ID, RECORD]]), named: [] };
-
-function folderFor(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-images-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return folder;
-}
 
 const states: readonly (readonly [string, Partial<ImageFacts>, State])[] = [
   ["nothing keeps it", {}, State.UNUSED],
@@ -86,7 +80,7 @@ test("the managers name the images of containers, mounts, pre-start steps and lo
 });
 
 test("a damaged record of pulls counts as empty, with a warning", async (t) => {
-  const folder = folderFor(t);
+  const folder = temporaryDirectory(t);
   const first = new PulledImages(folder, () => t.fail());
   first.add(ID, RECORD);
   await first.save();
@@ -100,7 +94,7 @@ test("a damaged record of pulls counts as empty, with a warning", async (t) => {
 });
 
 test("the containerd image store is measured in containerd's folder", (t) => {
-  const root = folderFor(t);
+  const root = temporaryDirectory(t);
   const [config, own] = [join(root, "config.toml"), join(root, "containerd", "daemon")];
   const classic = { ServerVersion: "", DockerRootDir: root, DriverStatus: [["Backing Filesystem", "extfs"]] };
   const store = { ...classic, DriverStatus: [["driver-type", "io.containerd.snapshotter.v1"]] };

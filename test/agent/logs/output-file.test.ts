@@ -1,13 +1,12 @@
 /** Tests how an output file tells a truncation from a size that was read too early. */
-import { appendFileSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { OutputFile } from "../../../src/agent/logs/output-file.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("an outdated size keeps the time index, and a truncation resets it", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-output-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   const path = join(folder, "stdout");
   const file = new OutputFile(path, join(folder, "times"), 1024, (line) => t.log(line));
   t.teardown(() => file.close());

@@ -1,8 +1,6 @@
 /** Tests a node beside a Docker Engine with default settings: the engine drops forwarded packets, but tswarm's traffic has to pass. */
 
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
@@ -11,6 +9,7 @@ import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { LoadAwareDeadline, until } from "../../../scripts/fabric/poll.js";
 import { ItemState, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import { SOURCE, startWeb } from "./web-mesh.js";
 
@@ -93,8 +92,7 @@ function inTask(hosts: MeshHosts, host: MeshHost, command: readonly string[]): s
 }
 
 test("cluster traffic passes beside a Docker Engine whatever happens to its chains, and teardown leaves no rule", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-host-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const work = async (hosts: MeshHosts) => {
     const engines = new Map<MeshHost, Engine>();
     try {

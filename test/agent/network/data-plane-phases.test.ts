@@ -1,6 +1,4 @@
 /** Tests that the data plane changes the kernel neither before it knows the state that an earlier run left, nor after its teardown. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { DataPlane } from "../../../src/agent/network/data-plane/data-plane.js";
@@ -9,6 +7,7 @@ import { GatewayAddresses } from "../../../src/agent/network/gateway-addresses.j
 import type { KernelPort } from "../../../src/agent/network/kernel/kernel-port.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 const TASK: LocalTask = {
   id: "one",
@@ -35,8 +34,7 @@ const ENCRYPTED: NetworkFacts = {
 
 /** Creates a data plane on a fake kernel that holds only sandboxes, starting with "earlier" from a previous run. */
 function planeOver(t: ExecutionContext) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-phases-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   const held = new Set(["earlier"]);
   /** The IPsec failures that the fake kernel reports. */
   const refused: string[] = [];

@@ -1,6 +1,5 @@
 /** Tests how the keys of encrypted networks get from the file and the rows to the kernel. */
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
@@ -17,6 +16,7 @@ import { RowPublisher } from "../../../src/agent/network/rows/row-publisher.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import type { AgentMessage } from "../../../src/api/generated/tswarm/v1/link.js";
 import { networkMtu } from "../../../src/mtu/network-mtu.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { endpoint, update } from "./rows.js";
 
 const KEYS: readonly NetworkKey[] = [1, 2, 3].map((time) => ({
@@ -25,9 +25,7 @@ const KEYS: readonly NetworkKey[] = [1, 2, 3].map((time) => ({
 }));
 
 function fileFor(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-keys-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return join(folder, "network", "keys.json");
+  return join(temporaryDirectory(t), "network", "keys.json");
 }
 
 const silent = () => {};

@@ -1,13 +1,11 @@
-import { existsSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { WireguardKey } from "../../../src/agent/network/encryption/wireguard-key.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 function keyFile(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-wireguard-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return join(folder, "network", "wireguard.json");
+  return join(temporaryDirectory(t), "network", "wireguard.json");
 }
 
 /** Returns the key that a node uses at the time `nowMs`. */

@@ -1,9 +1,10 @@
 /** Tests executing commands in running tasks, with real processes. */
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import test from "ava";
+import { commandLine } from "../../../scripts/fabric/host-processes.js";
 import type { ExecSession, ExecSpec } from "../../../src/agent/runtime/contract.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { cgroupFolders, makeTaskBed, processTask, runs, until } from "./task-bed.js";
@@ -125,7 +126,7 @@ test("when the client disconnects, the command and its children are killed and c
   const session = await task.exec(
     shell("setsid sh -c 'trap : TERM HUP; sleep 611' & sleep 612 & trap : TERM HUP; sleep 613"),
   );
-  await until(() => bed.pids(task.id).filter((pid) => commandOf(pid).startsWith("sleep 61")).length === 3);
+  await until(() => bed.pids(task.id).filter((pid) => commandLine(pid).startsWith("sleep 61")).length === 3);
   session.close();
   t.is(await session.exit, 137);
   // A process that was killed may take a moment to end.
@@ -145,7 +146,7 @@ test("what a command leaves running goes on within the task, and is not waited f
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"]);
   t.deepEqual(await resultOf(await task.exec(shell("sleep 614 & echo begun"))), [0, "begun\n", ""]);
-  const find = () => bed.pids(task.id).find((pid) => commandOf(pid).startsWith("sleep 614"));
+  const find = () => bed.pids(task.id).find((pid) => commandLine(pid).startsWith("sleep 614"));
   await until(() => find() !== undefined);
   const left = find()!;
   await task.shutdown();
@@ -165,7 +166,7 @@ test("a restarted agent kills orphaned commands", async (t) => {
   const bed = makeTaskBed(t);
   const task = await bed.started(["sleep", "600"]);
   await task.exec(command(["sleep", "616"]));
-  const find = () => bed.pids(task.id).find((pid) => commandOf(pid).startsWith("sleep 616"));
+  const find = () => bed.pids(task.id).find((pid) => commandLine(pid).startsWith("sleep 616"));
   await until(() => find() !== undefined);
   const left = find();
   const other = new ProcessExecutor({ stateDir: bed.stateDir, nodeId: bed.nodeId, log: (text) => t.log(text) });
@@ -175,11 +176,3 @@ test("a restarted agent kills orphaned commands", async (t) => {
   await until(() => !runs(left!));
   t.deepEqual(await resultOf(await adopted.exec(shell("echo again"))), [0, "again\n", ""]);
 });
-
-function commandOf(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
-  } catch {
-    return "";
-  }
-}

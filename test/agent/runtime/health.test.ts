@@ -1,7 +1,8 @@
 /** Health checks of real processes. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { commandLine } from "../../../scripts/fabric/host-processes.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { cgroupFolders, makeTaskBed, processTask, runs, until } from "./task-bed.js";
 
@@ -57,7 +58,7 @@ test("a cancelled check is killed with all its children, also those that left it
   const before = new Set(bed.pids(task.id));
   const over = new AbortController();
   const result = health.check(over.signal);
-  await until(() => bed.pids(task.id).filter((pid) => readCommand(pid).startsWith("sleep 60")).length === 4);
+  await until(() => bed.pids(task.id).filter((pid) => commandLine(pid).startsWith("sleep 60")).length === 4);
   over.abort();
   t.deepEqual(await result, { status: undefined, output: "begun\n" });
   // A process that was killed may take a moment to end.
@@ -73,7 +74,7 @@ test("what a check leaves behind is killed when it has ended", async (t) => {
   t.teardown(() => health.close());
   for (let round = 0; round < 3; round++) t.is((await health.check(never())).status, 0);
   t.deepEqual(
-    bed.pids(task.id).filter((pid) => readCommand(pid).startsWith("sleep 604")),
+    bed.pids(task.id).filter((pid) => commandLine(pid).startsWith("sleep 604")),
     [],
   );
 });
@@ -103,7 +104,7 @@ test("another agent goes on with the checks, and ends what the first one had beg
   const task = await bed.started(["sleep", "600"], shellCheck(line));
   const first = task.healthCheck()!;
   const lost = first.check(never());
-  await until(() => bed.pids(task.id).some((pid) => readCommand(pid).startsWith("sleep 605")));
+  await until(() => bed.pids(task.id).some((pid) => commandLine(pid).startsWith("sleep 605")));
   writeFileSync(flag, "second");
   const other = new ProcessExecutor({ stateDir: bed.stateDir, nodeId: bed.nodeId, log: (text) => t.log(text) });
   t.teardown(() => other.stop());
@@ -120,7 +121,7 @@ test("a task's checks end with it, and nothing of them is left", async (t) => {
   const health = task.healthCheck()!;
   const over = new AbortController();
   const result = health.check(over.signal);
-  await until(() => bed.pids(task.id).some((pid) => readCommand(pid).startsWith("sleep 606")));
+  await until(() => bed.pids(task.id).some((pid) => commandLine(pid).startsWith("sleep 606")));
   await task.shutdown();
   over.abort();
   t.is((await result).status, undefined);
@@ -137,7 +138,7 @@ test("the health check's shell does not count against the task's process limit",
   const task = await bed.started(["sh", "-c", "sleep 607 & echo $!; wait"], { pidsLimit: 3, ...shellCheck("exit 0") });
   const health = task.healthCheck()!;
   t.teardown(() => health.close());
-  await until(() => bed.pids(task.id).some((pid) => readCommand(pid).startsWith("sleep 607")));
+  await until(() => bed.pids(task.id).some((pid) => commandLine(pid).startsWith("sleep 607")));
   t.is((await health.check(never())).status, 0);
 });
 
@@ -149,11 +150,3 @@ test("a task without a health check gets none, and an invalid check is rejected"
     message: /web\.1: a health check must begin with CMD, CMD-SHELL or NONE, not RUN/,
   });
 });
-
-function readCommand(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
-  } catch {
-    return "";
-  }
-}

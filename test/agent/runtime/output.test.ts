@@ -1,14 +1,13 @@
-import { mkdtempSync, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { openSync, readFileSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { OutputTrimmer } from "../../../src/agent/runtime/process/output-trimmer.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 const KEPT_BYTES = 64 * 1024;
 
 test("output is kept within bounds while its writer holds the file, and the newest part stays whole", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-output-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   const path = join(folder, "stdout");
   const fd = openSync(path, "a");
   const trimmer = new OutputTrimmer(
@@ -32,9 +31,7 @@ test("output is kept within bounds while its writer holds the file, and the newe
 });
 
 test("a short output is left alone", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-output-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const path = join(folder, "stdout");
+  const path = join(temporaryDirectory(t), "stdout");
   writeSync(openSync(path, "a"), "x".repeat(KEPT_BYTES));
   const trimmer = new OutputTrimmer(
     async () => [path],

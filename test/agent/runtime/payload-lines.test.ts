@@ -1,8 +1,7 @@
 /** Tests the part of a task's set-up that reads secrets, in a shell with its own mounts, also when the agent ends in the middle. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readlinkSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readlinkSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import {
@@ -11,6 +10,7 @@ import {
   payloadLines,
   readPayloadFiles,
 } from "../../../src/agent/runtime/process/payload-files.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { until } from "./task-bed.js";
 
 const fail = (reason: string): never => {
@@ -25,8 +25,7 @@ const FILES = readPayloadFiles([secret("one"), secret("two")], [], fail);
 
 /** Creates a folder with the FIFO, and a function that runs the set-up shell in it. */
 function begin(t: ExecutionContext, sizes: readonly number[]) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-payloads-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   execFileSync("mkfifo", [join(folder, PAYLOADS)]);
   const script = ["set -e", "umask 077", ...payloadLines(FILES, sizes), "cat /run/secrets/one /run/secrets/two"];
   const run = () => {

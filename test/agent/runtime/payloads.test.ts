@@ -1,10 +1,10 @@
 /** Secrets and configs of real processes. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { TaskError } from "../../../src/agent/runtime/contract.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { makeTaskBed, runs, until } from "./task-bed.js";
 
 const PASSWORD = "correct horse battery staple";
@@ -34,9 +34,7 @@ function makeBed(t: ExecutionContext) {
 }
 
 function hostFile(t: ExecutionContext, text: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-target-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const path = join(folder, "app.conf");
+  const path = join(temporaryDirectory(t), "app.conf");
   writeFileSync(path, text, { mode: 0o644 });
   return path;
 }

@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { DEFAULT_PATH } from "../../../src/agent/runtime/process/environment.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { makeTaskBed, processTask } from "./task-bed.js";
 
 test("a task that can never run is rejected in one line before anything is created", async (t) => {
   const bed = makeTaskBed(t);
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-prepare-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   writeFileSync(join(folder, "plain"), "text", { mode: 0o644 });
   const cases: readonly [readonly string[], object, string][] = [
     [["nodee"], {}, `command not found: nodee (looked in ${DEFAULT_PATH})`],

@@ -1,10 +1,10 @@
 /** Capabilities, limits and mounts that a service asks for. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { boundingSet, limitOptions } from "../../../src/agent/runtime/process/rights.js";
 import { pathOnHost } from "../../../src/agent/runtime/process/task-mounts.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { makeTaskBed } from "./task-bed.js";
 
 const fail = (reason: string): never => {
@@ -63,8 +63,7 @@ test("a process has the capabilities and limits that it was given, and no others
 });
 
 function hostFolders(t: ExecutionContext) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm mounts-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const [source, target] = [join(folder, "source"), join(folder, "target")];
   mkdirSync(source);
   mkdirSync(target);

@@ -1,11 +1,12 @@
 import { execFile, spawnSync } from "node:child_process";
-import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { hostname, tmpdir } from "node:os";
+import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import test from "ava";
 import { DEFAULT_PATH } from "../../../src/agent/runtime/process/environment.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { makeTaskBed } from "./task-bed.js";
 
 test("hostname, hosts, resolv.conf and hostname's file are the sandbox's own; the host's stay", async (t) => {
@@ -86,8 +87,7 @@ test("a task has Docker's capabilities, and none that another program could inhe
 
 test("setuid programs work for other users", async (t) => {
   const bed = makeTaskBed(t);
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-setuid-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   chmodSync(folder, 0o755);
   copyFileSync("/usr/bin/id", join(folder, "id"));
   chmodSync(join(folder, "id"), 0o4755);

@@ -1,12 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { TaskFiles } from "../../../src/agent/runtime/process/task-files.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("a task whose output is older than the host's start ended with the host", (t) => {
-  const run = mkdtempSync(join(tmpdir(), "tswarm-task-files-"));
-  t.teardown(() => rmSync(run, { recursive: true, force: true }));
+  const run = temporaryDirectory(t);
   // /usr serves as a folder that is older than the last boot.
   t.true(new TaskFiles({ run, state: "/" }, "usr").isFromBeforeBoot());
   mkdirSync(join(run, "young"));

@@ -3,36 +3,27 @@ import {
   chownSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { Annotations, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { makeTaskBed, processTask, type TaskBed, until } from "./task-bed.js";
 
 const { VOLUME } = MountType;
-
-/** Creates a temporary folder on the host to use as a mount target. */
-function hostFolder(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-target-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
 
 const dataOf = ({ stateDir }: TaskBed, name: string) => join(stateDir, "volumes", name, "_data");
 
 test("what a task writes to a volume is there for the next one, and can be kept from being written to", async (t) => {
   const bed = makeTaskBed(t);
-  const target = hostFolder(t);
+  const target = temporaryDirectory(t);
   const volume = { type: VOLUME, source: "data", target };
   await bed.shell(`echo kept >'${target}/file'`, { mounts: [volume] });
   t.is(readFileSync(join(dataOf(bed, "data"), "file"), "utf8"), "kept\n");
@@ -46,7 +37,7 @@ test("what a task writes to a volume is there for the next one, and can be kept 
 
 test("a new volume takes the owner and mode of its mount point, unless nocopy is set", async (t) => {
   const bed = makeTaskBed(t);
-  const target = hostFolder(t);
+  const target = temporaryDirectory(t);
   chownSync(target, 65534, 65534);
   const user = { user: "65534:65534" };
   const { exit } = await bed.shell(`echo mine >'${target}/file'`, {
@@ -70,8 +61,8 @@ test("a new volume takes the owner and mode of its mount point, unless nocopy is
 
 test("a subpath of a volume can be mounted, but cannot escape the volume", async (t) => {
   const bed = makeTaskBed(t);
-  const target = hostFolder(t);
-  const outside = hostFolder(t);
+  const target = temporaryDirectory(t);
+  const outside = temporaryDirectory(t);
   writeFileSync(join(outside, "secret"), "not for tasks");
   const volume = (subpath: string) => ({ type: VOLUME, source: "data", target, volumeOptions: { subpath } });
   await bed.shell(`mkdir -p '${target}/a/b'; echo inner >'${target}/a/b/file'`, { mounts: [volume("")] });
@@ -88,11 +79,11 @@ test("a subpath of a volume can be mounted, but cannot escape the volume", async
 
 test("a program can come from a volume; one without a name goes when its task has ended", async (t) => {
   const bed = makeTaskBed(t);
-  const target = hostFolder(t);
+  const target = temporaryDirectory(t);
   const programs = dataOf(bed, "programs");
   mkdirSync(programs, { recursive: true });
   writeFileSync(join(programs, "run"), `#!/bin/sh\necho "$0"; exec sleep 1000000\n`, { mode: 0o755 });
-  const own = hostFolder(t);
+  const own = temporaryDirectory(t);
   const task = await bed.started([join(target, "run")], {
     mounts: [
       { type: VOLUME, source: "programs", target },
@@ -109,7 +100,7 @@ test("a program can come from a volume; one without a name goes when its task ha
 
 test("purging an orphaned task releases its volumes", async (t) => {
   const bed = makeTaskBed(t);
-  const target = hostFolder(t);
+  const target = temporaryDirectory(t);
   const task = await bed.started(["sleep", "1000000"], { mounts: [{ type: VOLUME, target }] });
   task.detach();
   const next = new ProcessExecutor({ ...bed, log: (line) => t.log(line) });
@@ -120,7 +111,7 @@ test("purging an orphaned task releases its volumes", async (t) => {
 
 test("a task is rejected when a volume that held data is missing, and the volume is not created", async (t) => {
   const bed = makeTaskBed(t);
-  const mounts = [{ type: VOLUME, source: "data", target: hostFolder(t) }];
+  const mounts = [{ type: VOLUME, source: "data", target: temporaryDirectory(t) }];
   const annotations = Annotations.fromPartial({ labels: { [EXISTING_VOLUMES_LABEL]: "data" } });
   const controller = bed.executor.controller({ ...processTask("existing", ["true"], { mounts }), annotations });
   const message =

@@ -1,14 +1,13 @@
 /** Tests volumes that are stored in the node's own folder. */
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { FolderVolumes } from "../../../src/agent/volumes/folder-volumes.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { draft, testVolumeStore } from "./compliance.js";
 
 function makeFolders(t: ExecutionContext) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-volumes-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   return { volumes: join(folder, "volumes"), tasks: join(folder, "tasks") };
 }
 

@@ -1,9 +1,8 @@
 /** Tests transfers between two nodes that keep volumes in their own folders, with the real rsync and real TLS. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
@@ -15,6 +14,7 @@ import {
   TaskStatus,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { processTask, until } from "../runtime/task-bed.js";
 import { draft } from "./compliance.js";
 import { BedMove, BedNode, describeTree, shell, VARIED_FILES, workerIdentity } from "./transfer-bed.js";
@@ -226,8 +226,7 @@ test("discard ends a running copy, and leaves nothing of the move", async (t) =>
 });
 
 test("no rsync outlives an agent that is killed", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-killed-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const program = `import { BedMove, BedNode } from ${JSON.stringify(import.meta.resolve("./transfer-bed.js"))};
     const node = () => new BedNode({ log() {}, teardown() {} });
     const move = await BedMove.of(node(), node(), "truncate -s 1T endless");

@@ -1,17 +1,16 @@
 /** Tests the measurement of volumes. */
-import { linkSync, mkdtempSync, rmSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { linkSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { FolderVolumes } from "../../../src/agent/volumes/folder-volumes.js";
 import { measureVolumes } from "../../../src/agent/volumes/volume-usage.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { draft } from "./compliance.js";
 
 const MIB = 1 << 20;
 
 test("each local volume is measured by itself, and others are left out", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-usage "));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const store = new FolderVolumes(join(folder, "volumes"), join(folder, "tasks"));
   const make = (name: string) => store.create(draft(name));
   const [one, other] = [await make("one"), await make("other")];

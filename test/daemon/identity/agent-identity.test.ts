@@ -1,6 +1,5 @@
 /** Tests the agent's certificate over its lifetime: whom the agent asks for the next one, when, and what it reports when that fails. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Server, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
@@ -20,6 +19,7 @@ import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js"
 import { serverCredentials } from "../../../src/security/transport.js";
 import { ManualClock } from "../../manager/manual-clock.js";
 import { Authority } from "../../security/authority.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 const NODE = "agent".padEnd(25, "0");
 const MANAGER = "manager".padEnd(25, "0");
@@ -57,8 +57,7 @@ interface BedOptions {
 }
 
 async function agent(t: ExecutionContext, authority: Authority, options: BedOptions) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-agent-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const clock = new ManualClock(Date.now());
   const store = CertificateStore.at(folder);
   const untilMs = clock.now() + (options.leftMs ?? 30 * DAY_MS);
@@ -194,8 +193,7 @@ test("an expired certificate is reported with a remedy, and is rejected by manag
 
 test("an expired certificate is renewed by the local manager, if there is one", async (t) => {
   const authority = new Authority();
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-agent-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory(t);
   const localManager = await serve(t, join(folder, "control.sock"), signing(authority));
   const { identity, until } = await agent(t, authority, { leftMs: -1000, localManager });
   identity.start();

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { setTimeout as wait } from "node:timers/promises";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
@@ -14,6 +14,7 @@ import { until } from "../../../scripts/fabric/poll.js";
 import { localSockets } from "../../../src/model/local-sockets.js";
 import { RegistryBed } from "../../client/image/registry-bed.js";
 import { running, tasks } from "../../cluster/with-cluster.js";
+import { slowTest } from "../../slow-test.js";
 
 const PORT = 2376;
 const IMAGE = "api:1";
@@ -57,14 +58,7 @@ function dockerWith({ input = "" }: { readonly input?: string }, ...args: readon
   return `${stdout}${stderr}`.trim();
 }
 
-function check(title: string, body: (t: ExecutionContext) => Promise<void> | void): void {
-  test.serial(title, async (t) => {
-    t.timeout(180_000);
-    await body(t);
-  });
-}
-
-check("docker runs containers, commands in them and builds, as with the engine itself", (t) => {
+slowTest("docker runs containers, commands in them and builds, as with the engine itself", (t) => {
   const id = docker("run", "--detach", "--name", "one", IMAGE);
   t.regex(id, /^\w{64}$/);
   t.is(docker("exec", "one", "sh", "-c", "echo out; echo err >&2"), "out\nerr");
@@ -78,7 +72,7 @@ check("docker runs containers, commands in them and builds, as with the engine i
   t.is(docker("rm", "--force", "one"), "one");
 });
 
-check("BuildKit builds from a folder of the client", (t) => {
+slowTest("BuildKit builds from a folder of the client", (t) => {
   const context = join(folder, "context");
   mkdirSync(context);
   writeFileSync(join(context, "Dockerfile"), `FROM ${IMAGE}\nCOPY Dockerfile /sent\n`);
@@ -88,7 +82,7 @@ check("BuildKit builds from a folder of the client", (t) => {
   t.regex(docker("run", "--rm", "sent:1", "cat", "/sent"), /^COPY Dockerfile/m);
 });
 
-check("docker steers the swarm at the same address, and shows its tasks as containers", async (t) => {
+slowTest("docker steers the swarm at the same address, and shows its tasks as containers", async (t) => {
   t.regex(docker("node", "ls"), /host1 +Ready +Active +Leader/);
   t.regex(docker("network", "create", "--driver", "overlay", "--attachable", "shop"), /^\w{25}$/);
   const command = ["sh", "-c", "echo it runs; sleep 1000000"];
@@ -134,7 +128,7 @@ check("docker steers the swarm at the same address, and shows its tasks as conta
   t.is(docker("network", "rm", "shop"), "shop");
 });
 
-check("containers and processes resolve their own hostname and their peers', from a template too", async (t) => {
+slowTest("containers and processes resolve their own hostname and their peers', from a template too", async (t) => {
   cluster.control(["network", "create", "names"]);
   const lookUp = "set -- $(busybox nslookup -type=a $0 | grep -v 127.0.0.11 | grep Address); echo $0 $2";
   const script = `hosts=$(grep -w $(hostname) /etc/hosts); echo $(sh -c '${lookUp}' $(hostname)) $hosts; exec sleep 1000000`;
@@ -203,7 +197,7 @@ async function removeService(service: string): Promise<void> {
   await until("its containers are gone", () => docker("ps", "--all", "--quiet", "--filter", `name=${service}`) === "");
 }
 
-check("a bare tag is resolved for a revision, and its images can be pruned once nothing names them", async (t) => {
+slowTest("a bare tag is resolved for a revision, and its images can be pruned once nothing names them", async (t) => {
   const tag = `${registryAddress}/app:latest`;
   const output = outputsOf("tagged");
   const first = await push(tag, "v1");
@@ -230,7 +224,7 @@ check("a bare tag is resolved for a revision, and its images can be pruned once 
   t.deepEqual(images("ls"), []);
 });
 
-check("a rebuilt image is deployed by tsctl and by docker, and not by a restart", async (t) => {
+slowTest("a rebuilt image is deployed by tsctl and by docker, and not by a restart", async (t) => {
   const image = `${registryAddress}/built:1`;
   const file = join(folder, "compose.yaml");
   const deploy = { update_config: { monitor: "1ms" }, restart_policy: { delay: "1ms" } };
@@ -259,18 +253,21 @@ check("a rebuilt image is deployed by tsctl and by docker, and not by a restart"
   cluster.control(["stack", "rm", "built"]);
 });
 
-check("a container gets the engine's generic resources, host-gateway, and log options without a driver", async (t) => {
-  const settings = ["--generic-resource", "gpu=1", "--host", "node:host-gateway", "--log-opt", "max-size=1m"];
-  const script = "echo $DOCKER_RESOURCE_GPU $(grep -w node /etc/hosts); exec sleep 1000000";
-  const create = ["service", "create", "-d", "--name", "settings", "--no-resolve-image", "--image", IMAGE];
-  cluster.control([...create, ...settings, "--", "sh", "-c", script]);
-  t.is(await outputsOf("settings")(), `first ${cluster.hosts[0]!.address} node`);
-  const id = docker("ps", "--quiet", "--filter", "name=settings");
-  t.is(docker("inspect", "--format", "{{json .HostConfig.LogConfig.Config}}", id), '{"max-size":"1m"}');
-  await removeService("settings");
-});
+slowTest(
+  "a container gets the engine's generic resources, host-gateway, and log options without a driver",
+  async (t) => {
+    const settings = ["--generic-resource", "gpu=1", "--host", "node:host-gateway", "--log-opt", "max-size=1m"];
+    const script = "echo $DOCKER_RESOURCE_GPU $(grep -w node /etc/hosts); exec sleep 1000000";
+    const create = ["service", "create", "-d", "--name", "settings", "--no-resolve-image", "--image", IMAGE];
+    cluster.control([...create, ...settings, "--", "sh", "-c", script]);
+    t.is(await outputsOf("settings")(), `first ${cluster.hosts[0]!.address} node`);
+    const id = docker("ps", "--quiet", "--filter", "name=settings");
+    t.is(docker("inspect", "--format", "{{json .HostConfig.LogConfig.Config}}", id), '{"max-size":"1m"}');
+    await removeService("settings");
+  },
+);
 
-check("behind a virtual IP, a new task runs once it listens, and the old one's connection may finish", async (t) => {
+slowTest("behind a virtual IP, a new task runs once it listens, and the old one's connection may finish", async (t) => {
   cluster.control(["network", "create", "echoes"]);
   const create = (name: string, script: string, ...flags: readonly string[]) => {
     const common = ["--name", name, "--network", "echoes", "--no-resolve-image", "--image", IMAGE];
@@ -301,7 +298,7 @@ check("behind a virtual IP, a new task runs once it listens, and the old one's c
   await until("the network is removed", () => cluster.outcome(["network", "rm", "echoes"]).status === 0);
 });
 
-check("/info and /version have both halves, and events of both come in one stream", async (t) => {
+slowTest("/info and /version have both halves, and events of both come in one stream", async (t) => {
   const form = "{{.Swarm.LocalNodeState}} {{.Swarm.Nodes}} {{.Driver}} {{.Images}}";
   t.regex(docker("info", "--format", form), /^active 1 overlay(2|fs) [1-9]/);
   t.regex(docker("version", "--format", "{{json .Server.Components}}"), /"Engine".*"tswarm"/);
@@ -341,7 +338,7 @@ interface Container {
 /** dockerode ships no type declarations. */
 const Docker = createRequire(import.meta.url)("dockerode") as new (options: object) => DockerClient;
 
-check("dockerode works: it copies a whole secret into the first line, and takes connections over", async (t) => {
+slowTest("dockerode works: it copies a whole secret into the first line, and takes connections over", async (t) => {
   const client = new Docker({ socketPath: socket });
   t.is(String(await client.ping()), "OK");
   t.is((await client.listNodes()).length, 1);
@@ -361,13 +358,13 @@ check("dockerode works: it copies a whole secret into the first line, and takes 
   await container.remove({ force: true });
 });
 
-check("the manager's own user may not use the socket that leads to the engine", (t) => {
+slowTest("the manager's own user may not use the socket that leads to the engine", (t) => {
   const asNobody = ["--reuid=nobody", "--regid=nogroup", "--clear-groups"];
   const ask = ["curl", "--silent", "--unix-socket", socket, "http://docker/containers/json"];
   t.regex(execFileSync("setpriv", [...asNobody, ...ask], { encoding: "utf8" }), /manager's user may not/);
 });
 
-check(
+slowTest(
   "by TCP: people with client certificates of the cluster, until they are taken back; no nodes, nobody else",
   async (t) => {
     const { namespace, address } = cluster.hosts[0]!;
@@ -408,37 +405,41 @@ check(
   },
 );
 
-check("tasks get tswarm's socket for Docker's, and mounted sockets work after a restart of the daemon", async (t) => {
-  const engineSocket = cluster.engines.of("host1").socket;
-  chownSync(engineSocket, 0, 4242);
-  const create = ["service", "create", "--detach", "--no-resolve-image", "--name"];
-  const mount = ["--mount", "type=bind,source=/var/run/docker.sock,target=/socket"];
-  docker(...create, "full", ...mount, IMAGE);
-  docker(...create, "reader", ...mount, "--container-label", "com.tswarm.docker-socket.read-only=true", IMAGE);
-  docker("run", "--detach", "--name", "plain", "--read-only", "--volume", `${socket}:/socket`, IMAGE);
-  const socketIn = async (name: string) => {
-    const id = () => docker("ps", "--quiet", "--filter", `name=^${name}`);
-    await until(`${name} runs`, () => id() !== "", { intervalMs: 100 });
-    return `/proc/${docker("inspect", "--format", "{{.State.Pid}}", id())}/root/socket`;
-  };
-  const [full, reader, plain] = [await socketIn("full"), await socketIn("reader"), await socketIn("plain")];
-  const ask = (path: string, request: string) =>
-    spawnSync("curl", ["--silent", "--unix-socket", path, `http://docker${request}`], { encoding: "utf8" }).stdout;
-  const checkAccess = async () => {
-    for (const path of [full, reader, plain]) {
-      await until(`${path} answers`, () => ask(path, "/services").includes('"Name":"reader"'), { intervalMs: 100 });
-    }
-    for (const path of [full, reader]) t.like(statSync(path), { uid: 0, gid: 4242, mode: statSync(engineSocket).mode });
-    t.regex(ask(full, "/swarm"), /SWMTKN/);
-    t.regex(ask(reader, "/swarm"), /this socket is read-only/);
-    t.notRegex(ask(reader, "/info"), /SWMTKN/);
-    t.throws(() => chownSync(reader, 1, 1), { code: "EROFS" });
-  };
-  await checkAccess();
-  await cluster.stopDaemon("host1");
-  t.true(statSync(socket).isSocket(), "a container that starts now can mount it");
-  await cluster.startDaemon("host1");
-  await checkAccess();
-  docker("rm", "--force", "plain");
-  docker("service", "rm", "full", "reader");
-});
+slowTest(
+  "tasks get tswarm's socket for Docker's, and mounted sockets work after a restart of the daemon",
+  async (t) => {
+    const engineSocket = cluster.engines.of("host1").socket;
+    chownSync(engineSocket, 0, 4242);
+    const create = ["service", "create", "--detach", "--no-resolve-image", "--name"];
+    const mount = ["--mount", "type=bind,source=/var/run/docker.sock,target=/socket"];
+    docker(...create, "full", ...mount, IMAGE);
+    docker(...create, "reader", ...mount, "--container-label", "com.tswarm.docker-socket.read-only=true", IMAGE);
+    docker("run", "--detach", "--name", "plain", "--read-only", "--volume", `${socket}:/socket`, IMAGE);
+    const socketIn = async (name: string) => {
+      const id = () => docker("ps", "--quiet", "--filter", `name=^${name}`);
+      await until(`${name} runs`, () => id() !== "", { intervalMs: 100 });
+      return `/proc/${docker("inspect", "--format", "{{.State.Pid}}", id())}/root/socket`;
+    };
+    const [full, reader, plain] = [await socketIn("full"), await socketIn("reader"), await socketIn("plain")];
+    const ask = (path: string, request: string) =>
+      spawnSync("curl", ["--silent", "--unix-socket", path, `http://docker${request}`], { encoding: "utf8" }).stdout;
+    const checkAccess = async () => {
+      for (const path of [full, reader, plain]) {
+        await until(`${path} answers`, () => ask(path, "/services").includes('"Name":"reader"'), { intervalMs: 100 });
+      }
+      for (const path of [full, reader])
+        t.like(statSync(path), { uid: 0, gid: 4242, mode: statSync(engineSocket).mode });
+      t.regex(ask(full, "/swarm"), /SWMTKN/);
+      t.regex(ask(reader, "/swarm"), /this socket is read-only/);
+      t.notRegex(ask(reader, "/info"), /SWMTKN/);
+      t.throws(() => chownSync(reader, 1, 1), { code: "EROFS" });
+    };
+    await checkAccess();
+    await cluster.stopDaemon("host1");
+    t.true(statSync(socket).isSocket(), "a container that starts now can mount it");
+    await cluster.startDaemon("host1");
+    await checkAccess();
+    docker("rm", "--force", "plain");
+    docker("service", "rm", "full", "reader");
+  },
+);

@@ -1,17 +1,14 @@
 /** Docker's client on nodes without an engine, a manager and a worker: their tasks are processes. Needs root. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import { localSockets } from "../../../src/model/local-sockets.js";
 import { withCluster } from "../../cluster/with-cluster.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("without an engine processes are listed as containers, inspected, read and stopped, on workers too", async (t) => {
   const setting = { hosts: ["host1", "host2"], daemonArguments: ["--engine-socket", "off"] };
-  const config = mkdtempSync(join(tmpdir(), "tswarm-docker-"));
-  t.teardown(() => rmSync(config, { recursive: true, force: true }));
+  const config = temporaryDirectory(t);
   await withCluster(t, "ep", setting, async (cluster) => {
     const on = (host: string) => {
       const env = {

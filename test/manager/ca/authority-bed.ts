@@ -1,5 +1,5 @@
 /** A test fixture: a leader's certificate authority on a real port, with an in-memory log and a manual clock. */
-import { type ChannelCredentials, type Client, type ServiceError, status } from "@grpc/grpc-js";
+import type { ChannelCredentials, Client } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { CAService, NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import type { Cluster, Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -169,15 +169,4 @@ function identityOf(
   keyPem: string,
 ): TlsIdentity {
   return new TlsIdentity({ certificatePem: certificate.toString(), keyPem, rootPem: rootCa.toString() });
-}
-
-/** @returns "OK", or the code and text that the call ended with */
-export async function outcomeOf(answer: Promise<unknown>): Promise<string> {
-  try {
-    await answer;
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]}: ${details}`;
-  }
 }

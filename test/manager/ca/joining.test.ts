@@ -14,8 +14,9 @@ import { parseJoinToken, rootDigest } from "../../../src/security/pki/join-token
 import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
+import { outcomeOf } from "../../rpc/call-outcome.js";
 import { OpenSsl } from "../../security/pki/openssl.js";
-import { AuthorityBed, MANAGER_ID, outcomeOf } from "./authority-bed.js";
+import { AuthorityBed, MANAGER_ID } from "./authority-bed.js";
 
 const { WORKER, MANAGER } = NodeRole;
 const DAY_MS = 86_400_000;

@@ -9,8 +9,9 @@ import type { ExternalSigner } from "../../../src/manager/ca/cluster-signer.js";
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
+import { outcomeOf } from "../../rpc/call-outcome.js";
 import { OpenSsl } from "../../security/pki/openssl.js";
-import { AuthorityBed, MANAGER_ID, outcomeOf } from "./authority-bed.js";
+import { AuthorityBed, MANAGER_ID } from "./authority-bed.js";
 
 const { WORKER, MANAGER } = NodeRole;
 const { issueNodeCertificate, nodeCertificateStatus } = NodeCAService;

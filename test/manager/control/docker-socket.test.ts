@@ -1,7 +1,6 @@
 /** Tests which socket the containers of a service get for `/var/run/docker.sock`, from the manager's decision to the node's mount. */
 
-import { chmodSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
@@ -19,6 +18,7 @@ import {
   withSocketMark,
 } from "../../../src/model/docker-socket.js";
 import { containerOf } from "../../../src/model/workload.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { admit } from "../admitted-nodes.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
@@ -40,8 +40,7 @@ function taskOf({ task, annotations }: ServiceSpec): Task {
 
 /** Returns a node's sockets, for which plain files will do. */
 function nodeSockets(t: ExecutionContext) {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-sockets-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   const [engine, full, readOnly] = ["engine", "full", "read"].map((name) => join(folder, name)) as [
     string,
     string,

@@ -1,12 +1,13 @@
 /** Tests secrets and configs: which are valid, who may read them, and which nodes get them. */
 import { status } from "@grpc/grpc-js";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ConfigSpec, SecretSpec, type ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { ResourceType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
 import type { FakeAgent } from "../fake-agent.js";
 import { processService, TestCluster } from "../test-cluster.js";
+import { refusedAs } from "./refused-as.js";
 
 type PartialProcess = Parameters<typeof ProcessSpec.fromPartial>[0];
 
@@ -37,12 +38,6 @@ async function makeConfig(cluster: TestCluster, name: string) {
   return { configId: config!.id, configName: name, target: file(name) };
 }
 
-async function refused(t: ExecutionContext, call: Promise<unknown>, code: status, text: string | RegExp) {
-  const error = await t.throwsAsync<Error & { code: status; details: string }>(call);
-  t.is(error?.code, code);
-  if (typeof text === "string") t.is(error?.details, text);
-  else t.regex(error?.details ?? "", text);
-}
 
 const NAME_RULE =
   "invalid name, only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]";
@@ -54,19 +49,19 @@ test("invalid secrets and configs are refused with SwarmKit's messages", async (
   const bytes = (length: number) => ({ data: Buffer.alloc(length, 1) });
   const secret = (spec: SecretSpec | undefined) => cluster.call(ControlService.createSecret, { spec });
   const config = (spec: ConfigSpec | undefined) => cluster.call(ControlService.createConfig, { spec });
-  await refused(t, secret(undefined), status.INVALID_ARGUMENT, /missing/);
-  await refused(t, config(undefined), status.INVALID_ARGUMENT, /missing/);
-  await refused(t, secret(secretSpec("")), status.INVALID_ARGUMENT, "name must be provided");
+  await refusedAs(t, secret(undefined), status.INVALID_ARGUMENT, /missing/);
+  await refusedAs(t, config(undefined), status.INVALID_ARGUMENT, /missing/);
+  await refusedAs(t, secret(secretSpec("")), status.INVALID_ARGUMENT, "name must be provided");
   for (const name of ["-a", "a.", "a b", "ä", "a".repeat(65)]) {
-    await refused(t, secret(secretSpec(name)), status.INVALID_ARGUMENT, NAME_RULE);
-    await refused(t, config(configSpec(name)), status.INVALID_ARGUMENT, NAME_RULE);
+    await refusedAs(t, secret(secretSpec(name)), status.INVALID_ARGUMENT, NAME_RULE);
+    await refusedAs(t, config(configSpec(name)), status.INVALID_ARGUMENT, NAME_RULE);
   }
-  await refused(t, secret(secretSpec("s", bytes(0))), status.INVALID_ARGUMENT, SECRET_SIZE);
-  await refused(t, secret(secretSpec("s", bytes(512_000))), status.INVALID_ARGUMENT, SECRET_SIZE);
-  await refused(t, config(configSpec("c", bytes(0))), status.INVALID_ARGUMENT, CONFIG_SIZE);
-  await refused(t, config(configSpec("c", bytes(1_024_000))), status.INVALID_ARGUMENT, CONFIG_SIZE);
-  await refused(t, secret(secretSpec("s", { driver: { name: "vault" } })), status.UNIMPLEMENTED, /driver/);
-  await refused(
+  await refusedAs(t, secret(secretSpec("s", bytes(0))), status.INVALID_ARGUMENT, SECRET_SIZE);
+  await refusedAs(t, secret(secretSpec("s", bytes(512_000))), status.INVALID_ARGUMENT, SECRET_SIZE);
+  await refusedAs(t, config(configSpec("c", bytes(0))), status.INVALID_ARGUMENT, CONFIG_SIZE);
+  await refusedAs(t, config(configSpec("c", bytes(1_024_000))), status.INVALID_ARGUMENT, CONFIG_SIZE);
+  await refusedAs(t, secret(secretSpec("s", { driver: { name: "vault" } })), status.UNIMPLEMENTED, /driver/);
+  await refusedAs(
     t,
     secret(secretSpec("s", { templating: { name: "x" } })),
     status.INVALID_ARGUMENT,
@@ -81,16 +76,16 @@ test("templates that would fail in a task are refused, where they are made or wh
     return cluster.call(ControlService.createConfig, { spec });
   };
   const typo = "invalid template: config c, line 2: unknown field .Task.Id: .Task has .ID, .Name, .Slot";
-  await refused(t, make("c", "\n{{.Task.Id}}"), status.INVALID_ARGUMENT, typo);
+  await refusedAs(t, make("c", "\n{{.Task.Id}}"), status.INVALID_ARGUMENT, typo);
   const { config } = await make("site", '{{secret "password"}} {{.Service.Labels.tier}}');
   const configs = [{ configId: config!.id, configName: "site", target: file("site") }];
   const create = (process: PartialProcess) => cluster.createService(withProcess(processService("web", 0), process));
   const missing = "invalid template: site, line 1: secret: the task has no file password";
-  await refused(t, create({ configs }), status.INVALID_ARGUMENT, missing);
+  await refusedAs(t, create({ configs }), status.INVALID_ARGUMENT, missing);
   const secrets = [await makeSecret(cluster, "password")];
-  await refused(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no key tier/);
+  await refusedAs(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no key tier/);
   const typed = "invalid template: hostname: unknown field .Slot: . has .Service, .Node, .Task";
-  await refused(t, create({ hostname: "{{.Slot}}" }), status.INVALID_ARGUMENT, typed);
+  await refusedAs(t, create({ hostname: "{{.Slot}}" }), status.INVALID_ARGUMENT, typed);
   const labelled = processService("web", 0, { annotations: { name: "web", labels: { tier: "front" } } });
   await t.notThrowsAsync(cluster.createService(withProcess(labelled, { configs, secrets, env: ["N={{.Task.Slot}}"] })));
 });
@@ -102,7 +97,7 @@ test("secrets and configs of maximum size and name length are accepted, and name
   await cluster.call(ControlService.createSecret, { spec: secretSpec(name, { data: Buffer.alloc(511_999, 1) }) });
   await cluster.call(ControlService.createConfig, { spec: configSpec(name, { data: Buffer.alloc(1_023_999, 1) }) });
   const again = cluster.call(ControlService.createSecret, { spec: secretSpec(name.toUpperCase()) });
-  await refused(t, again, status.ALREADY_EXISTS, /./);
+  await refusedAs(t, again, status.ALREADY_EXISTS, /./);
 });
 
 test("a secret's data never comes back, a config's does; labels alone can be changed", async (t) => {
@@ -113,14 +108,14 @@ test("a secret's data never comes back, a config's does; labels alone can be cha
   const { id, meta } = made;
   const change = (spec: SecretSpec) =>
     cluster.call(ControlService.updateSecret, { secretId: id, secretVersion: meta!.version, spec });
-  await refused(t, change(secretSpec("other")), status.INVALID_ARGUMENT, "only updates to Labels are allowed");
+  await refusedAs(t, change(secretSpec("other")), status.INVALID_ARGUMENT, "only updates to Labels are allowed");
   const otherData = secretSpec("s", { data: Buffer.from("x") });
-  await refused(t, change(otherData), status.INVALID_ARGUMENT, "only updates to Labels are allowed");
+  await refusedAs(t, change(otherData), status.INVALID_ARGUMENT, "only updates to Labels are allowed");
   const labels = { tier: "db" };
   const updated = (await change(secretSpec("s", { annotations: { name: "s", labels }, data: Buffer.alloc(0) })))
     .secret!;
   t.deepEqual(updated.spec?.annotations?.labels, labels);
-  await refused(t, change(secretSpec("s")), status.UNKNOWN, /out of sequence/);
+  await refusedAs(t, change(secretSpec("s")), status.UNKNOWN, /out of sequence/);
   const none = { names: [], idPrefixes: [], namePrefixes: [], labels: {} };
   const listed = (filters: Partial<typeof none>) =>
     cluster.call(ControlService.listSecrets, { filters: { ...none, ...filters } });
@@ -139,11 +134,11 @@ test("a secret's data never comes back, a config's does; labels alone can be cha
 
 test("a missing secret or config is reported as not found", async (t) => {
   const { call } = await TestCluster.start(t, 0).then((cluster) => ({ call: cluster.call.bind(cluster) }));
-  await refused(t, call(ControlService.getSecret, { secretId: "x" }), status.NOT_FOUND, "secret x not found");
-  await refused(t, call(ControlService.removeSecret, { secretId: "x" }), status.NOT_FOUND, "secret x not found");
-  await refused(t, call(ControlService.getConfig, { configId: "x" }), status.NOT_FOUND, "config x not found");
-  await refused(t, call(ControlService.removeConfig, { configId: "x" }), status.NOT_FOUND, "config x not found");
-  await refused(t, call(ControlService.getSecret, { secretId: "" }), status.INVALID_ARGUMENT, /missing/);
+  await refusedAs(t, call(ControlService.getSecret, { secretId: "x" }), status.NOT_FOUND, "secret x not found");
+  await refusedAs(t, call(ControlService.removeSecret, { secretId: "x" }), status.NOT_FOUND, "secret x not found");
+  await refusedAs(t, call(ControlService.getConfig, { configId: "x" }), status.NOT_FOUND, "config x not found");
+  await refusedAs(t, call(ControlService.removeConfig, { configId: "x" }), status.NOT_FOUND, "config x not found");
+  await refusedAs(t, call(ControlService.getSecret, { secretId: "" }), status.INVALID_ARGUMENT, /missing/);
 });
 
 test("a secret or config in use cannot be removed, and a service cannot refer to a missing one", async (t) => {
@@ -154,15 +149,15 @@ test("a secret or config in use cannot be removed, and a service cannot refer to
   const web = await cluster.createService(spec("web"));
   const api = await cluster.createService(spec("api"));
   const remove = () => cluster.call(ControlService.removeSecret, { secretId: secret.secretId });
-  await refused(
+  await refusedAs(
     t,
     remove(),
     status.INVALID_ARGUMENT,
     "secret 'password' is in use by the following services: api, web",
   );
   await cluster.call(ControlService.removeService, { serviceId: api.id });
-  await refused(t, remove(), status.INVALID_ARGUMENT, "secret 'password' is in use by the following service: web");
-  await refused(
+  await refusedAs(t, remove(), status.INVALID_ARGUMENT, "secret 'password' is in use by the following service: web");
+  await refusedAs(
     t,
     cluster.call(ControlService.removeConfig, { configId: config.configId }),
     status.INVALID_ARGUMENT,
@@ -171,9 +166,9 @@ test("a secret or config in use cannot be removed, and a service cannot refer to
   await cluster.updateService(web.id, (before) => withProcess(before, { configs: [config] }));
   await cluster.manager.idle();
   await remove();
-  await refused(t, cluster.createService(spec("late")), status.INVALID_ARGUMENT, "secret not found: password");
+  await refusedAs(t, cluster.createService(spec("late")), status.INVALID_ARGUMENT, "secret not found: password");
   const wrongName = { ...config, configName: "other" };
-  await refused(
+  await refusedAs(
     t,
     cluster.createService(withProcess(processService("late", 0), { configs: [wrongName] })),
     status.INVALID_ARGUMENT,

@@ -1,18 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { logFolder, openLogKeys } from "../../../src/manager/member/log-keys.js";
 import { KeyFileError } from "../../../src/security/at-rest/sealed-keys.js";
-
-function stateDir(t: { teardown(fn: () => void): void }): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-log-keys-"));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("keys are made once", async (t) => {
-  const folder = stateDir(t);
+  const folder = temporaryDirectory(t);
   mkdirSync(logFolder(folder), { recursive: true });
   const made = await openLogKeys(folder, undefined);
   const found = await openLogKeys(folder, undefined);
@@ -20,7 +14,7 @@ test("keys are made once", async (t) => {
 });
 
 test("no new keys are created beside an existing encrypted log", async (t) => {
-  const folder = stateDir(t);
+  const folder = temporaryDirectory(t);
   const segments = join(logFolder(folder), "wal");
   mkdirSync(segments, { recursive: true });
   writeFileSync(join(segments, "0000000000000001.wal"), "sealed");

@@ -1,5 +1,5 @@
 /** Tests the network attachments behind `docker run --network NAME` against a whole manager. */
-import { type Client, type ServiceError, status } from "@grpc/grpc-js";
+import { type Client, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ResourceAllocatorService } from "../../../src/api/generated/docker/swarmkit/v1/resource.js";
@@ -11,6 +11,7 @@ import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/clien
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { FakeAgent } from "../fake-agent.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
+import { outcomeOf } from "../../rpc/call-outcome.js";
 
 const DOCKER = { engine: { engineVersion: "28.5.2", plugins: [{ type: "Network", name: "overlay" }] } };
 const { attachNetwork, detachNetwork } = ResourceAllocatorService;
@@ -41,15 +42,6 @@ const attach = (node: DockerNode, target: string, ...addresses: readonly string[
 
 const taskOf = (cluster: TestCluster, id: string) => cluster.manager.store.view((read) => read.get("task", id));
 
-async function refusal(action: Promise<unknown>): Promise<string> {
-  try {
-    await action;
-    return "OK";
-  } catch (error) {
-    const { code, details } = error as ServiceError;
-    return `${status[code]}: ${details}`;
-  }
-}
 
 test("a container is attached with an address, its node has one too, and both are free when it is detached", async (t) => {
   const cluster = await TestCluster.start(t, 1);
@@ -73,7 +65,7 @@ test("a container is attached with an address, its node has one too, and both ar
   ]);
   await cluster.until("it runs", () => taskOf(cluster, attachmentId)?.status?.state === TaskState.RUNNING);
   t.regex(
-    await refusal(cluster.call(ControlService.removeNetwork, { networkId: network.id, name: "" })),
+    await outcomeOf(cluster.call(ControlService.removeNetwork, { networkId: network.id, name: "" })),
     /FAILED_PRECONDITION: network shared is in use by task/,
   );
   await call(node, detachNetwork, { attachmentId });
@@ -105,8 +97,8 @@ test("one attachment has all networks of a container, or none of them", async (t
     ],
   );
   const refused = "PERMISSION_DENIED: network services not manually attachable";
-  t.is(await refusal(attachAll("shop", "services")), refused);
-  t.is(await refusal(attachAll()), "INVALID_ARGUMENT: invalid argument: no network specified");
+  t.is(await outcomeOf(attachAll("shop", "services")), refused);
+  t.is(await outcomeOf(attachAll()), "INVALID_ARGUMENT: invalid argument: no network specified");
 });
 
 test("containers on a node that is drained are attached, too", async (t) => {
@@ -130,23 +122,23 @@ test("invalid attachment requests are refused with a reason", async (t) => {
   await cluster.createNetwork("services");
   await cluster.manager.idle();
   const { attachmentId } = await attach(node, "shared");
-  t.is(await refusal(attach(node, "nothing")), "NOT_FOUND: network nothing not found");
-  t.is(await refusal(attach(node, "services")), "PERMISSION_DENIED: network services not manually attachable");
-  t.is(await refusal(attach(node, "")), "INVALID_ARGUMENT: invalid argument: no network specified");
+  t.is(await outcomeOf(attach(node, "nothing")), "NOT_FOUND: network nothing not found");
+  t.is(await outcomeOf(attach(node, "services")), "PERMISSION_DENIED: network services not manually attachable");
+  t.is(await outcomeOf(attach(node, "")), "INVALID_ARGUMENT: invalid argument: no network specified");
   t.is(
-    await refusal(attach(node, "shared", "10.7.0.1")),
+    await outcomeOf(attach(node, "shared", "10.7.0.1")),
     "INVALID_ARGUMENT: invalid argument: 10.7.0.1 is not an address of network shared",
   );
-  t.is(await refusal(attach(node, "shared", "x")), 'INVALID_ARGUMENT: invalid argument: "x" is not a valid IP address');
+  t.is(await outcomeOf(attach(node, "shared", "x")), 'INVALID_ARGUMENT: invalid argument: "x" is not a valid IP address');
   t.is(
-    await refusal(call(other, detachNetwork, { attachmentId })),
+    await outcomeOf(call(other, detachNetwork, { attachmentId })),
     `PERMISSION_DENIED: attachment ${attachmentId} doesn't belong to this node`,
   );
   t.is(
-    await refusal(call(node, detachNetwork, { attachmentId: "" })),
+    await outcomeOf(call(node, detachNetwork, { attachmentId: "" })),
     "INVALID_ARGUMENT: invalid argument: attachment ID is missing",
   );
-  t.is(await refusal(call(node, detachNetwork, { attachmentId: "gone" })), "NOT_FOUND: attachment gone not found");
+  t.is(await outcomeOf(call(node, detachNetwork, { attachmentId: "gone" })), "NOT_FOUND: attachment gone not found");
 });
 
 test("a node that was taken over cannot fill the store with attachments", async (t) => {
@@ -164,7 +156,7 @@ test("a node that was taken over cannot fill the store with attachments", async 
   }));
   await store.batch(more, (tx, one) => tx.create("task", one));
   t.is(
-    await refusal(attach(node, id)),
+    await outcomeOf(attach(node, id)),
     `RESOURCE_EXHAUSTED: node ${nodeId(2)} has reached the limit of ${MAX_ATTACHMENTS_PER_NODE} attachments`,
   );
 });

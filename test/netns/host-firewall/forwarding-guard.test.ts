@@ -1,6 +1,5 @@
 /** Tests on the real kernel that a host routes the packets of others only if somebody else has turned forwarding on. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ForwardingGuard, GUARD_NAMES } from "../../../netns/host-firewall/forwarding-guard.js";
@@ -11,13 +10,13 @@ import { anotherPacketFilter, type PacketFilterName } from "../../../netns/packe
 import { checkForwarding } from "../../../src/cli/doctor/firewall.js";
 import { BUILD } from "../../../src/host/installation.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { ADDRESS, makeNetwork, type Network, shell } from "../packet-filter/network.js";
 
 const OFF = "echo 0 >/proc/sys/net/ipv4/ip_forward";
 
 function folderWith(t: ExecutionContext, files: Readonly<Record<string, string>> = {}): string {
-  const root = mkdtempSync(join(tmpdir(), "tswarm-forwarding-"));
-  t.teardown(() => rmSync(root, { recursive: true }));
+  const root = temporaryDirectory(t);
   write(root, files);
   return root;
 }

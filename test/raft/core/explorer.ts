@@ -8,6 +8,7 @@ import {
 import type { MembershipChange } from "../../../src/raft/core/machine.js";
 import type { MemberId } from "../../../src/raft/core/member-id.js";
 import type { Ready } from "../../../src/raft/core/ready.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { formatRaftEntry } from "./format.js";
 import { CONFIG, MemoryMember, NO_STATE, votersState } from "./memory-member.js";
 
@@ -48,7 +49,7 @@ export class Explorer {
   #readsAnswered = 0;
 
   constructor(seed: number) {
-    this.#random = randomFrom(seed);
+    this.#random = randomNumbers(seed);
     this.#changesMembership = this.#chance(0.5);
     const size = 3 + 2 * this.#below(2);
     const ids = Array.from({ length: size }, (_, at) => String(at + 1));
@@ -335,15 +336,4 @@ export class Explorer {
   #chance(probability: number): boolean {
     return this.#random() < probability;
   }
-}
-
-/** Returns a seeded pseudo-random generator (mulberry32). */
-export function randomFrom(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1);
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 0x1_0000_0000;
-  };
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { type Disk, DiskError } from "../../../src/raft/disk/disk.js";
 import { FolderDisk } from "../../../src/raft/disk/folder-disk.js";
-import { seeded } from "../storage/crash-story.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { FaultyDisk } from "./faulty-disk.js";
 import { MemoryDisk } from "./memory-disk.js";
 import { SECTOR_BYTES } from "./memory-file.js";
@@ -22,7 +22,7 @@ async function inFolder<Result>(use: (folder: string) => Promise<Result>): Promi
 const DISKS: readonly (readonly [string, (use: (disk: Disk) => Promise<void>) => Promise<void>])[] = [
   ["a folder", (use) => inFolder((folder) => use(new FolderDisk(join(folder, "made"))))],
   ["memory", (use) => use(new MemoryDisk())],
-  ["memory with faults", (use) => use(new FaultyDisk(new MemoryDisk(), { random: seeded(1) }))],
+  ["memory with faults", (use) => use(new FaultyDisk(new MemoryDisk(), { random: randomNumbers(1) }))],
 ];
 
 async function failsWith(t: ExecutionContext, code: DiskError["code"], outcome: Promise<unknown>): Promise<void> {
@@ -138,7 +138,7 @@ test("when the power fails, what was not synced is lost, and what was stays", as
 test("a write is torn between sectors, never within one", async (t) => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 60; seed++) {
-    const random = seeded(seed);
+    const random = randomNumbers(seed);
     const disk = new MemoryDisk();
     const file = await disk.create("a", 4 * SECTOR_BYTES);
     await disk.syncFolder();
@@ -161,7 +161,7 @@ test("a write is torn between sectors, never within one", async (t) => {
 test("unsynced directory entries can be lost individually", async (t) => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 40; seed++) {
-    const random = seeded(seed);
+    const random = randomNumbers(seed);
     const disk = new MemoryDisk();
     for (const name of ["a", "b"]) await disk.create(name, 1);
     await disk.syncFolder();
@@ -175,7 +175,7 @@ test("unsynced directory entries can be lost individually", async (t) => {
 
 test("after a simulated power failure every operation fails", async (t) => {
   const disk = new MemoryDisk();
-  const life = new FaultyDisk(disk, { random: seeded(1), powerFailsAfter: 2 });
+  const life = new FaultyDisk(disk, { random: randomNumbers(1), powerFailsAfter: 2 });
   const file = await life.create("a", 10);
   await life.syncFolder();
   await failsWith(t, "io", file.writeDurably(0, Buffer.from("x")));
@@ -192,7 +192,7 @@ test("a delayed write may have happened when the process is killed meanwhile; on
     const disk = new MemoryDisk();
     await disk.create("a", 1);
     const life = new FaultyDisk(disk, {
-      random: seeded(seed),
+      random: randomNumbers(seed),
       delay: (what) => (what === "write" ? new Promise(() => undefined) : undefined),
     });
     void (await life.open("a")).write(0, Buffer.from("x"));
@@ -204,7 +204,7 @@ test("a delayed write may have happened when the process is killed meanwhile; on
 });
 
 test("a disk of limited size runs out of space at its limit", async (t) => {
-  const disk = new FaultyDisk(new MemoryDisk(), { random: seeded(1), capacityBytes: 1000 });
+  const disk = new FaultyDisk(new MemoryDisk(), { random: randomNumbers(1), capacityBytes: 1000 });
   const file = await disk.create("a", 900);
   await failsWith(t, "no-space", disk.create("b", 200));
   await failsWith(t, "no-space", file.write(950, Buffer.alloc(100)));

@@ -2,21 +2,11 @@
 import type { SnapshotMetadata } from "../../../src/api/generated/raftpb/raft.js";
 import { openLogStorage, type SealedLogStorage } from "../../../src/raft/storage/disk-log-storage.js";
 import { dataKey, type MemoryKeyRing } from "../../../src/security/at-rest/key-ring.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { FaultyDisk } from "../disk/faulty-disk.js";
 import { MemoryDisk } from "../disk/memory-disk.js";
 import { chunksOf, entry, hardState, snapshotAt, storeSnapshot, testKeyRing } from "./log-contents.js";
 import { LogModel } from "./log-model.js";
-
-/** Returns a seeded generator of numbers in [0, 1) (mulberry32). */
-export function seeded(seed: number): () => number {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b_79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 0x1_0000_0000;
-  };
-}
 
 /** Returns a generator of bytes that draws from `random`. */
 export function seededBytes(random: () => number): (size: number) => Uint8Array {
@@ -49,7 +39,7 @@ export class CrashStory {
 
   constructor(seed: number) {
     this.#seed = seed;
-    this.#random = seeded(seed);
+    this.#random = randomNumbers(seed);
   }
 
   /**
@@ -58,7 +48,7 @@ export class CrashStory {
    */
   async live(end: { readonly powerFailsAfter?: number; readonly processEndsAfter?: number } = {}): Promise<number> {
     // The disk has its own random source, so that the workload is the same for every crash point.
-    const random = seeded(this.#seed * 31 + (end.powerFailsAfter ?? end.processEndsAfter ?? 0));
+    const random = randomNumbers(this.#seed * 31 + (end.powerFailsAfter ?? end.processEndsAfter ?? 0));
     const faulty = new FaultyDisk(this.disk, { random, ...end });
     try {
       const storage = this.#open(faulty);
@@ -87,7 +77,7 @@ export class CrashStory {
       keyRing: this.keyRing,
       segmentBytes: SEGMENT_BYTES,
       maxGroupBytes: GROUP_BYTES,
-      randomBytes: seededBytes(seeded(this.#keys * 7919 + this.#seed)),
+      randomBytes: seededBytes(randomNumbers(this.#keys * 7919 + this.#seed)),
       now: () => 0,
     });
   }

@@ -2,10 +2,10 @@
 import test from "ava";
 import { openLogStorage } from "../../../src/raft/storage/disk-log-storage.js";
 import { LogDamagedError, LogLockedError, type StoredState } from "../../../src/raft/storage/log-storage.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { corruptSector, flipBit } from "../disk/faulty-disk.js";
 import { MemoryDisk } from "../disk/memory-disk.js";
 import { SECTOR_BYTES } from "../disk/memory-file.js";
-import { seeded } from "./crash-story.js";
 import {
   batch,
   chunksOf,
@@ -72,7 +72,7 @@ function usedBytes(disk: MemoryDisk, name: string): number {
 
 test("a flipped bit in any file is reported or harmless, and most are reported", async (t) => {
   const { text } = await read(await writtenLog());
-  const random = seeded(1);
+  const random = randomNumbers(1);
   const names = (await writtenLog()).names();
   const counts = { named: 0, harmless: 0, silent: 0 };
   for (const name of names) {
@@ -94,7 +94,7 @@ test("every flipped bit in the last acknowledged record is reported", async (t) 
   const disk = await writtenLog();
   const name = disk.names().findLast((one) => one.endsWith(".wal"))!;
   const end = usedBytes(disk, name);
-  const random = seeded(2);
+  const random = randomNumbers(2);
   for (let offset = end - 480; offset < end; offset += 2) {
     const changed = await writtenLog();
     flipBit(changed, name, offset * 8 + Math.floor(random() * 8));
@@ -228,7 +228,7 @@ test("recovered entries survive an immediate power failure, even if they were ne
 
     const second = openLogStorage({ disk, keyRing, ...SIZES });
     t.is((await second.load()).entries.length, 3);
-    const random = seeded(seed);
+    const random = randomNumbers(seed);
     disk.losePower(() => random() < 0.5);
     t.is((await openLogStorage({ disk, keyRing, ...SIZES }).load()).entries.length, 3);
   }

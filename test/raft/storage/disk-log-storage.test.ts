@@ -4,9 +4,9 @@ import { DiskError } from "../../../src/raft/disk/disk.js";
 import { type LogStorageOptions, openLogStorage } from "../../../src/raft/storage/disk-log-storage.js";
 import { LogDamagedError } from "../../../src/raft/storage/log-storage.js";
 import { dataKey } from "../../../src/security/at-rest/key-ring.js";
+import { randomNumbers } from "../../random-numbers.js";
 import { type DiskFaults, type DiskOperation, FaultyDisk } from "../disk/faulty-disk.js";
 import { MemoryDisk } from "../disk/memory-disk.js";
-import { seeded } from "./crash-story.js";
 import {
   batch,
   chunksOf,
@@ -23,7 +23,7 @@ const SEGMENT_BYTES = 4 << 10;
 
 function open(disk: MemoryDisk, faults: Partial<DiskFaults> = {}, options: Partial<LogStorageOptions> = {}) {
   return openLogStorage({
-    disk: new FaultyDisk(disk, { random: seeded(1), ...faults }),
+    disk: new FaultyDisk(disk, { random: randomNumbers(1), ...faults }),
     keyRing: testKeyRing(1),
     segmentBytes: SEGMENT_BYTES,
     ...options,

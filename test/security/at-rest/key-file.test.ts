@@ -1,11 +1,11 @@
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import test from "ava";
 import { KeyFile } from "../../../src/security/at-rest/key-file.js";
 import { KeyFileError } from "../../../src/security/at-rest/sealed-keys.js";
 import { type TextFile, textFileAt } from "../../../src/security/at-rest/text-file.js";
 import { LogLockedError, makeKek } from "../../../src/security/at-rest/unlock-key.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 /** Returns an in-memory file with the given initial contents. */
 function memoryFile(contents?: string): TextFile & { contents: string | undefined; isBroken: boolean } {
@@ -154,19 +154,15 @@ test("any change to the file's text is an error that cites no key, or changes no
 });
 
 test("only the owner can read the key file, and a partial file left by a crash does no harm", async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), "tswarm-keys-"));
-  try {
-    const path = join(folder, "new", "raft-keys.json");
-    const file = textFileAt(path);
-    const keys = await KeyFile.create({ file });
-    await writeFile(`${path}.new`, "half", { mode: 0o644 });
-    await keys.addKey();
-    t.is((await stat(path)).mode & 0o777, 0o600);
-    t.is((await stat(join(folder, "new"))).mode & 0o777, 0o700);
-    t.deepEqual(await readdir(join(folder, "new")), ["raft-keys.json"]);
-    t.true((await readFile(path, "utf8")).includes(keys.current.id));
-    t.deepEqual((await KeyFile.open({ file })).current, keys.current);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  const folder = temporaryDirectory(t);
+  const path = join(folder, "new", "raft-keys.json");
+  const file = textFileAt(path);
+  const keys = await KeyFile.create({ file });
+  await writeFile(`${path}.new`, "half", { mode: 0o644 });
+  await keys.addKey();
+  t.is((await stat(path)).mode & 0o777, 0o600);
+  t.is((await stat(join(folder, "new"))).mode & 0o777, 0o700);
+  t.deepEqual(await readdir(join(folder, "new")), ["raft-keys.json"]);
+  t.true((await readFile(path, "utf8")).includes(keys.current.id));
+  t.deepEqual((await KeyFile.open({ file })).current, keys.current);
 });

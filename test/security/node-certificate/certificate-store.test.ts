@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, mkdir, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import test, { type ExecutionContext } from "ava";
@@ -18,6 +17,7 @@ import {
   type NodeCertificate,
 } from "../../../src/security/node-certificate/node-certificate.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 import { OpenSsl } from "../pki/openssl.js";
 import { DAY_MS, issued, START_MS } from "./issued.js";
 
@@ -27,9 +27,7 @@ const first = issued({ ca: root });
 const second = issued({ ca: other, role: 1 });
 
 async function emptyFolder(t: ExecutionContext): Promise<string> {
-  const above = await mkdtemp(join(tmpdir(), "tswarm-certificates-"));
-  t.teardown(() => rm(above, { recursive: true, force: true }));
-  return join(above, "certificates");
+  return join(temporaryDirectory(t), "certificates");
 }
 
 const modeOf = async (path: string) => ((await stat(path)).mode & 0o777).toString(8);

@@ -1,7 +1,6 @@
 /** Tests what `tsctl stack` refuses or says before it changes anything, against a real manager. */
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -13,10 +12,10 @@ import { readLiveObjects } from "../../../src/stacks/deploy/live-stack.js";
 import { STACK_LABEL, type Stack } from "../../../src/stacks/stack.js";
 import { execute, type Outcome } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
 
 function fileWith(t: ExecutionContext, text: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-checks-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory(t);
   writeFileSync(join(folder, "compose.yaml"), text);
   return join(folder, "compose.yaml");
 }

@@ -8,6 +8,7 @@ import { systemClock } from "../../../../src/agent/worker/clock.js";
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EXCLUSIVE_LABEL } from "../../../../src/model/labels/task-label.js";
+import { slowTest } from "../../../slow-test.js";
 import { EngineBed } from "../engine-bed.js";
 import { runs } from "../task-bed.js";
 import { ContainerWorker } from "./container-worker.js";
@@ -24,14 +25,7 @@ const never = new AbortController().signal;
 const OBEDIENT = ["sh", "-c", "trap 'exit 0' TERM; sleep 1000000 & wait"];
 const EXCLUSIVE = { annotations: { labels: { [EXCLUSIVE_LABEL]: "true" } } };
 
-function check(title: string, body: (t: ExecutionContext) => Promise<void>): void {
-  test.serial(title, async (t) => {
-    t.timeout(300_000);
-    await body(t);
-  });
-}
-
-check("an engine that stops gives a task more than its own ten seconds", async (t) => {
+slowTest("an engine that stops gives a task more than its own ten seconds", async (t) => {
   const args = ["sh", "-c", "trap 'sleep 11; exit 7' TERM; echo up; sleep 1000000 & wait"];
   const controller = bed.agent().controller(bed.task({ args, stopGracePeriod: { seconds: 60, nanos: 0 } }));
   await controller.prepare(never, () => {});
@@ -79,7 +73,7 @@ async function loseStart(t: ExecutionContext, fields: Parameters<EngineBed["task
   return { task, worker, thaw };
 }
 
-check("an exclusive task whose start the engine performs late fails only when it has been stopped", async (t) => {
+slowTest("an exclusive task whose start the engine performs late fails only when it has been stopped", async (t) => {
   const { task, worker, thaw } = await loseStart(t, EXCLUSIVE);
   const { state, err } = await worker.told(
     task,
@@ -91,14 +85,17 @@ check("an exclusive task whose start the engine performs late fails only when it
   t.false(runs(pid));
 });
 
-check("another task fails without its engine, and is stopped when the engine has started it after all", async (t) => {
-  const { task, worker, thaw } = await loseStart(t, {});
-  await worker.reached(task, TaskState.FAILED);
-  const pid = await thaw();
-  await until("the container is stopped", () => !runs(pid));
-});
+slowTest(
+  "another task fails without its engine, and is stopped when the engine has started it after all",
+  async (t) => {
+    const { task, worker, thaw } = await loseStart(t, {});
+    await worker.reached(task, TaskState.FAILED);
+    const pid = await thaw();
+    await until("the container is stopped", () => !runs(pid));
+  },
+);
 
-check("a container is ended even if its engine was killed before it recorded the start", async (t) => {
+slowTest("a container is ended even if its engine was killed before it recorded the start", async (t) => {
   const task = bed.task({ args: OBEDIENT });
   const first = bed.agent().controller(task);
   await first.prepare(never, () => {});

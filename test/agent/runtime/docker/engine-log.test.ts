@@ -1,11 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
 import { EngineClient } from "../../../../src/agent/engine/engine-client.js";
 import { EngineLog } from "../../../../src/agent/runtime/docker/engine-log.js";
 import { LogStream } from "../../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
+import { temporaryDirectory } from "../../../temporary-directory.js";
 
 function frame(text: string): Buffer {
   const data = Buffer.from(`2026-12-19T19:53:12.123456789Z ${text}`);
@@ -15,9 +14,7 @@ function frame(text: string): Buffer {
 }
 
 test("a log whose end comes after its last line was read has ended, and is not taken for one that stalls", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "tswarm-engine-log-"));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  const socketPath = join(folder, "engine.sock");
+  const socketPath = join(temporaryDirectory(t), "engine.sock");
   let answer: ServerResponse | undefined;
   const server = createServer((request, response) => {
     if (request.url === "/_ping") return response.writeHead(200, { "api-version": "1.41" }).end("OK");

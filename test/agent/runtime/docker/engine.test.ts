@@ -6,6 +6,7 @@ import { runtimePath } from "../../../../src/agent/engine/oci-runtime.js";
 import { type TaskController, TaskError } from "../../../../src/agent/runtime/contract.js";
 import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { slowTest } from "../../../slow-test.js";
 import { EngineBed } from "../engine-bed.js";
 import { ContainerWorker } from "./container-worker.js";
 import { EngineProxy } from "./engine-proxy.js";
@@ -22,14 +23,7 @@ const never = new AbortController().signal;
 const OBEDIENT = ["sh", "-c", "trap 'exit 0' TERM; until [ -e /end ]; do sleep 0.1; done; exit 3"];
 const LIVE_RESTORE = /its setting live-restore keeps them$/;
 
-function check(title: string, body: (t: ExecutionContext) => Promise<void>): void {
-  test.serial(title, async (t) => {
-    t.timeout(Number(process.env.LIMIT ?? 300_000));
-    await body(t);
-  });
-}
-
-check(
+slowTest(
   "an engine that stops or is killed ends its tasks: they have failed, however well their programs ended",
   async (t) => {
     await setLiveRestore(false);
@@ -47,7 +41,7 @@ check(
   },
 );
 
-check("tasks that an engine restart ended are reported so, even before its events are watched again", async (t) => {
+slowTest("tasks that an engine restart ended are reported so, even before its events are watched again", async (t) => {
   await setLiveRestore(false);
   const proxy = await EngineProxy.start(join(bed.folder, "back.sock"), bed.engine.socket);
   t.teardown(() => proxy.stop());
@@ -78,7 +72,7 @@ check("tasks that an engine restart ended are reported so, even before its event
   await controller.remove();
 });
 
-check("with live-restore, tasks keep running while the engine is down and report their own exit", async (t) => {
+slowTest("with live-restore, tasks keep running while the engine is down and report their own exit", async (t) => {
   await setLiveRestore(true);
   const executor = bed.agent();
   const controller = await begin(t, executor);
@@ -90,7 +84,7 @@ check("with live-restore, tasks keep running while the engine is down and report
   await controller.remove();
 });
 
-check("while the engine is down, starts and stops wait and report the reason", async (t) => {
+slowTest("while the engine is down, starts and stops wait and report the reason", async (t) => {
   await setLiveRestore(true);
   const executor = bed.agent();
   const worker = await ContainerWorker.start(bed, executor, (line) => t.log(line));
@@ -114,7 +108,7 @@ check("while the engine is down, starts and stops wait and report the reason", a
   t.is(bed.docker("ps", "--all", "--quiet"), "");
 });
 
-check("a hung engine is reported, and its tasks stay running", async (t) => {
+slowTest("a hung engine is reported, and its tasks stay running", async (t) => {
   const executor = bed.agent((line) => t.log(line), { engineTimeoutMs: 2000 });
   const controller = await begin(t, executor);
   const ended = controller.wait();
@@ -130,7 +124,7 @@ check("a hung engine is reported, and its tasks stay running", async (t) => {
   await controller.remove();
 });
 
-check("status 500 for read requests does not change the state of tasks", async (t) => {
+slowTest("status 500 for read requests does not change the state of tasks", async (t) => {
   const proxy = await EngineProxy.start(join(bed.folder, "trouble.sock"), bed.engine.socket);
   t.teardown(() => proxy.stop());
   const executor = bed.agent((line) => t.log(line), { socketPath: proxy.socket });
@@ -151,7 +145,7 @@ check("status 500 for read requests does not change the state of tasks", async (
   await controller.remove();
 });
 
-check("an older engine at the same socket is asked in its own version", async (t) => {
+slowTest("an older engine at the same socket is asked in its own version", async (t) => {
   const proxy = await EngineProxy.start(join(bed.folder, "version.sock"), bed.engine.socket);
   t.teardown(() => proxy.stop());
   proxy.version = "1.51";

@@ -4,6 +4,7 @@ import { makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
 import type { HealthMonitor, TaskController } from "../../../../src/agent/runtime/contract.js";
 import { systemClock } from "../../../../src/agent/worker/clock.js";
+import { slowTest } from "../../../slow-test.js";
 import { EngineBed } from "../engine-bed.js";
 
 const never = new AbortController().signal;
@@ -32,13 +33,6 @@ interface Checked {
   readonly run: (command: string) => void;
 }
 
-function check(title: string, body: (t: ExecutionContext) => Promise<void>): void {
-  test.serial(title, async (t) => {
-    t.timeout(300_000);
-    await body(t);
-  });
-}
-
 async function begin(t: ExecutionContext, fields: Parameters<EngineBed["task"]>[0] = {}): Promise<Checked> {
   const controller = bed.agent().controller(bed.task({ image: IMAGE, ...fields }));
   await controller.prepare(never, () => {});
@@ -61,7 +55,7 @@ function failures(): number {
 
 const PATIENT = { healthcheck: { test: [], retries: 1000 } };
 
-check("the image's own check counts; a task that recovers stays, one that does not is unhealthy", async (t) => {
+slowTest("the image's own check counts; a task that recovers stays, one that does not is unhealthy", async (t) => {
   const { monitor, notYet, run } = await begin(t, PATIENT);
   let isUnhealthy = false;
   void monitor!.unhealthy.then(() => {
@@ -84,14 +78,14 @@ check("the image's own check counts; a task that recovers stays, one that does n
   );
 });
 
-check("the test NONE switches the image's check off, and a task's own takes its place", async (t) => {
+slowTest("the test NONE switches the image's check off, and a task's own takes its place", async (t) => {
   t.is((await begin(t, { healthcheck: { test: ["NONE"] } })).monitor, undefined);
   const interval = { seconds: 0, nanos: 200 * MILLISECOND };
   const { monitor } = await begin(t, { healthcheck: { test: ["CMD", "no-such-program"], interval, retries: 1 } });
   t.regex(await monitor!.unhealthy, /^task: unhealthy: the check exited with status 12[67]: .*no-such-program/);
 });
 
-check("a container that is paused, or has ended, is not unhealthy", async (t) => {
+slowTest("a container that is paused, or has ended, is not unhealthy", async (t) => {
   const { monitor, run, controller } = await begin(t);
   run("touch /good");
   await monitor!.healthy;
@@ -110,7 +104,7 @@ check("a container that is paused, or has ended, is not unhealthy", async (t) =>
   t.false(isUnhealthy);
 });
 
-check("health checks continue when a restarted engine no longer runs them", async (t) => {
+slowTest("health checks continue when a restarted engine no longer runs them", async (t) => {
   const { monitor, run } = await begin(t);
   run("touch /good");
   await monitor!.healthy;

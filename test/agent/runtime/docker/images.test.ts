@@ -21,6 +21,7 @@ import { swarmRoutes } from "../../../../src/engine-api/swarm/routes.js";
 import { PASSWORD, RegistryBed, USER } from "../../../client/image/registry-bed.js";
 import { ApiUser } from "../../../engine-api/swarm/api-user.js";
 import { ManualClock } from "../../../manager/manual-clock.js";
+import { slowTest } from "../../../slow-test.js";
 import { EngineBed } from "../engine-bed.js";
 import { EngineProxy } from "./engine-proxy.js";
 import { RegistryProxy } from "./registry-proxy.js";
@@ -43,13 +44,6 @@ test.after.always(async () => {
 const never = new AbortController().signal;
 const MEBIBYTE = 1024 * 1024;
 const HALF_WAY = 1.5 * MEBIBYTE;
-
-function check(title: string, body: (t: ExecutionContext) => Promise<void>): void {
-  test.serial(title, async (t) => {
-    t.timeout(300_000);
-    await body(t);
-  });
-}
 
 /** Runs the docker CLI without blocking, because the registry proxy runs in this process. */
 async function docker(...args: readonly string[]): Promise<string> {
@@ -100,7 +94,7 @@ async function failure(t: ExecutionContext, image: string, fields: object = {}):
   return (error as Error).message;
 }
 
-check("an image that is not there is named, with what to do, in one line", async (t) => {
+slowTest("an image that is not there is named, with what to do, in one line", async (t) => {
   const missing = `${way.address}/missing:1`;
   t.is(
     await failure(t, missing),
@@ -114,7 +108,7 @@ check("an image that is not there is named, with what to do, in one line", async
   t.regex(await failure(t, missing, { labels }), /^web\.1: image .* pull policy is never: run "docker load" there.*$/);
 });
 
-check("an image for another platform is reported as such", async (t) => {
+slowTest("an image for another platform is reported as such", async (t) => {
   const [arm, mainframe] = ["arm64", "s390x"].map((architecture) => ({ os: "linux", architecture }));
   await registry.push("one", "1", [arm!]);
   await registry.push("two", "1", [arm!, mainframe!]);
@@ -122,7 +116,7 @@ check("an image for another platform is reported as such", async (t) => {
   t.regex(await failure(t, `${way.address}/two:1`), /it is not available for this node's platform/);
 });
 
-check("a registry that asks for a password gets the service's", async (t) => {
+slowTest("a registry that asks for a password gets the service's", async (t) => {
   const closed = await RegistryBed.start("password");
   const wayIn = await RegistryProxy.open(bed.namespace, closed.address);
   t.teardown(() => {
@@ -147,7 +141,7 @@ check("a registry that asks for a password gets the service's", async (t) => {
   await controller.remove();
 });
 
-check("tasks that want the same image share one pull, and it ends when none wants it any more", async (t) => {
+slowTest("tasks that want the same image share one pull, and it ends when none wants it any more", async (t) => {
   const image = await published();
   const proxy = await EngineProxy.start(join(bed.folder, "counting.sock"), bed.engine.socket);
   t.teardown(() => proxy.stop());
@@ -181,7 +175,7 @@ check("tasks that want the same image share one pull, and it ends when none want
   await later.remove();
 });
 
-check("a pull that stalls half-way fails after a while, though the engine may repeat its numbers", async (t) => {
+slowTest("a pull that stalls half-way fails after a while, though the engine may repeat its numbers", async (t) => {
   const image = await published();
   const request = { image, auth: "", policy: "missing" } as const;
   t.teardown(() => way.heal());
@@ -221,7 +215,7 @@ async function pullBehindAnother(t: ExecutionContext): Promise<string> {
   return told.join();
 }
 
-check("a pull may wait behind the layers of another image for longer than a download may stall", async (t) => {
+slowTest("a pull may wait behind the layers of another image for longer than a download may stall", async (t) => {
   const told = await pullBehindAnother(t);
   // The containerd image store has no queue.
   if (chosenEngine().store !== "classic") return;
@@ -229,7 +223,7 @@ check("a pull may wait behind the layers of another image for longer than a down
   t.regex(/queued behind/.test(told) ? told : await pullBehindAnother(t), /queued behind/);
 });
 
-check("while its registry hangs, an image that the node has by digest is used, also for its tag", async (t) => {
+slowTest("while its registry hangs, an image that the node has by digest is used, also for its tag", async (t) => {
   const tag = `${way.address}/pinned:latest`;
   const one = `${tag}@${await push(tag, "v1")}`;
   const two = `${tag}@${await push(tag, "v2")}`;
@@ -256,7 +250,7 @@ check("while its registry hangs, an image that the node has by digest is used, a
   t.is(await versionRun(tag), "v3", "a registry that answers has the last word");
 });
 
-check("an image that was pulled by its tag is found by its digest after the tag has moved on", async (t) => {
+slowTest("an image that was pulled by its tag is found by its digest after the tag has moved on", async (t) => {
   const tag = `${way.address}/moved:latest`;
   const old = `${tag}@${await push(tag, "v1")}`;
   const next = `${way.address}/next:latest`;
@@ -267,7 +261,7 @@ check("an image that was pulled by its tag is found by its digest after the tag 
   t.is(await versionRun(old, "never"), "v1");
 });
 
-check("tswarm's Docker socket resolves a tag at a registry that only its engine reaches", async (t) => {
+slowTest("tswarm's Docker socket resolves a tag at a registry that only its engine reaches", async (t) => {
   const digest = await registry.push("company", "1", [{ os: "linux", architecture: "amd64" }]);
   const nobody = () => {
     throw new Error("images are no matter of the cluster");
@@ -277,7 +271,7 @@ check("tswarm's Docker socket resolves a tag at a registry that only its engine 
   t.like(answer, { status: 200, body: { Descriptor: { digest } } });
 });
 
-check("pulled images are removed from the high threshold on, and down to the low one", async (t) => {
+slowTest("pulled images are removed from the high threshold on, and down to the low one", async (t) => {
   const disk = join(bed.folder, "disk");
   mkdirSync(disk);
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${100 * 65_536}`, "tswarm", disk]);
@@ -320,7 +314,7 @@ check("pulled images are removed from the high threshold on, and down to the low
   t.deepEqual(await keptAfter(6), pulled.slice(2));
 });
 
-check("an image is never removed by force, so a container that was created meanwhile keeps it", async (t) => {
+slowTest("an image is never removed by force, so a container that was created meanwhile keeps it", async (t) => {
   await bed.engine.load(makeImage({ tags: ["held:1"], config: { Cmd: ["held"] } }));
   const engine = new EngineImages(new EngineClient(bed.engine.socket));
   const image = await engine.find("held:1");
@@ -329,7 +323,7 @@ check("an image is never removed by force, so a container that was created meanw
   t.deepEqual(await engine.find("held:1"), image);
 });
 
-check("a full disk is reported as such", async (t) => {
+slowTest("a full disk is reported as such", async (t) => {
   const image = await published();
   const folder = chosenEngine().store === "classic" ? "tmp" : "containerd/daemon/io.containerd.content.v1.content";
   const downloads = join(bed.folder, "engine/data", folder);

@@ -17,6 +17,7 @@ import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/obje
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes } from "../../../../src/api/time.js";
 import { isNotice, tailOf } from "../../../../src/model/logs/log-protocol.js";
+import { slowTest } from "../../../slow-test.js";
 import { EngineBed } from "../engine-bed.js";
 
 let bed: EngineBed;
@@ -114,14 +115,7 @@ async function prepare(
   return { executor, task, controller };
 }
 
-function check(title: string, body: (t: ExecutionContext) => Promise<void>): void {
-  test.serial(title, async (t) => {
-    t.timeout(300_000);
-    await body(t);
-  });
-}
-
-check(
+slowTest(
   "a container that has ended: both streams in order, one of them, the newest lines, and since a time",
   async (t) => {
     // The engine reads stdout and stderr concurrently, so lines written at the same time may be reordered.
@@ -145,7 +139,7 @@ check(
   },
 );
 
-check("a container with a terminal", async (t) => {
+slowTest("a container with a terminal", async (t) => {
   const long = "x".repeat(40_000);
   const command = "echo one; head -c 40000 /dev/zero | tr '\\0' x; echo; printf 'no end' >&2";
   const { executor, task, controller } = await prepare(t, command, { tty: true });
@@ -154,7 +148,7 @@ check("a container with a terminal", async (t) => {
   t.is(await textOf(t, executor, task, {}), `one\r\n${long}\r\nno end`);
 });
 
-check("a follower gets each line once, from before the start and across an engine restart", async (t) => {
+slowTest("a follower gets each line once, from before the start and across an engine restart", async (t) => {
   const { executor, task, controller } = await prepare(
     t,
     "for i in $(seq 1000); do echo $i; [ -e /end ] || sleep 0.05; done",
@@ -173,7 +167,7 @@ check("a follower gets each line once, from before the start and across an engin
   t.is(reader.text, Array.from({ length: 1000 }, (_, at) => `${at + 1}\n`).join(""));
 });
 
-check("an unreadable log is reported once, also to a follower", async (t) => {
+slowTest("an unreadable log is reported once, also to a follower", async (t) => {
   const { executor, task, controller } = await prepare(
     t,
     "echo lost; sleep 1000000",
@@ -200,7 +194,7 @@ function collectGarbage(): void {
   runInNewContext("gc(); gc();");
 }
 
-check("a reader who is slower than the writer holds no more than it reads", async (t) => {
+slowTest("a reader who is slower than the writer holds no more than it reads", async (t) => {
   const lines = 30_000;
   // With the default limit the engine would discard lines before they are read.
   const spec = { logDriver: { name: "json-file", options: { "max-size": "1g" } } };

@@ -11,8 +11,9 @@ import { parseCertificatePem } from "../../../../src/security/pki/parse-certific
 import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { makeRootCa } from "../../../../src/security/pki/root-ca.js";
 import { systemClock } from "../../../../src/store/clock.js";
+import { outcomeOf } from "../../../rpc/call-outcome.js";
 import { OpenSsl } from "../../../security/pki/openssl.js";
-import { AuthorityBed, outcomeOf } from "../authority-bed.js";
+import { AuthorityBed } from "../authority-bed.js";
 import { CfsslServer } from "./cfssl-server.js";
 import { freePort } from "./free-port.js";
 
