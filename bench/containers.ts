@@ -35,7 +35,7 @@ const asked = process.argv.slice(2);
 const parts = asked.length > 0 ? ALL.filter((part) => asked.includes(part)) : ALL;
 const figures: Figure[] = [];
 const cluster = Cluster.prepare({ tag: `k${process.pid % 10000}`, hosts: HOSTS, clients: CLIENTS, engines: {} });
-removeOnSignal(cluster);
+const releaseSignals = removeOnSignal(cluster);
 try {
   await cluster.begin();
   await cluster.engines.load(
@@ -46,8 +46,7 @@ try {
   for (const part of parts) figures.push(...(await measures[part](cluster, operator)));
   operator.close();
 } finally {
-  process.off("SIGINT", leave);
-  process.off("SIGTERM", leave);
+  releaseSignals();
   await cluster.remove();
 }
 printFigures(figures);

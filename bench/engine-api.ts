@@ -36,7 +36,7 @@ const parts = asked.length > 0 ? ALL.filter((part) => asked.includes(part)) : AL
 const figures: Figure[] = [];
 const tag = `a${process.pid % 10000}`;
 const cluster = Cluster.prepare({ tag, hosts: HOSTS, managers: HOSTS, clients: ["client"], engines: {} });
-removeOnSignal(cluster);
+const releaseSignals = removeOnSignal(cluster);
 const ours = localSockets(cluster.socket).docker;
 const loadBefore = loadavg()[0]!;
 try {
@@ -48,8 +48,7 @@ try {
   if (parts.includes("lists")) figures.push(...(await besidePeer(HOSTS.slice(1), lists)));
   if (parts.includes("creates")) figures.push(...(await besidePeer(HOSTS, creates)));
 } finally {
-  process.off("SIGINT", leave);
-  process.off("SIGTERM", leave);
+  releaseSignals();
   await cluster.remove();
   printFigures(figures);
 }

@@ -44,12 +44,11 @@ async function withCluster(
 ): Promise<void> {
   const cluster = await Cluster.start({ tag: `${tag}${process.pid % 10000}`, hosts: HOSTS, daemonArguments });
   const operator = Operator.of(cluster);
-  removeOnSignal(cluster);
+  const releaseSignals = removeOnSignal(cluster);
   try {
     await work(cluster, operator);
   } finally {
-    process.off("SIGINT", leave);
-    process.off("SIGTERM", leave);
+    releaseSignals();
     operator.close();
     await cluster.remove();
   }

@@ -1,8 +1,8 @@
 import type { Cluster } from "../scripts/fabric/cluster.js";
 
-/** Removes the cluster and exits when the benchmark is interrupted. */
-export function removeOnSignal(cluster: Cluster): void {
-  for (const signal of ["SIGINT", "SIGTERM"]) {
-    process.once(signal, () => void cluster.remove().then(() => process.exit(130)));
-  }
+/** Removes the cluster and exits when the benchmark is interrupted. @returns a function that cancels this */
+export function removeOnSignal(cluster: Cluster): () => void {
+  const leave = () => void cluster.remove().then(() => process.exit(130));
+  process.once("SIGINT", leave).once("SIGTERM", leave);
+  return () => process.off("SIGINT", leave).off("SIGTERM", leave);
 }

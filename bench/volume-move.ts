@@ -40,13 +40,12 @@ const cluster = Cluster.prepare({
   ...{ tag: `m${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, clients: ["client"] },
   ...{ engines: {}, timeoutMs: 180_000 },
 });
-removeOnSignal(cluster);
+const releaseSignals = removeOnSignal(cluster);
 try {
   await cluster.begin();
   printFigures(await measure());
 } finally {
-  process.off("SIGINT", leave);
-  process.off("SIGTERM", leave);
+  releaseSignals();
   await cluster.remove();
 }
 

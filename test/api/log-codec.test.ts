@@ -8,6 +8,7 @@ import {
   PublishLogsMessage,
 } from "../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { LOG_SERVICES } from "../../src/api/log-codec.js";
+import { forAll } from "../for-all.js";
 
 const id = fc.constantFrom("", "a", "hb9k2w1x7c3v5b8n0m4q6z2yd", "ö");
 const whole = (max: number) => fc.oneof(fc.nat(300), fc.integer({ min: 0, max }));
@@ -27,25 +28,21 @@ const lines = fc.array(line, { maxLength: 20 });
 
 test("published log messages are encoded and decoded exactly as by the generated codec", (t) => {
   const [ours, theirs] = [LOG_SERVICES.broker.publishLogs, LogBrokerService.publishLogs];
-  fc.assert(
-    fc.property(id, lines, fc.boolean(), (subscriptionId, messages, close) => {
-      const message = PublishLogsMessage.fromPartial({ subscriptionId, messages, close });
-      const bytes = theirs.requestSerialize(message);
-      t.deepEqual(ours.requestSerialize(message), bytes);
-      t.deepEqual(ours.requestDeserialize(bytes), theirs.requestDeserialize(bytes));
-    }),
-  );
+  forAll([id, lines, fc.boolean()], (subscriptionId, messages, close) => {
+    const message = PublishLogsMessage.fromPartial({ subscriptionId, messages, close });
+    const bytes = theirs.requestSerialize(message);
+    t.deepEqual(ours.requestSerialize(message), bytes);
+    t.deepEqual(ours.requestDeserialize(bytes), theirs.requestDeserialize(bytes));
+  });
 });
 
 test("subscribed log messages are encoded and decoded exactly as by the generated codec", (t) => {
   const [ours, theirs] = [LOG_SERVICES.reader.subscribeLogs, LogsService.subscribeLogs];
-  fc.assert(
-    fc.property(lines, (messages) => {
-      const bytes = theirs.responseSerialize({ messages });
-      t.deepEqual(ours.responseSerialize({ messages }), bytes);
-      t.deepEqual(ours.responseDeserialize(bytes), theirs.responseDeserialize(bytes));
-    }),
-  );
+  forAll([lines], (messages) => {
+    const bytes = theirs.responseSerialize({ messages });
+    t.deepEqual(ours.responseSerialize({ messages }), bytes);
+    t.deepEqual(ours.responseDeserialize(bytes), theirs.responseDeserialize(bytes));
+  });
 });
 
 test("bytes that are cut or damaged are read, or refused, as by the generated codec", (t) => {
@@ -57,13 +54,11 @@ test("bytes that are cut or damaged are read, or refused, as by the generated co
       return "refused";
     }
   };
-  fc.assert(
-    fc.property(fc.array(line, { minLength: 1, maxLength: 3 }), fc.nat(), fc.nat(255), (messages, at, value) => {
-      const bytes = theirs.requestSerialize(PublishLogsMessage.fromPartial({ subscriptionId: "s", messages }));
-      const cut = bytes.subarray(0, at % bytes.length);
-      t.deepEqual(outcome(ours.requestDeserialize, cut), outcome(theirs.requestDeserialize, cut));
-      bytes[at % bytes.length] = value;
-      t.notThrows(() => outcome(ours.requestDeserialize, bytes));
-    }),
-  );
+  forAll([fc.array(line, { minLength: 1, maxLength: 3 }), fc.nat(), fc.nat(255)], (messages, at, value) => {
+    const bytes = theirs.requestSerialize(PublishLogsMessage.fromPartial({ subscriptionId: "s", messages }));
+    const cut = bytes.subarray(0, at % bytes.length);
+    t.deepEqual(outcome(ours.requestDeserialize, cut), outcome(theirs.requestDeserialize, cut));
+    bytes[at % bytes.length] = value;
+    t.notThrows(() => outcome(ours.requestDeserialize, bytes));
+  });
 });

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { PriorityQueue } from "../../src/async/priority-queue.js";
+import { forAll } from "../for-all.js";
 
 interface Item {
   rank: number;
@@ -14,30 +15,28 @@ const command = fc.oneof(
 );
 
 test("whatever is pushed, popped and put back, the least item is on top", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.nat(30)), fc.array(command, { maxLength: 100 }), (ranks, commands) => {
-      const first = ranks.map((rank) => ({ rank }));
-      const queue = new PriorityQueue<Item>(isBefore, first);
-      const model = new Set<Item>(first);
-      for (const one of commands) {
-        const { top } = queue;
-        if (one.kind === "push") {
-          const item = { rank: one.rank };
-          queue.push(item);
-          model.add(item);
-        } else if (one.kind === "pop") {
-          if (queue.pop() !== top) return false;
-          model.delete(top!);
-        } else if (top) {
-          top.rank += one.by;
-          queue.topChanged();
-        }
-        const least = Math.min(...[...model].map(({ rank }) => rank));
-        if (queue.size !== model.size || (queue.top?.rank ?? Number.POSITIVE_INFINITY) !== least) return false;
+  forAll([fc.array(fc.nat(30)), fc.array(command, { maxLength: 100 })], (ranks, commands) => {
+    const first = ranks.map((rank) => ({ rank }));
+    const queue = new PriorityQueue<Item>(isBefore, first);
+    const model = new Set<Item>(first);
+    for (const one of commands) {
+      const { top } = queue;
+      if (one.kind === "push") {
+        const item = { rank: one.rank };
+        queue.push(item);
+        model.add(item);
+      } else if (one.kind === "pop") {
+        if (queue.pop() !== top) return false;
+        model.delete(top!);
+      } else if (top) {
+        top.rank += one.by;
+        queue.topChanged();
       }
-      return true;
-    }),
-  );
+      const least = Math.min(...[...model].map(({ rank }) => rank));
+      if (queue.size !== model.size || (queue.top?.rank ?? Number.POSITIVE_INFINITY) !== least) return false;
+    }
+    return true;
+  });
   t.pass();
 });
 

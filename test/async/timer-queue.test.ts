@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { TimerQueue } from "../../src/async/timer-queue.js";
+import { forAll } from "../for-all.js";
 
 test("timers fire in order, and setting a key again replaces its timer", (t) => {
   const timers = new TimerQueue<string, string>();
@@ -34,30 +35,28 @@ test("timers do what a sorted list does", (t) => {
     fc.record({ name: fc.constantFrom("a", "b", "c", "d", "e", "f"), atMs: fc.nat(50) }),
     fc.record({ untilMs: fc.nat(50) }),
   );
-  fc.assert(
-    fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
-      const timers = new TimerQueue<string, string>();
-      const model = new Map<string, number>();
-      for (const one of commands) {
-        if ("deleted" in one) {
-          if (timers.delete(one.deleted) !== model.delete(one.deleted)) return false;
-          continue;
-        }
-        if ("name" in one) {
-          timers.set(one.name, one.atMs, one.name);
-          model.set(one.name, one.atMs);
-          continue;
-        }
-        const due = [...model].filter(([, atMs]) => atMs <= one.untilMs);
-        const rung = timers.take(one.untilMs);
-        if (rung.length !== due.length || !due.every(([name]) => rung.includes(name))) return false;
-        if (rung.some((name, i) => i > 0 && model.get(rung[i - 1]!)! > model.get(name)!)) return false;
-        for (const [name] of due) model.delete(name);
-        const next = model.size > 0 ? Math.min(...model.values()) : undefined;
-        if (timers.nextMs !== next) return false;
+  forAll([fc.array(command, { maxLength: 60 })], (commands) => {
+    const timers = new TimerQueue<string, string>();
+    const model = new Map<string, number>();
+    for (const one of commands) {
+      if ("deleted" in one) {
+        if (timers.delete(one.deleted) !== model.delete(one.deleted)) return false;
+        continue;
       }
-      return true;
-    }),
-  );
+      if ("name" in one) {
+        timers.set(one.name, one.atMs, one.name);
+        model.set(one.name, one.atMs);
+        continue;
+      }
+      const due = [...model].filter(([, atMs]) => atMs <= one.untilMs);
+      const rung = timers.take(one.untilMs);
+      if (rung.length !== due.length || !due.every(([name]) => rung.includes(name))) return false;
+      if (rung.some((name, i) => i > 0 && model.get(rung[i - 1]!)! > model.get(name)!)) return false;
+      for (const [name] of due) model.delete(name);
+      const next = model.size > 0 ? Math.min(...model.values()) : undefined;
+      if (timers.nextMs !== next) return false;
+    }
+    return true;
+  });
   t.pass();
 });

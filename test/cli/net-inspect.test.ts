@@ -7,6 +7,7 @@ import { networkUse } from "../../src/cli/net/list.js";
 import { contrast, readablePlace } from "../../src/cli/net/readable.js";
 import { renderObservations } from "../../src/cli/net/render.js";
 import { displayWidth } from "../../src/cli/render/table.js";
+import { forAll } from "../for-all.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 
 const PLAIN = { full: false, hasColour: false, place: (text: string) => text } as const;
@@ -116,15 +117,11 @@ test("long values are cut so that their difference stays in sight", (t) => {
   t.deepEqual(contrast(`${head}mtu=1450`, "", 20), ["type=vxlan up=true …", ""]);
   t.deepEqual(contrast("x".repeat(30), "y".repeat(30), 10), [`${"x".repeat(9)}…`, `${"y".repeat(9)}…`]);
   t.deepEqual(contrast("x".repeat(30), "x".repeat(31), Number.POSITIVE_INFINITY), ["x".repeat(30), "x".repeat(31)]);
-  fc.assert(
-    fc.property(
-      fc.string({ maxLength: 80 }),
-      fc.string({ maxLength: 80 }),
-      fc.integer({ min: 2, max: 40 }),
-      (a, b, cells) => {
-        for (const text of contrast(a, b, cells)) t.true(displayWidth(text) <= cells);
-      },
-    ),
+  forAll(
+    [fc.string({ maxLength: 80 }), fc.string({ maxLength: 80 }), fc.integer({ min: 2, max: 40 })],
+    (a, b, cells) => {
+      for (const text of contrast(a, b, cells)) t.true(displayWidth(text) <= cells);
+    },
   );
 });
 

@@ -36,6 +36,7 @@ import {
   parseSpread,
   parseUser,
 } from "../../src/cli/values/text.js";
+import { forAll } from "../for-all.js";
 
 /** Defines a parser's test from a table of valid inputs with their results, and a list of invalid ones. */
 function accepts<T>(
@@ -77,11 +78,9 @@ accepts(
 );
 
 test("a duration that is written is read back", (t) => {
-  fc.assert(
-    fc.property(fc.integer({ min: 0, max: 10 ** 9 }), fc.integer({ min: 0, max: 999_999_999 }), (seconds, nanos) => {
-      t.deepEqual(parseDuration(formatDuration({ seconds, nanos }), "--flag"), { seconds, nanos });
-    }),
-  );
+  forAll([fc.integer({ min: 0, max: 10 ** 9 }), fc.integer({ min: 0, max: 999_999_999 })], (seconds, nanos) => {
+    t.deepEqual(parseDuration(formatDuration({ seconds, nanos }), "--flag"), { seconds, nanos });
+  });
 });
 
 test("durations in milliseconds round up: a limit is never cut to nothing", (t) => {

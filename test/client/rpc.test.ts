@@ -13,6 +13,7 @@ import { Status, statusName } from "../../src/client/rpc/status.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { Peer, Refusal } from "../cli/peer.js";
 import { tsctl } from "../cli/run.js";
+import { forAll } from "../for-all.js";
 
 const test = anyTest as TestFn<{ directory: string; stop: (() => void)[] }>;
 const PATH = "/docker.swarmkit.v1.Control/ListNodes";
@@ -140,13 +141,11 @@ test("a server's error message arrives intact, whatever characters it has", asyn
 });
 
 test("framing round-trips a message, and rejects anything but one complete message", (t) => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(310), (message, at) => {
-      const frame = writeMessage(message);
-      t.deepEqual(readMessage(frame), Buffer.from(message));
-      if (at < frame.length) t.is(readMessage(frame.subarray(0, at)), undefined);
-      t.is(readMessage(Buffer.concat([frame, Buffer.alloc(1)])), undefined);
-    }),
-  );
+  forAll([fc.uint8Array({ maxLength: 300 }), fc.nat(310)], (message, at) => {
+    const frame = writeMessage(message);
+    t.deepEqual(readMessage(frame), Buffer.from(message));
+    if (at < frame.length) t.is(readMessage(frame.subarray(0, at)), undefined);
+    t.is(readMessage(Buffer.concat([frame, Buffer.alloc(1)])), undefined);
+  });
   t.is(readMessage(Buffer.from([1, 0, 0, 0, 0])), undefined, "compressed");
 });

@@ -2,6 +2,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { jsonText, parseJson } from "../../src/engine-api/json.js";
+import { forAll } from "../for-all.js";
 
 const READ: readonly (readonly [string, unknown])[] = [
   ["9007199254740991", 9_007_199_254_740_991],
@@ -24,10 +25,7 @@ for (const [text, value] of READ) {
 test("any value comes back as it was written", (t) => {
   const wide = fc.bigInt({ min: 2n ** 53n, max: 2n ** 64n - 1n });
   const value = fc.array(fc.oneof(wide, fc.string(), fc.integer(), fc.dictionary(fc.string(), wide)));
-  fc.assert(
-    fc.property(value, (one) => jsonText(parseJson(jsonText(one))) === jsonText(one)),
-    { seed: 27 },
-  );
+  forAll([value], { seed: 27 }, (one) => jsonText(parseJson(jsonText(one))) === jsonText(one));
   t.pass();
 });
 

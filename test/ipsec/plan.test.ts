@@ -17,6 +17,7 @@ import {
   replacePolicy,
   type XfrmOperation,
 } from "../../native-bindings/xfrm/index.js";
+import { forAll } from "../for-all.js";
 
 const LOCAL = "192.0.2.1";
 const keyOf = (tag: number): IpsecKey => ({ tag, key: Buffer.alloc(16, tag) });
@@ -118,26 +119,23 @@ const ANY_PEERS = fc.uniqueArray(
 );
 
 test("one pass converges from any initial state", (t) => {
-  fc.assert(
-    fc.property(fc.array(ANY_PEERS, { minLength: 1, maxLength: 6 }), (turns) => {
-      const kernel = new ModelKernel();
-      for (const peers of turns) {
-        const wanted = wantedOf(peers.map(({ address, tags }) => peer(address, tags[0]!, tags)));
-        settle(kernel, wanted);
-        const again = planIpsec(kernel, wanted);
-        t.deepEqual([...again.extend, ...again.trim], []);
-        t.is(
-          kernel.associations.length,
-          peers.reduce((sum, { tags }) => sum + tags.length + 1, 0),
-        );
-        t.is(kernel.policies.length, peers.length);
-        for (const { address, tags } of peers) t.is(kernel.sendsWith(address)?.spi, spiOf(LOCAL, tags[0]!, address));
-      }
-      settle(kernel, undefined);
-      t.deepEqual([kernel.associations, kernel.policies], [[], []]);
-    }),
-    { numRuns: 200 },
-  );
+  forAll([fc.array(ANY_PEERS, { minLength: 1, maxLength: 6 })], { numRuns: 200 }, (turns) => {
+    const kernel = new ModelKernel();
+    for (const peers of turns) {
+      const wanted = wantedOf(peers.map(({ address, tags }) => peer(address, tags[0]!, tags)));
+      settle(kernel, wanted);
+      const again = planIpsec(kernel, wanted);
+      t.deepEqual([...again.extend, ...again.trim], []);
+      t.is(
+        kernel.associations.length,
+        peers.reduce((sum, { tags }) => sum + tags.length + 1, 0),
+      );
+      t.is(kernel.policies.length, peers.length);
+      for (const { address, tags } of peers) t.is(kernel.sendsWith(address)?.spi, spiOf(LOCAL, tags[0]!, address));
+    }
+    settle(kernel, undefined);
+    t.deepEqual([kernel.associations, kernel.policies], [[], []]);
+  });
 });
 
 test("key rotation adds the inbound association, the outbound one and the policy before it removes the old key", (t) => {

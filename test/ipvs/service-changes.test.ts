@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { serviceChanges } from "../../ipvs/service-changes.js";
+import { forAll } from "../for-all.js";
 import { A, B, TCP80, web } from "./services.js";
 
 const [one, two, three, four] = [web(300, { [A]: 1 }), web(301, {}), web(302, {}), web(303, {})];
@@ -78,17 +79,15 @@ test("the computed changes turn any list of services into any other", (t) => {
   const list = fc
     .uniqueArray(service, { selector: ([mark]) => mark, maxLength: 10 })
     .map((entries) => entries.map(([mark, address]) => web(mark, { [address]: 1 })));
-  fc.assert(
-    fc.property(list, list, (before, after) => {
-      const { removed, added, changed } = serviceChanges(before, after);
-      const result = new Map(before.map((entry) => [entry.id, entry]));
-      for (const { id } of removed) result.delete(id);
-      for (const entry of [...added, ...changed.map((change) => change.after)]) result.set(entry.id, entry);
-      t.deepEqual(new Map([...result].sort()), new Map(after.map((entry) => [entry.id, entry] as const).sort()));
-      t.is(
-        new Set([...ids(removed), ...ids(added), ...ids(changed.map((change) => change.after))]).size,
-        removed.length + added.length + changed.length,
-      );
-    }),
-  );
+  forAll([list, list], (before, after) => {
+    const { removed, added, changed } = serviceChanges(before, after);
+    const result = new Map(before.map((entry) => [entry.id, entry]));
+    for (const { id } of removed) result.delete(id);
+    for (const entry of [...added, ...changed.map((change) => change.after)]) result.set(entry.id, entry);
+    t.deepEqual(new Map([...result].sort()), new Map(after.map((entry) => [entry.id, entry] as const).sort()));
+    t.is(
+      new Set([...ids(removed), ...ids(added), ...ids(changed.map((change) => change.after))]).size,
+      removed.length + added.length + changed.length,
+    );
+  });
 });

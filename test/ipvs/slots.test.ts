@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { inNamespaceOrder, SLOTS_TARGET, slotCounts, slotsOf } from "../../ipvs/slots.js";
+import { forAll } from "../for-all.js";
 import { A, B, C, web } from "./services.js";
 
 const counts: readonly { readonly weights: readonly number[]; readonly slots: readonly number[] }[] = [
@@ -32,22 +33,20 @@ const weights = fc
   .map((list) => Object.fromEntries(list.map((value, index) => [`10.1.0.${index + 1}`, value])));
 
 test("every eligible destination has its share of a bounded row, however the list is ordered", (t) => {
-  fc.assert(
-    fc.property(weights, (shares) => {
-      const service = web(300, shares);
-      const row = slotsOf(service);
-      const eligible = service.destinations.filter((destination) => destination.weight > 0);
-      const sum = eligible.reduce((total, destination) => total + destination.weight, 0);
-      t.true(row.length <= SLOTS_TARGET);
-      t.deepEqual([...new Set(row)].sort(), eligible.map(({ address }) => address).sort());
-      for (const { address, weight: share } of eligible) {
-        const has = row.filter((entry) => entry === address).length;
-        const due = (row.length * share) / sum;
-        t.true(Math.abs(has - due) <= 1 + eligible.length, `${address} has ${has} of ${due}`);
-      }
-      t.deepEqual(slotsOf({ ...service, destinations: service.destinations.toReversed() }), row);
-    }),
-  );
+  forAll([weights], (shares) => {
+    const service = web(300, shares);
+    const row = slotsOf(service);
+    const eligible = service.destinations.filter((destination) => destination.weight > 0);
+    const sum = eligible.reduce((total, destination) => total + destination.weight, 0);
+    t.true(row.length <= SLOTS_TARGET);
+    t.deepEqual([...new Set(row)].sort(), eligible.map(({ address }) => address).sort());
+    for (const { address, weight: share } of eligible) {
+      const has = row.filter((entry) => entry === address).length;
+      const due = (row.length * share) / sum;
+      t.true(Math.abs(has - due) <= 1 + eligible.length, `${address} has ${has} of ${due}`);
+    }
+    t.deepEqual(slotsOf({ ...service, destinations: service.destinations.toReversed() }), row);
+  });
 });
 
 test("more destinations than the row's target have one slot each", (t) => {

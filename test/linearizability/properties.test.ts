@@ -1,6 +1,7 @@
 /** Tests the checker with histories of a real atomic object, with mutants of them, and against trying all orders. */
 import test from "ava";
 import fc from "fast-check";
+import { forAll } from "../for-all.js";
 import { checkLinearizable } from "./check.js";
 import type { Operation } from "./history.js";
 import { type RegisterInput, type RegisterOutput, registerModel } from "./register-model.js";
@@ -99,42 +100,34 @@ function someOrderFits(operations: readonly RegisterOperation[]): boolean {
 }
 
 test("histories of an atomic register are accepted, whatever was lost", (t) => {
-  fc.assert(
-    fc.property(fc.array(asked, { maxLength: 120 }), (steps) => {
-      const verdict = checkLinearizable(registerModel, ofAtomicRegister(steps));
-      t.true(verdict.ok, verdict.ok ? "" : verdict.text);
-    }),
-    { numRuns: 300 },
-  );
+  forAll([fc.array(asked, { maxLength: 120 })], { numRuns: 300 }, (steps) => {
+    const verdict = checkLinearizable(registerModel, ofAtomicRegister(steps));
+    t.true(verdict.ok, verdict.ok ? "" : verdict.text);
+  });
 });
 
 test("a read of a value that was overwritten before its call is found", (t) => {
   let mutants = 0;
-  fc.assert(
-    fc.property(fc.array(asked, { minLength: 10, maxLength: 80 }), fc.nat(), (steps, pick) => {
-      const operations = ofAtomicRegister(
-        steps.map((step) => ({ ...step, kind: step.kind === "cas" ? "write" : step.kind })),
-      );
-      const writes = operations.filter((one) => one.input.kind === "write" && one.answeredAt !== undefined);
-      const reads = operations.filter((one) => one.input.kind === "read" && one.answeredAt !== undefined);
-      const choices = reads.flatMap((read) =>
-        writes
-          .filter((old) =>
-            writes.some((young) => old.answeredAt! < young.calledAt && young.answeredAt! < read.calledAt),
-          )
-          .map((old) => ({ read, old })),
-      );
-      if (choices.length === 0) return;
-      mutants++;
-      const { read, old } = choices[pick % choices.length]!;
-      const stale = (old.input as { readonly value: string }).value;
-      const mutant = operations.map((one) =>
-        one === read ? { ...one, output: { kind: "value", value: stale } as const } : one,
-      );
-      t.false(checkLinearizable(registerModel, mutant).ok);
-    }),
-    { numRuns: 300 },
-  );
+  forAll([fc.array(asked, { minLength: 10, maxLength: 80 }), fc.nat()], { numRuns: 300 }, (steps, pick) => {
+    const operations = ofAtomicRegister(
+      steps.map((step) => ({ ...step, kind: step.kind === "cas" ? "write" : step.kind })),
+    );
+    const writes = operations.filter((one) => one.input.kind === "write" && one.answeredAt !== undefined);
+    const reads = operations.filter((one) => one.input.kind === "read" && one.answeredAt !== undefined);
+    const choices = reads.flatMap((read) =>
+      writes
+        .filter((old) => writes.some((young) => old.answeredAt! < young.calledAt && young.answeredAt! < read.calledAt))
+        .map((old) => ({ read, old })),
+    );
+    if (choices.length === 0) return;
+    mutants++;
+    const { read, old } = choices[pick % choices.length]!;
+    const stale = (old.input as { readonly value: string }).value;
+    const mutant = operations.map((one) =>
+      one === read ? { ...one, output: { kind: "value", value: stale } as const } : one,
+    );
+    t.false(checkLinearizable(registerModel, mutant).ok);
+  });
   t.true(mutants > 50, `${mutants} mutants`);
 });
 
@@ -172,14 +165,11 @@ test("on short histories of any kind the search agrees with trying all orders", 
       };
     });
   const answers = { yes: 0, no: 0 };
-  fc.assert(
-    fc.property(fc.array(outputs, { maxLength: 7 }), (operations) => {
-      const expected = someOrderFits(operations);
-      t.is(checkLinearizable(registerModel, operations).ok, expected);
-      answers[expected ? "yes" : "no"]++;
-    }),
-    { numRuns: 20_000 },
-  );
+  forAll([fc.array(outputs, { maxLength: 7 })], { numRuns: 20_000 }, (operations) => {
+    const expected = someOrderFits(operations);
+    t.is(checkLinearizable(registerModel, operations).ok, expected);
+    answers[expected ? "yes" : "no"]++;
+  });
   t.true(answers.yes > 100 && answers.no > 100, JSON.stringify(answers));
 });
 

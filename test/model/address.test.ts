@@ -15,6 +15,7 @@ import {
   rangeOf,
   scopeOf,
 } from "../../src/model/address.js";
+import { forAll } from "../for-all.js";
 
 test("text that is no subnet is not read as one", (t) => {
   const wrong = ["10.0.0.0", "10.0.0.1/24", "10.0.0.0/33", "10.0.0/24", "a/8", "10.0.0.0/", "10.0.0.0/08"];
@@ -70,28 +71,22 @@ for (const [scope, texts] of [
 }
 
 test("addresses are written as the kernel side writes them, whose texts they are compared with", (t) => {
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(fc.array(fc.constantFrom(0, 0, 1, 0xab, 0xffff), { minLength: 8, maxLength: 8 }), (groups) => {
-        const bytes = Buffer.alloc(16);
-        groups.forEach((group, at) => void bytes.writeUInt16BE(group, at * 2));
-        return formatIp(6, BigInt(`0x${bytes.toString("hex")}`)) === bytesToIp(bytes);
-      }),
-    ),
-  );
+  forAll([fc.array(fc.constantFrom(0, 0, 1, 0xab, 0xffff), { minLength: 8, maxLength: 8 })], (groups) => {
+    const bytes = Buffer.alloc(16);
+    groups.forEach((group, at) => void bytes.writeUInt16BE(group, at * 2));
+    return formatIp(6, BigInt(`0x${bytes.toString("hex")}`)) === bytesToIp(bytes);
+  });
+  t.pass();
 });
 
 test("an address is the same after it was written and read", (t) => {
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(fc.bigInt({ min: 0n, max: 2n ** 128n - 1n }), (value) => {
-        const four = value & 0xffffffffn;
-        return (
-          parseAddress(formatIp(6, value))?.value === value &&
-          parseAddress(`${formatIp(6, value)}/64`)?.value === value &&
-          parseAddress(formatIp(4, four))?.value === four
-        );
-      }),
-    ),
-  );
+  forAll([fc.bigInt({ min: 0n, max: 2n ** 128n - 1n })], (value) => {
+    const four = value & 0xffffffffn;
+    return (
+      parseAddress(formatIp(6, value))?.value === value &&
+      parseAddress(`${formatIp(6, value)}/64`)?.value === value &&
+      parseAddress(formatIp(4, four))?.value === four
+    );
+  });
+  t.pass();
 });

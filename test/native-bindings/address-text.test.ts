@@ -9,12 +9,13 @@ import {
   macToBytes,
   parseIpv4,
 } from "../../native-bindings/address-text.js";
+import { forAll } from "../for-all.js";
 
 test("IPv4 addresses as numbers", (t) => {
   t.is(parseIpv4("10.0.1.4"), 0x0a000104);
   t.is(parseIpv4("255.255.255.255"), 0xffffffff);
   t.is(formatIpv4(0xc0a8380c), "192.168.56.12");
-  fc.assert(fc.property(fc.ipV4(), (text) => formatIpv4(parseIpv4(text)) === text));
+  forAll([fc.ipV4()], (text) => formatIpv4(parseIpv4(text)) === text);
 });
 
 for (const text of [
@@ -38,7 +39,7 @@ for (const text of [
 test("what is an IPv4 address agrees with node:net on text close to one", (t) => {
   const part = fc.oneof(fc.nat(300).map(String), fc.constantFrom("", "0", "00", "007", "-1", " 1", "1e1"));
   const text = fc.array(part, { minLength: 3, maxLength: 5 }).map((parts) => parts.join("."));
-  fc.assert(fc.property(text, (candidate) => accepts(() => parseIpv4(candidate)) === isIPv4(candidate)));
+  forAll([text], (candidate) => accepts(() => parseIpv4(candidate)) === isIPv4(candidate));
   t.pass();
 });
 
@@ -63,22 +64,17 @@ for (const [given, canonical] of CANONICAL) {
 
 test("IPv6 addresses round-trip through text", (t) => {
   const sparse = fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 });
-  fc.assert(
-    fc.property(fc.oneof(sparse, fc.array(fc.nat(255), { minLength: 16, maxLength: 16 })), (numbers) => {
-      const bytes = Buffer.from(numbers);
-      return isIPv6(bytesToIp(bytes)) && ipToBytes(bytesToIp(bytes)).equals(bytes);
-    }),
-  );
+  forAll([fc.oneof(sparse, fc.array(fc.nat(255), { minLength: 16, maxLength: 16 }))], (numbers) => {
+    const bytes = Buffer.from(numbers);
+    return isIPv6(bytesToIp(bytes)) && ipToBytes(bytesToIp(bytes)).equals(bytes);
+  });
   t.pass();
 });
 
 test("what is an IPv6 address agrees with node:net on text close to one", (t) => {
   const part = fc.constantFrom("", "0", "1", "ffff", "12345", "g", "1.2.3.4", "::");
   const text = fc.array(part, { minLength: 2, maxLength: 9 }).map((parts) => parts.join(":"));
-  fc.assert(
-    fc.property(text, (candidate) => accepts(() => ipToBytes(candidate)) === isIPv6(candidate)),
-    { numRuns: 2000 },
-  );
+  forAll([text], { numRuns: 2000 }, (candidate) => accepts(() => ipToBytes(candidate)) === isIPv6(candidate));
   t.pass();
 });
 

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { namespaceName, namespacePrefix, orphanedNamespaces, parseNamespaceName } from "../../netns/names.js";
+import { forAll } from "../for-all.js";
 
 const NODE = "n1k8c2vx0q5yq7v3t6w9d4j2e";
 
@@ -13,11 +14,9 @@ test("a name tells node, kind and id", (t) => {
 test("every name that is made can be read", (t) => {
   const word = fc.string({ unit: fc.constantFrom(..."abz09"), minLength: 1, maxLength: 12 });
   const id = fc.string({ unit: fc.constantFrom(..."abz09-_."), minLength: 1, maxLength: 64 });
-  fc.assert(
-    fc.property(word, id, (kind, value) => {
-      t.deepEqual(parseNamespaceName(namespaceName(NODE, kind, value)), { node: "n1k8c2vx", kind, id: value });
-    }),
-  );
+  forAll([word, id], (kind, value) => {
+    t.deepEqual(parseNamespaceName(namespaceName(NODE, kind, value)), { node: "n1k8c2vx", kind, id: value });
+  });
 });
 
 for (const [node, kind, id] of [

@@ -15,6 +15,7 @@ import {
   roleOfNamespace,
   sandboxNamespace,
 } from "../../overlay/names.js";
+import { forAll } from "../for-all.js";
 
 interface MacCases {
   readonly cases: readonly { readonly ip: string; readonly mac: string }[];
@@ -59,7 +60,7 @@ test("the MTU is the underlay's less the overhead", (t) => {
 });
 
 test("addresses and prefixes are read strictly", (t) => {
-  fc.assert(fc.property(fc.nat(0xffffffff), (value) => readIpv4(formatIpv4(value)) === value));
+  forAll([fc.nat(0xffffffff)], (value) => readIpv4(formatIpv4(value)) === value);
   for (const bad of ["", "1.2.3", "1.2.3.4.5", "1.2.3.256", "01.2.3.4", "1.2.3.4 ", "::1", "1.2.3.-4"]) {
     t.is(readIpv4(bad), undefined, bad);
   }
@@ -76,19 +77,17 @@ test("addresses and prefixes are read strictly", (t) => {
 
 test("IPv6 addresses and prefixes are read as RFC 5952 writes them, and only those that a subnet can give", (t) => {
   const group = fc.integer({ min: 0, max: 0xffff });
-  fc.assert(
-    fc.property(fc.array(group, { minLength: 7, maxLength: 7 }), fc.integer({ min: 0, max: 128 }), (rest, length) => {
-      const bytes = Buffer.alloc(16);
-      for (const [index, value] of [0xfd00, ...rest].entries()) bytes.writeUInt16BE(value, index * 2);
-      const address = bytesToIp(bytes);
-      t.true(isSubnetAddress6(address), address);
-      const { subnet, ...own } = parsePrefix6(`${address}/${length}`)!;
-      t.deepEqual(own, { address, length });
-      const value = BigInt(`0x${bytes.toString("hex")}`);
-      const kept = ((value >> BigInt(128 - length)) << BigInt(128 - length)).toString(16).padStart(32, "0");
-      t.is(subnet, `${bytesToIp(Buffer.from(kept, "hex"))}/${length}`);
-    }),
-  );
+  forAll([fc.array(group, { minLength: 7, maxLength: 7 }), fc.integer({ min: 0, max: 128 })], (rest, length) => {
+    const bytes = Buffer.alloc(16);
+    for (const [index, value] of [0xfd00, ...rest].entries()) bytes.writeUInt16BE(value, index * 2);
+    const address = bytesToIp(bytes);
+    t.true(isSubnetAddress6(address), address);
+    const { subnet, ...own } = parsePrefix6(`${address}/${length}`)!;
+    t.deepEqual(own, { address, length });
+    const value = BigInt(`0x${bytes.toString("hex")}`);
+    const kept = ((value >> BigInt(128 - length)) << BigInt(128 - length)).toString(16).padStart(32, "0");
+    t.is(subnet, `${bytesToIp(Buffer.from(kept, "hex"))}/${length}`);
+  });
   t.deepEqual(parsePrefix6("fd00:1::4/64"), { address: "fd00:1::4", length: 64, subnet: "fd00:1::/64" });
   t.is(parsePrefix6("fd00:1:2:3ff::4/54")?.subnet, "fd00:1:2::/54");
   const others = [
@@ -141,21 +140,19 @@ test("a group or zero MAC address is no endpoint's", (t) => {
 
 test("link names fit the kernel, follow from the ids alone, and tell the node", (t) => {
   const nodeId = fc.stringMatching(/^[a-z0-9]{8,25}$/);
-  fc.assert(
-    fc.property(nodeId, nodeId, fc.string(), fc.string(), (node, otherNode, sandbox, other) => {
-      const place = sandboxNamespace(node, sandbox);
-      const names = [portName(place, "eth0"), gatewayPortName(node, place)];
-      t.true(names.every(isLinkName));
-      t.deepEqual(names, [portName(place, "eth0"), gatewayPortName(node, place)]);
-      t.true(isGatewayPort(node, names[1]!));
-      t.is(isGatewayPort(otherNode, names[1]!), otherNode.slice(0, 8) === node.slice(0, 8));
-      t.not(portName(place, "eth1"), names[0]);
-      t.is(sandbox === other, sandboxNamespace(node, other) === place);
-      t.is(roleOfNamespace(node, place), "sandbox");
-      t.is(roleOfNamespace(node, networkNamespace(node, sandbox)), "network");
-      t.is(roleOfNamespace(`x${node.slice(1)}`, place), node.startsWith("x") ? "sandbox" : undefined);
-    }),
-  );
+  forAll([nodeId, nodeId, fc.string(), fc.string()], (node, otherNode, sandbox, other) => {
+    const place = sandboxNamespace(node, sandbox);
+    const names = [portName(place, "eth0"), gatewayPortName(node, place)];
+    t.true(names.every(isLinkName));
+    t.deepEqual(names, [portName(place, "eth0"), gatewayPortName(node, place)]);
+    t.true(isGatewayPort(node, names[1]!));
+    t.is(isGatewayPort(otherNode, names[1]!), otherNode.slice(0, 8) === node.slice(0, 8));
+    t.not(portName(place, "eth1"), names[0]);
+    t.is(sandbox === other, sandboxNamespace(node, other) === place);
+    t.is(roleOfNamespace(node, place), "sandbox");
+    t.is(roleOfNamespace(node, networkNamespace(node, sandbox)), "network");
+    t.is(roleOfNamespace(`x${node.slice(1)}`, place), node.startsWith("x") ? "sandbox" : undefined);
+  });
   t.is(sandboxNamespace("4bk3ac0example", "ingress"), "tsw-4bk3ac0e-sbx-ingress");
   t.is(roleOfNamespace("4bk3ac0example", "tsw-4bk3ac0e-other-x"), undefined);
 });

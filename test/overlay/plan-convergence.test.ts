@@ -8,6 +8,7 @@ import { plan } from "../../overlay/plan.js";
 import { describeStep } from "../../overlay/steps.js";
 import { wantedProblems } from "../../overlay/validation.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
+import { forAll } from "../for-all.js";
 import { rounds } from "../soak.js";
 import { arbitraryWanted } from "./arbitrary-wanted.js";
 import { ModelKernel } from "./model-kernel.js";
@@ -16,55 +17,46 @@ const NODE = "nodeofthemodel";
 const RUNS = Number(process.env.TSWARM_PROPERTY_RUNS ?? rounds(200, 2000));
 
 test("random wanted states are valid", (t) => {
-  fc.assert(fc.property(arbitraryWanted, (wanted) => wantedProblems(wanted, NODE).length === 0));
+  forAll([arbitraryWanted], (wanted) => wantedProblems(wanted, NODE).length === 0);
   t.pass();
 });
 
 test("from any wanted state to any other: every step is possible when its turn comes, and none is left", (t) => {
-  fc.assert(
-    fc.property(fc.array(arbitraryWanted, { minLength: 1, maxLength: 4 }), (states) => {
-      const kernel = newKernel();
-      for (const wanted of states) {
-        for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
-        const rest = plan(look(kernel, wanted), wanted);
-        t.deepEqual(rest.map(describeStep), []);
-        t.deepEqual(remainingDrift(look(kernel, wanted), wanted), []);
-      }
-    }),
-    { numRuns: RUNS },
-  );
+  forAll([fc.array(arbitraryWanted, { minLength: 1, maxLength: 4 })], { numRuns: RUNS }, (states) => {
+    const kernel = newKernel();
+    for (const wanted of states) {
+      for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
+      const rest = plan(look(kernel, wanted), wanted);
+      t.deepEqual(rest.map(describeStep), []);
+      t.deepEqual(remainingDrift(look(kernel, wanted), wanted), []);
+    }
+  });
 });
 
 test("a plan that stops anywhere is finished by the next one", (t) => {
-  fc.assert(
-    fc.property(arbitraryWanted, arbitraryWanted, fc.nat(200), (before, after, stop) => {
-      const kernel = newKernel();
-      for (const step of plan(look(kernel, before), before)) kernel.take(step);
-      for (const step of plan(look(kernel, after), after).slice(0, stop)) kernel.take(step);
-      for (const step of plan(look(kernel, after), after)) kernel.take(step);
-      t.deepEqual(plan(look(kernel, after), after).map(describeStep), []);
-    }),
-    { numRuns: RUNS },
-  );
+  forAll([arbitraryWanted, arbitraryWanted, fc.nat(200)], { numRuns: RUNS }, (before, after, stop) => {
+    const kernel = newKernel();
+    for (const step of plan(look(kernel, before), before)) kernel.take(step);
+    for (const step of plan(look(kernel, after), after).slice(0, stop)) kernel.take(step);
+    for (const step of plan(look(kernel, after), after)) kernel.take(step);
+    t.deepEqual(plan(look(kernel, after), after).map(describeStep), []);
+  });
 });
 
 test("extending takes nothing away that is not in the way, and trimming afterwards does the rest", (t) => {
-  fc.assert(
-    fc.property(arbitraryWanted, arbitraryWanted, (before, after) => {
-      const kernel = newKernel();
-      for (const step of plan(look(kernel, before), before)) kernel.take(step);
-      const extending = plan(look(kernel, after), after, "extend");
-      t.false(extending.some((step) => step.kind === "remove-namespace"));
-      t.false(extending.some((step) => step.kind === "remove-link" && step.because.length === 0));
-      if (vnisStay(before, after)) {
-        for (const step of extending) kernel.take(step);
-        t.deepEqual(plan(look(kernel, after), after, "extend").map(describeStep), []);
-        for (const step of plan(look(kernel, after), after, "trim")) kernel.take(step);
-        t.deepEqual(plan(look(kernel, after), after).map(describeStep), []);
-      }
-    }),
-    { numRuns: RUNS },
-  );
+  forAll([arbitraryWanted, arbitraryWanted], { numRuns: RUNS }, (before, after) => {
+    const kernel = newKernel();
+    for (const step of plan(look(kernel, before), before)) kernel.take(step);
+    const extending = plan(look(kernel, after), after, "extend");
+    t.false(extending.some((step) => step.kind === "remove-namespace"));
+    t.false(extending.some((step) => step.kind === "remove-link" && step.because.length === 0));
+    if (vnisStay(before, after)) {
+      for (const step of extending) kernel.take(step);
+      t.deepEqual(plan(look(kernel, after), after, "extend").map(describeStep), []);
+      for (const step of plan(look(kernel, after), after, "trim")) kernel.take(step);
+      t.deepEqual(plan(look(kernel, after), after).map(describeStep), []);
+    }
+  });
 });
 
 /** Whether no VNI moves to another network. If one does, the old device is removed when its VNI is requested, which a plan cannot foresee. */
@@ -74,23 +66,19 @@ function vnisStay(before: NodeWanted, after: NodeWanted): boolean {
 }
 
 test("tampering of any kind is healed, and the drift names it before", (t) => {
-  fc.assert(
-    fc.property(
-      arbitraryWanted,
-      fc.array(fc.tuple(fc.nat(), fc.nat(12)), { minLength: 1, maxLength: 4 }),
-      (wanted, acts) => {
-        const kernel = newKernel();
-        for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
-        for (const [seed, kind] of acts) tamper(kernel, seed, kind);
-        const steps = plan(look(kernel, wanted), wanted);
-        t.is(steps.length > 0, remainingDrift(look(kernel, wanted), wanted).length > 0);
-        for (let tries = 0; tries < 3; tries++)
-          for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
-        t.deepEqual(plan(look(kernel, wanted), wanted).map(describeStep), []);
-        t.true(drift(look(kernel, wanted), wanted).every(({ state }) => state === "present"));
-      },
-    ),
+  forAll(
+    [arbitraryWanted, fc.array(fc.tuple(fc.nat(), fc.nat(12)), { minLength: 1, maxLength: 4 })],
     { numRuns: RUNS },
+    (wanted, acts) => {
+      const kernel = newKernel();
+      for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
+      for (const [seed, kind] of acts) tamper(kernel, seed, kind);
+      const steps = plan(look(kernel, wanted), wanted);
+      t.is(steps.length > 0, remainingDrift(look(kernel, wanted), wanted).length > 0);
+      for (let tries = 0; tries < 3; tries++) for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
+      t.deepEqual(plan(look(kernel, wanted), wanted).map(describeStep), []);
+      t.true(drift(look(kernel, wanted), wanted).every(({ state }) => state === "present"));
+    },
   );
 });
 

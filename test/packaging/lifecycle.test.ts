@@ -56,8 +56,7 @@ const install = (path: string) => `dpkg --install /bed/${basename(path)}`;
 const UP = "systemctl is-active tswarmd.service";
 
 test.serial("installed, removed, stopped, reset; used, upgraded while a task runs, purged", async (t) => {
-  const bed = await SystemdBed.boot();
-  t.teardown(() => bed.stop());
+  const bed = await SystemdBed.boot(t);
   const first = join(bed.shared, basename(built.path));
   copyFileSync(built.path, first);
   await bed.run("useradd helper");
@@ -173,8 +172,7 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
 });
 
 test.serial("mounted sockets and attached containers work after a restart, an upgrade and a late start", async (t) => {
-  const bed = await SystemdBed.boot();
-  t.teardown(() => bed.stop());
+  const bed = await SystemdBed.boot(t);
   copyFileSync(built.path, join(bed.shared, basename(built.path)));
   writeFileSync(join(bed.shared, "image.tar"), makeImage({ tags: ["bed:1"], config: { StopSignal: "SIGKILL" } }));
   const engine = { ...WITHOUT_NETWORK, "data-root": "/tmp/docker" };
@@ -233,8 +231,7 @@ while :; do sleep 1 & wait $!; done
 `;
 
 test.serial("a host that shuts down gives processes and containers their stop signals and grace periods", async (t) => {
-  const bed = await SystemdBed.boot();
-  t.teardown(() => bed.stop());
+  const bed = await SystemdBed.boot(t);
   copyFileSync(built.path, join(bed.shared, basename(built.path)));
   writeFileSync(join(bed.shared, "slow.sh"), SLOW_TO_END);
   writeFileSync(join(bed.shared, "image.tar"), makeImage({ tags: ["bed:1"] }));

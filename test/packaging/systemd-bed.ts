@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import type { ExecutionContext } from "ava";
 import { until } from "../../scripts/fabric/poll.js";
 import { PROJECT } from "../sources.js";
 
@@ -42,15 +43,12 @@ export class SystemdBed {
     );
   }
 
-  static async boot(): Promise<SystemdBed> {
+  /** Boots a machine that is stopped after the test. */
+  static async boot(t: ExecutionContext): Promise<SystemdBed> {
     const bed = new SystemdBed();
-    try {
-      await bed.#booted();
-      return bed;
-    } catch (error) {
-      await bed.stop();
-      throw error;
-    }
+    t.teardown(() => bed.stop());
+    await bed.#booted();
+    return bed;
   }
 
   /** Runs a shell script as root inside. @returns what it printed @throws Error with its output when it fails */

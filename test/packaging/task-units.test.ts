@@ -10,8 +10,7 @@ const SUITES = ["adoption", "process-executor", "exec", "volumes"].map(
 );
 
 test("tasks that systemd starts are as those that the agent starts, and outlive it", async (t) => {
-  const bed = await SystemdBed.boot();
-  t.teardown(() => bed.stop());
+  const bed = await SystemdBed.boot(t);
   // Make every test process behave as if systemd had started it.
   writeFileSync(join(bed.shared, "unit-process.mjs"), "process.env.SYSTEMD_EXEC_PID = String(process.pid);\n");
   const ava = `'${process.execPath}' node_modules/.bin/ava --tap --timeout=100s ${SUITES.join(" ")}`;

@@ -12,8 +12,7 @@ const UNITS = "systemctl list-units --all --plain --no-legend 'tswarm-move-*'";
 
 test("a volume moves faithfully out of and into an engine, and no rsync outlives a discard or the agent", async (t) => {
   t.timeout(300_000);
-  const bed = await SystemdBed.boot();
-  t.teardown(() => bed.stop());
+  const bed = await SystemdBed.boot(t);
   const namespace = `tsw-move-${process.pid}`;
   execFileSync("ip", ["netns", "add", namespace]);
   t.teardown(() => execFileSync("ip", ["netns", "delete", namespace]));

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { AttemptLimiter } from "../../src/security/attempt-limiter.js";
+import { forAll } from "../for-all.js";
 
 function limiter(limits = { burst: 3, refillMs: 1000, addresses: 4 }) {
   const time = { now: 0 };
@@ -44,16 +45,14 @@ test("tracked addresses are limited: the oldest and those with a full bucket are
 });
 
 test("failures never exceed the burst plus the refilled tokens", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.nat(2000), { maxLength: 100 }), (pauses) => {
-      const { time, attempts } = limiter();
-      let taken = 0;
-      for (const pause of pauses) {
-        time.now += pause;
-        if (attempts.take("a")) taken++;
-      }
-      return taken <= 3 + time.now / 1000;
-    }),
-  );
+  forAll([fc.array(fc.nat(2000), { maxLength: 100 })], (pauses) => {
+    const { time, attempts } = limiter();
+    let taken = 0;
+    for (const pause of pauses) {
+      time.now += pause;
+      if (attempts.take("a")) taken++;
+    }
+    return taken <= 3 + time.now / 1000;
+  });
   t.pass();
 });

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import test from "ava";
 import fc from "fast-check";
 import { makeCsr } from "../../src/security/pki/csr.js";
+import { forAll } from "../for-all.js";
 import { ANY_KEY, hasOpenPem, SecretSearch } from "./secrets-search.js";
 
 const KEY = randomBytes(32);
@@ -21,15 +22,12 @@ for (const [name, wrap] of Object.entries(WRAPPINGS)) {
   test(`a secret is found wherever it stands: ${name}`, (t) => {
     const search = new SecretSearch();
     search.add({ name: "the key", bytes: KEY });
-    fc.assert(
-      fc.property(bytes, bytes, (before, after) => {
-        const text = Buffer.from(wrap(Buffer.concat([before, KEY, after])));
-        return (
-          search.in(text).includes("the key") &&
-          search.in(Buffer.from(wrap(Buffer.concat([before, after])))).length === 0
-        );
-      }),
-    );
+    forAll([bytes, bytes], (before, after) => {
+      const text = Buffer.from(wrap(Buffer.concat([before, KEY, after])));
+      return (
+        search.in(text).includes("the key") && search.in(Buffer.from(wrap(Buffer.concat([before, after])))).length === 0
+      );
+    });
     t.pass();
   });
 }

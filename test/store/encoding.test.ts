@@ -11,6 +11,7 @@ import { readObject, WIRE_KINDS, writeObject } from "../../src/store/encoding/ob
 import { SharedMessages } from "../../src/store/encoding/shared-messages.js";
 import { readSnapshotPart, writeSnapshot } from "../../src/store/encoding/snapshot-part.js";
 import { KINDS, type Kind } from "../../src/store/tables.js";
+import { forAll } from "../for-all.js";
 import { randomMessage } from "./random-message.js";
 
 const typeName = (kind: Kind) => `.docker.swarmkit.v1.${kind[0]!.toUpperCase()}${kind.slice(1)}`;
@@ -25,27 +26,24 @@ for (const kind of KINDS) {
   test(`a ${kind} of any content, unknown fields too, is read and written as the generated code does it`, (t) => {
     const shared = new SharedMessages();
     const { fns } = WIRE_KINDS[kind];
-    fc.assert(
-      fc.property(seeds, fc.boolean(), (seed, withUnknown) => {
-        const random = randomMessage(typeName(kind), seed, withUnknown);
-        const expected = fns.decode(random);
-        // A non-canonical encoding may be passed on unchanged, so re-encoding is compared only for the generated code's bytes.
-        const bytes = withUnknown ? random : fns.encode(expected as never).finish();
-        // The second round hits the decoding and encoding caches.
-        for (let round = 0; round < 2; round++) {
-          const read = readObject(kind, new MessageReader(withLength(bytes), shared));
-          t.deepEqual(read, expected as never);
-          if (withUnknown) continue;
-          const writer = new MessageWriter(shared);
-          writeObject(kind, read, writer);
-          t.deepEqual(Buffer.from(writer.finish()), Buffer.from(fns.encode(expected as never).finish()));
-        }
-        const fresh = new MessageWriter(new SharedMessages());
-        writeObject(kind, expected as never, fresh);
-        t.deepEqual(Buffer.from(fresh.finish()), Buffer.from(fns.encode(expected as never).finish()));
-      }),
-      { numRuns: kind === "task" ? 200 : 40 },
-    );
+    forAll([seeds, fc.boolean()], { numRuns: kind === "task" ? 200 : 40 }, (seed, withUnknown) => {
+      const random = randomMessage(typeName(kind), seed, withUnknown);
+      const expected = fns.decode(random);
+      // A non-canonical encoding may be passed on unchanged, so re-encoding is compared only for the generated code's bytes.
+      const bytes = withUnknown ? random : fns.encode(expected as never).finish();
+      // The second round hits the decoding and encoding caches.
+      for (let round = 0; round < 2; round++) {
+        const read = readObject(kind, new MessageReader(withLength(bytes), shared));
+        t.deepEqual(read, expected as never);
+        if (withUnknown) continue;
+        const writer = new MessageWriter(shared);
+        writeObject(kind, read, writer);
+        t.deepEqual(Buffer.from(writer.finish()), Buffer.from(fns.encode(expected as never).finish()));
+      }
+      const fresh = new MessageWriter(new SharedMessages());
+      writeObject(kind, expected as never, fresh);
+      t.deepEqual(Buffer.from(fresh.finish()), Buffer.from(fns.encode(expected as never).finish()));
+    });
   });
 }
 
@@ -103,33 +101,30 @@ test("an entry is SwarmKit's: read by the generated code, and read back", (t) =>
   const shared = new SharedMessages();
   const codec = new EntryCodec(shared);
   const ids = new Set<string>();
-  fc.assert(
-    fc.property(fc.array(change, { minLength: 1, maxLength: 8 }), (list) => {
-      const changes = list.map(({ kind, action, seed }) => {
-        const object = WIRE_KINDS[kind].fns.decode(randomMessage(typeName(kind), seed, false));
-        return { kind, action, object } as unknown as Change;
-      });
-      const data = codec.encode(changes);
-      const theirs = InternalRaftRequest.decode(data);
-      t.false(ids.has(theirs.id));
-      ids.add(theirs.id);
-      t.deepEqual(
-        theirs.action.map(({ action, target }) => [action, target?.$case, target?.value.id]),
-        changes.map(({ kind, action, object }) => [{ create: 1, update: 2, remove: 3 }[action], kind, object.id]),
-      );
-      const expected = changes.map((one) => {
-        if (one.action !== "remove") return one;
-        return { ...one, object: WIRE_KINDS[one.kind].fns.decode(idAlone(one.object.id)) };
-      });
-      const skipped: string[] = [];
-      t.deepEqual(
-        codec.decode(data, (reason) => skipped.push(reason)),
-        expected as never,
-      );
-      t.deepEqual(skipped, []);
-    }),
-    { numRuns: 100 },
-  );
+  forAll([fc.array(change, { minLength: 1, maxLength: 8 })], { numRuns: 100 }, (list) => {
+    const changes = list.map(({ kind, action, seed }) => {
+      const object = WIRE_KINDS[kind].fns.decode(randomMessage(typeName(kind), seed, false));
+      return { kind, action, object } as unknown as Change;
+    });
+    const data = codec.encode(changes);
+    const theirs = InternalRaftRequest.decode(data);
+    t.false(ids.has(theirs.id));
+    ids.add(theirs.id);
+    t.deepEqual(
+      theirs.action.map(({ action, target }) => [action, target?.$case, target?.value.id]),
+      changes.map(({ kind, action, object }) => [{ create: 1, update: 2, remove: 3 }[action], kind, object.id]),
+    );
+    const expected = changes.map((one) => {
+      if (one.action !== "remove") return one;
+      return { ...one, object: WIRE_KINDS[one.kind].fns.decode(idAlone(one.object.id)) };
+    });
+    const skipped: string[] = [];
+    t.deepEqual(
+      codec.decode(data, (reason) => skipped.push(reason)),
+      expected as never,
+    );
+    t.deepEqual(skipped, []);
+  });
 });
 
 function idAlone(id: string): Uint8Array {

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { LargeMap, LargeSet } from "../../src/store/large-map.js";
+import { forAll } from "../for-all.js";
 
 const MANY = 20_000;
 
@@ -30,14 +31,12 @@ test("a large map has what a map has, before and after it is divided", (t) => {
 });
 
 test("a small map keeps the order in which its entries came", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.tuple(fc.string(), fc.integer())), (entries) => {
-      const map = new LargeMap<string, number>();
-      for (const [key, value] of entries) map.set(key, value);
-      t.deepEqual([...map.keys()], [...new Map(entries).keys()]);
-      t.deepEqual(map.toArray(), [...new Map(entries).values()]);
-    }),
-  );
+  forAll([fc.array(fc.tuple(fc.string(), fc.integer()))], (entries) => {
+    const map = new LargeMap<string, number>();
+    for (const [key, value] of entries) map.set(key, value);
+    t.deepEqual([...map.keys()], [...new Map(entries).keys()]);
+    t.deepEqual(map.toArray(), [...new Map(entries).values()]);
+  });
 });
 
 test("a large set has each key once, whatever its size", (t) => {

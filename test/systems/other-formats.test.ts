@@ -31,8 +31,7 @@ for (const [format, way] of Object.entries(WAYS) as [PackageFormat, Way][]) {
   test.serial(`${format}: installed, used, upgraded while a task runs, removed`, async (t) => {
     t.timeout(900_000);
     const work = temporaryDirectory(t);
-    const bed = await SystemdBed.boot();
-    t.teardown(() => bed.stop());
+    const bed = await SystemdBed.boot(t);
     const name = basename(buildPackage({ work, output: bed.shared, revision: "1", compression: "none", format }));
 
     await bed.run(way.install(name));

@@ -24,8 +24,7 @@ async function stateOf(bed: SystemdBed): Promise<unknown> {
 test(`from ${RELEASED} with a service running: nothing is lost, and there is a way back`, async (t) => {
   t.timeout(1_200_000);
   const work = temporaryDirectory(t);
-  const bed = await SystemdBed.boot();
-  t.teardown(() => bed.stop());
+  const bed = await SystemdBed.boot(t);
   const old = releasedPackage();
   copyFileSync(old, join(bed.shared, basename(old)));
   const next = basename(buildPackage({ work, output: bed.shared, revision: "2", compression: "none" }));

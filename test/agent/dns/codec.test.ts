@@ -1,28 +1,21 @@
 import test from "ava";
-import fc from "fast-check";
 import { type DnsFormatCode, DnsFormatError } from "../../../src/agent/dns/format-error.js";
 import type { DnsMessage } from "../../../src/agent/dns/message.js";
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { encodeName, foldCase, nameKey, nameText, readName } from "../../../src/agent/dns/name.js";
+import { forAll } from "../../for-all.js";
 import { anyMessage, anyName } from "./arbitraries.js";
 
 test("a message survives an encode and parse round trip", (t) => {
-  fc.assert(
-    fc.property(anyMessage, (message) => t.deepEqual(parseMessage(encodeMessage(message)), message)),
-    {
-      numRuns: 2000,
-    },
-  );
+  forAll([anyMessage], { numRuns: 2000 }, (message) => t.deepEqual(parseMessage(encodeMessage(message)), message));
 });
 
 test("a name survives an encode and parse round trip", (t) => {
-  fc.assert(
-    fc.property(anyName, (name) => {
-      const wire = encodeName(name);
-      t.deepEqual(readName(wire, 0), { name, end: wire.length });
-    }),
-  );
+  forAll([anyName], (name) => {
+    const wire = encodeName(name);
+    t.deepEqual(readName(wire, 0), { name, end: wire.length });
+  });
 });
 
 test("the answer of a Docker engine, byte by byte", (t) => {

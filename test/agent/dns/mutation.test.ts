@@ -6,6 +6,7 @@ import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { isBadQuery, readQuery } from "../../../src/agent/dns/query.js";
 import { decide } from "../../../src/agent/dns/resolver.js";
 import { readUpstreamAnswer } from "../../../src/agent/dns/upstream-message.js";
+import { randomNumbers } from "../../native-bindings/mutate.js";
 import { MUTANTS } from "../../soak.js";
 import { anyMessage } from "./arbitraries.js";
 import { firstOf, query, shopNames } from "./sandbox.js";
@@ -75,15 +76,4 @@ function mutate(original: Buffer, random: (below: number) => number): Buffer {
     }
   }
   return bytes;
-}
-
-/** A xorshift generator: the same mutants in every run. */
-function randomNumbers(seed: number): (below: number) => number {
-  let state = seed;
-  return (below) => {
-    state ^= state << 13;
-    state ^= state >>> 17;
-    state ^= state << 5;
-    return (state >>> 0) % below;
-  };
 }

@@ -5,6 +5,7 @@ import type { RecordSet } from "../../../src/agent/dns/record-set.js";
 import { buildZone, type NetworkZone } from "../../../src/agent/dns/zone.js";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
 import { EndpointState, ServiceResolution } from "../../../src/api/generated/tswarm/v1/link.js";
+import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "../network/rows.js";
 import { SHOP_ROWS, task } from "./sandbox.js";
 
@@ -50,62 +51,59 @@ const change = fc.oneof(
 );
 
 test("incremental updates give the same zone as a full rebuild", (t) => {
-  fc.assert(
-    fc.property(fc.array(change, { maxLength: 40 }), fc.boolean(), (changes, balancesIpv6) => {
-      const view = { services: new Map<string, ServiceRow>(), endpoints: new Map<string, Endpoint>() };
-      const zones = new ZoneTable({ balancesIpv6 });
-      changes.forEach((one, step) => {
-        switch (one.put) {
-          case "service": {
-            const { put: _, withAddress, withAddress6, ...row } = one;
-            const place = [SERVICES.indexOf(one.serviceId), NETWORKS.indexOf(one.networkId)];
-            const virtualAddress = withAddress ? `10.9.${place.join(".")}` : "";
-            const virtualAddress6 = withAddress6 ? `fd00:9::${place.join(":")}` : "";
-            const service = serviceRow({ ...row, virtualAddress, virtualAddress6 });
-            view.services.set(`${one.serviceId}/${one.networkId}`, service);
-            zones.apply(update({ services: [service] }), view);
-            break;
-          }
-          case "endpoint": {
-            const row = endpoint({
-              id: `e${one.index}`,
-              taskName: `task.${one.index}`,
-              address: `10.0.1.${one.index}`,
-              address6: one.withAddress6 ? `fd00:1::${one.index}` : "",
-              networkId: one.networkId,
-              serviceId: one.serviceId,
-              state: one.state,
-              taskAliases: one.taskAliases,
-              revision: step,
-            });
-            view.endpoints.set(row.id, row);
-            zones.apply(update({ endpoints: [row] }), view);
-            break;
-          }
-          case "no-service": {
-            view.services.delete(`${one.serviceId}/${one.networkId}`);
-            zones.apply(update({ removedServices: [{ serviceId: one.serviceId, networkId: one.networkId }] }), view);
-            break;
-          }
-          case "no-endpoint": {
-            view.endpoints.delete(`e${one.index}`);
-            zones.apply(update({ removedEndpointIds: [`e${one.index}`] }), view);
-            break;
-          }
-          case "look":
-            for (const id of NETWORKS) zones.zone(id).lookup(one.name);
-            break;
-          case "complete":
-            view.services.clear();
-            zones.apply(update({ complete: true }), view);
+  forAll([fc.array(change, { maxLength: 40 }), fc.boolean()], { numRuns: 1000 }, (changes, balancesIpv6) => {
+    const view = { services: new Map<string, ServiceRow>(), endpoints: new Map<string, Endpoint>() };
+    const zones = new ZoneTable({ balancesIpv6 });
+    changes.forEach((one, step) => {
+      switch (one.put) {
+        case "service": {
+          const { put: _, withAddress, withAddress6, ...row } = one;
+          const place = [SERVICES.indexOf(one.serviceId), NETWORKS.indexOf(one.networkId)];
+          const virtualAddress = withAddress ? `10.9.${place.join(".")}` : "";
+          const virtualAddress6 = withAddress6 ? `fd00:9::${place.join(":")}` : "";
+          const service = serviceRow({ ...row, virtualAddress, virtualAddress6 });
+          view.services.set(`${one.serviceId}/${one.networkId}`, service);
+          zones.apply(update({ services: [service] }), view);
+          break;
         }
-      });
-      for (const id of NETWORKS) {
-        t.deepEqual(contents(zones.zone(id)), contents(buildZone(view, id, { balancesIpv6 })));
+        case "endpoint": {
+          const row = endpoint({
+            id: `e${one.index}`,
+            taskName: `task.${one.index}`,
+            address: `10.0.1.${one.index}`,
+            address6: one.withAddress6 ? `fd00:1::${one.index}` : "",
+            networkId: one.networkId,
+            serviceId: one.serviceId,
+            state: one.state,
+            taskAliases: one.taskAliases,
+            revision: step,
+          });
+          view.endpoints.set(row.id, row);
+          zones.apply(update({ endpoints: [row] }), view);
+          break;
+        }
+        case "no-service": {
+          view.services.delete(`${one.serviceId}/${one.networkId}`);
+          zones.apply(update({ removedServices: [{ serviceId: one.serviceId, networkId: one.networkId }] }), view);
+          break;
+        }
+        case "no-endpoint": {
+          view.endpoints.delete(`e${one.index}`);
+          zones.apply(update({ removedEndpointIds: [`e${one.index}`] }), view);
+          break;
+        }
+        case "look":
+          for (const id of NETWORKS) zones.zone(id).lookup(one.name);
+          break;
+        case "complete":
+          view.services.clear();
+          zones.apply(update({ complete: true }), view);
       }
-    }),
-    { numRuns: 1000 },
-  );
+    });
+    for (const id of NETWORKS) {
+      t.deepEqual(contents(zones.zone(id)), contents(buildZone(view, id, { balancesIpv6 })));
+    }
+  });
 });
 
 /** Collects the results of all lookups in a zone. */

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "./rows.js";
 
 test("of two rows with one id the higher revision wins, whatever the order", (t) => {
@@ -53,33 +54,30 @@ test("the indexes always agree with a scan of all rows", (t) => {
     remove: fc.boolean(),
     complete: fc.boolean(),
   });
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-      const table = new RowTable();
-      steps.forEach(({ id, network, service, remove, complete }, index) => {
-        const row = endpoint({
-          id: `t${id}/n${network}`,
-          networkId: `n${network}`,
-          serviceId: `s${service}`,
-          revision: index + 1,
-        });
-        table.apply(
-          update({
-            complete: complete && index % 7 === 0,
-            endpoints: remove ? [] : [row],
-            removedEndpointIds: remove ? [row.id] : [],
-          }),
-        );
-        for (const networkId of ["n0", "n1", "n2"]) {
-          const scan = [...table.endpoints.values()].filter((one) => one.networkId === networkId).map((one) => one.id);
-          t.deepEqual([...table.endpointsOf(networkId).keys()].sort(), scan.sort());
-          for (const serviceId of ["s0", "s1", "s2"]) {
-            const ofService = scan.filter((one) => table.endpoints.get(one)?.serviceId === serviceId);
-            t.deepEqual([...table.endpointsOfService(`${serviceId}/${networkId}`).keys()].sort(), ofService.sort());
-          }
-        }
+  forAll([fc.array(step, { maxLength: 40 })], { numRuns: 200 }, (steps) => {
+    const table = new RowTable();
+    steps.forEach(({ id, network, service, remove, complete }, index) => {
+      const row = endpoint({
+        id: `t${id}/n${network}`,
+        networkId: `n${network}`,
+        serviceId: `s${service}`,
+        revision: index + 1,
       });
-    }),
-    { numRuns: 200 },
-  );
+      table.apply(
+        update({
+          complete: complete && index % 7 === 0,
+          endpoints: remove ? [] : [row],
+          removedEndpointIds: remove ? [row.id] : [],
+        }),
+      );
+      for (const networkId of ["n0", "n1", "n2"]) {
+        const scan = [...table.endpoints.values()].filter((one) => one.networkId === networkId).map((one) => one.id);
+        t.deepEqual([...table.endpointsOf(networkId).keys()].sort(), scan.sort());
+        for (const serviceId of ["s0", "s1", "s2"]) {
+          const ofService = scan.filter((one) => table.endpoints.get(one)?.serviceId === serviceId);
+          t.deepEqual([...table.endpointsOfService(`${serviceId}/${networkId}`).keys()].sort(), ofService.sort());
+        }
+      }
+    });
+  });
 });

@@ -7,6 +7,7 @@ import { type RowChange, RowTable } from "../../../src/agent/network/rows/row-ta
 import { ServiceMarks } from "../../../src/agent/network/wanted/service-marks.js";
 import { key6Of, rowKeyOf, SharedDestinations } from "../../../src/agent/network/wanted/virtual-services.js";
 import { EndpointState, type RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
+import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "./rows.js";
 
 const SIX = new Map([["n1", "fd00:1::4"]]);
@@ -141,42 +142,39 @@ const anyChange = fc.oneof(
 );
 
 test("incremental updates equal a full rebuild, and leave other services untouched", (t) => {
-  fc.assert(
-    fc.property(fc.array(anyChange, { maxLength: 30 }), fc.boolean(), (changes, isBalanced) => {
-      const bed = new Bed(isBalanced ? SIX : new Map());
-      changes.forEach((change, revision) => {
-        const before = new Map(bed.services.list.map((service) => [service.id, service]));
-        let touched: readonly string[] = [];
-        if (change.kind === "service") {
-          const { serviceId, networkId, six } = change;
-          const number = Number(serviceId.slice(1));
-          const virtualAddress6 = six ? `fd00:1::a${number}` : "";
-          bed.take({
-            services: [serviceRow({ serviceId, networkId, virtualAddress: `10.0.1.${100 + number}`, virtualAddress6 })],
-          });
-          touched = [`${serviceId}/${networkId}`];
-        } else if (change.kind === "no-service") {
-          const { serviceId, networkId } = change;
-          bed.take({ removedServices: [{ serviceId, networkId }] });
-          touched = [`${serviceId}/${networkId}`];
-        } else if (change.kind === "task") {
-          const { number, serviceId, state, six } = change;
-          touched = [`${serviceId}/n1`, `${bed.rows.endpoints.get(`t${number}/n1`)?.serviceId}/n1`];
-          const own = six ? {} : { address6: "" };
-          bed.take({ endpoints: [task(number, { serviceId, state, revision: revision + 1, ...own })] });
-        } else {
-          touched = [`${bed.rows.endpoints.get(`t${change.number}/n1`)?.serviceId}/n1`];
-          bed.take({ removedEndpointIds: [`t${change.number}/n1`] });
-        }
-        for (const service of bed.services.list) {
-          if (!touched.includes(rowKeyOf(service.id))) t.true(service === before.get(service.id), service.id);
-        }
-      });
-      const byId = (list: readonly VirtualService[]) => [...list].sort((a, b) => (a.id < b.id ? -1 : 1));
-      t.deepEqual(byId(bed.services.list), byId(bed.afresh()));
-      const marks = bed.services.list.map(({ mark }) => mark);
-      t.is(new Set(marks).size, marks.length);
-    }),
-    { numRuns: 500 },
-  );
+  forAll([fc.array(anyChange, { maxLength: 30 }), fc.boolean()], { numRuns: 500 }, (changes, isBalanced) => {
+    const bed = new Bed(isBalanced ? SIX : new Map());
+    changes.forEach((change, revision) => {
+      const before = new Map(bed.services.list.map((service) => [service.id, service]));
+      let touched: readonly string[] = [];
+      if (change.kind === "service") {
+        const { serviceId, networkId, six } = change;
+        const number = Number(serviceId.slice(1));
+        const virtualAddress6 = six ? `fd00:1::a${number}` : "";
+        bed.take({
+          services: [serviceRow({ serviceId, networkId, virtualAddress: `10.0.1.${100 + number}`, virtualAddress6 })],
+        });
+        touched = [`${serviceId}/${networkId}`];
+      } else if (change.kind === "no-service") {
+        const { serviceId, networkId } = change;
+        bed.take({ removedServices: [{ serviceId, networkId }] });
+        touched = [`${serviceId}/${networkId}`];
+      } else if (change.kind === "task") {
+        const { number, serviceId, state, six } = change;
+        touched = [`${serviceId}/n1`, `${bed.rows.endpoints.get(`t${number}/n1`)?.serviceId}/n1`];
+        const own = six ? {} : { address6: "" };
+        bed.take({ endpoints: [task(number, { serviceId, state, revision: revision + 1, ...own })] });
+      } else {
+        touched = [`${bed.rows.endpoints.get(`t${change.number}/n1`)?.serviceId}/n1`];
+        bed.take({ removedEndpointIds: [`t${change.number}/n1`] });
+      }
+      for (const service of bed.services.list) {
+        if (!touched.includes(rowKeyOf(service.id))) t.true(service === before.get(service.id), service.id);
+      }
+    });
+    const byId = (list: readonly VirtualService[]) => [...list].sort((a, b) => (a.id < b.id ? -1 : 1));
+    t.deepEqual(byId(bed.services.list), byId(bed.afresh()));
+    const marks = bed.services.list.map(({ mark }) => mark);
+    t.is(new Set(marks).size, marks.length);
+  });
 });

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Readable } from "node:stream";
+import { text as textOf } from "node:stream/consumers";
 import test from "ava";
 import { commandLine } from "../../../scripts/fabric/host-processes.js";
 import type { ExecSession, ExecSpec } from "../../../src/agent/runtime/contract.js";
@@ -18,12 +18,6 @@ const command = (words: readonly string[], more: Partial<ExecSpec> = {}): ExecSp
   ...more,
 });
 const shell = (script: string, more: Partial<ExecSpec> = {}) => command(["sh", "-c", script], more);
-
-async function textOf(stream: Readable): Promise<string> {
-  const parts: Buffer[] = [];
-  for await (const part of stream) parts.push(part as Buffer);
-  return Buffer.concat(parts).toString();
-}
 
 async function resultOf(session: ExecSession): Promise<readonly [number, string, string]> {
   const [stdout, stderr, status] = await Promise.all([textOf(session.stdout), textOf(session.stderr), session.exit]);

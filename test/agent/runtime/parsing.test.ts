@@ -7,6 +7,7 @@ import { quote } from "../../../src/agent/runtime/process/launch-scripts.js";
 import { planTrim } from "../../../src/agent/runtime/process/output-trimmer.js";
 import { isAlive, parseStat, readStat, signalProcess } from "../../../src/agent/runtime/process/process-identity.js";
 import { namespaceMounts, sandboxFstab } from "../../../src/agent/runtime/process/sandbox-mounts.js";
+import { forAll } from "../../for-all.js";
 
 test("stat lines are read whatever the program calls itself", (t) => {
   const line = `42 (a) (b c) S 7 ${Array.from({ length: 48 }, (_, index) => index + 5).join(" ")}`;
@@ -28,15 +29,12 @@ test("signals have names with and without SIG, and numbers", (t) => {
 });
 
 test("quoting keeps any text one word for the shell", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.string({ unit: "binary" }).filter((text) => !text.includes("\0"))), (words) => {
-      const printed = execFileSync("sh", ["-c", `printf '%s\\0' x ${words.map(quote).join(" ")}`], {
-        encoding: "utf8",
-      });
-      t.deepEqual(printed.split("\0").slice(1, -1), words);
-    }),
-    { numRuns: 50 },
-  );
+  forAll([fc.array(fc.string({ unit: "binary" }).filter((text) => !text.includes("\0")))], { numRuns: 50 }, (words) => {
+    const printed = execFileSync("sh", ["-c", `printf '%s\\0' x ${words.map(quote).join(" ")}`], {
+      encoding: "utf8",
+    });
+    t.deepEqual(printed.split("\0").slice(1, -1), words);
+  });
 });
 
 test("accounts: lines that are no entries are passed over", (t) => {

@@ -4,6 +4,7 @@ import { LogMessage } from "../../../src/api/generated/docker/swarmkit/v1/logbro
 import { parseSince } from "../../../src/cli/logs/since.js";
 import { ReorderWindow, WINDOW_MS } from "../../../src/client/logs/reorder-window.js";
 import { MessageReader, writeMessage } from "../../../src/client/rpc/framing.js";
+import { forAll } from "../../for-all.js";
 
 const NOW_MS = Date.UTC(2026, 0, 31, 12, 0, 0);
 
@@ -45,27 +46,25 @@ test("a late line is sorted in among the buffered ones", (t) => {
 
 test("the reordering window is bounded in time and size, and drops no line", (t) => {
   const steps = fc.array(fc.tuple(fc.nat(300), fc.array(fc.nat(1000), { maxLength: 5 })), { maxLength: 30 });
-  fc.assert(
-    fc.property(steps, (plan) => {
-      const window = new ReorderWindow();
-      const came = new Map<LogMessage, number>();
-      let now = 0;
-      let out = 0;
-      for (const [pauseMs, times] of plan) {
-        now += pauseMs;
-        for (const one of window.take(now)) {
-          out++;
-          came.delete(one);
-        }
-        for (const at of came.values()) t.true(now - at < WINDOW_MS);
-        const messages = times.map(message);
-        window.push(messages, now);
-        for (const one of messages) came.set(one, now);
+  forAll([steps], (plan) => {
+    const window = new ReorderWindow();
+    const came = new Map<LogMessage, number>();
+    let now = 0;
+    let out = 0;
+    for (const [pauseMs, times] of plan) {
+      now += pauseMs;
+      for (const one of window.take(now)) {
+        out++;
+        came.delete(one);
       }
-      out += window.takeAll().length;
-      t.is(out, plan.flatMap(([, times]) => times).length);
-    }),
-  );
+      for (const at of came.values()) t.true(now - at < WINDOW_MS);
+      const messages = times.map(message);
+      window.push(messages, now);
+      for (const one of messages) came.set(one, now);
+    }
+    out += window.takeAll().length;
+    t.is(out, plan.flatMap(([, times]) => times).length);
+  });
   const window = new ReorderWindow();
   window.push(
     Array.from({ length: 10_000 }, (_, at) => message(at)),
@@ -75,25 +74,25 @@ test("the reordering window is bounded in time and size, and drops no line", (t)
 });
 
 test("messages come out of a stream whole, whatever pieces it comes in", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 10 }),
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }),
-      (messages, sizes) => {
-        const bytes = Buffer.concat(messages.map(writeMessage));
-        const reader = new MessageReader(1000);
-        const out: Buffer[] = [];
-        for (let at = 0, turn = 0; at < bytes.length; turn++) {
-          const size = sizes[turn % sizes.length]!;
-          out.push(...reader.read(bytes.subarray(at, at + size)));
-          at += size;
-        }
-        t.deepEqual(
-          out.map((one) => [...one]),
-          messages.map((one) => [...one]),
-        );
-      },
-    ),
+    ],
+    (messages, sizes) => {
+      const bytes = Buffer.concat(messages.map(writeMessage));
+      const reader = new MessageReader(1000);
+      const out: Buffer[] = [];
+      for (let at = 0, turn = 0; at < bytes.length; turn++) {
+        const size = sizes[turn % sizes.length]!;
+        out.push(...reader.read(bytes.subarray(at, at + size)));
+        at += size;
+      }
+      t.deepEqual(
+        out.map((one) => [...one]),
+        messages.map((one) => [...one]),
+      );
+    },
   );
   const reader = () => new MessageReader(10);
   t.throws(() => [...reader().read(writeMessage(Buffer.alloc(11)))], { message: /longer than 10 bytes/ });

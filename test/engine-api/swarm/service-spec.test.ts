@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import test from "ava";
-import fc from "fast-check";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { ApiError } from "../../../src/engine-api/route.js";
 import { serviceSpec } from "../../../src/engine-api/swarm/convert/service-spec.js";
 import { containerOf } from "../../../src/model/workload.js";
+import { forAll } from "../../for-all.js";
 import { arbitraryService } from "./arbitrary-service.js";
 
 const NEWEST = 51;
@@ -19,10 +19,7 @@ function shown(sent: unknown, version = NEWEST): Json {
 }
 
 test("a specification comes back as it was sent", (t) => {
-  fc.assert(
-    fc.property(arbitraryService, (sent) => isDeepStrictEqual(shown(sent), sent)),
-    { seed: 20_261_220, numRuns: 400 },
-  );
+  forAll([arbitraryService], { seed: 20_261_220, numRuns: 400 }, (sent) => isDeepStrictEqual(shown(sent), sent));
   t.pass();
 });
 

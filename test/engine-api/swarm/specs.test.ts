@@ -15,6 +15,7 @@ import { networkFromJson, networkToJson } from "../../../src/engine-api/swarm/co
 import { nodeSpec } from "../../../src/engine-api/swarm/convert/node.js";
 import { configSpec, secretSpec } from "../../../src/engine-api/swarm/convert/payload.js";
 import { clusterSpec } from "../../../src/engine-api/swarm/convert/swarm.js";
+import { forAll } from "../../for-all.js";
 
 const NEWEST = 51;
 const SEED = { seed: 20_261_220, numRuns: 200 };
@@ -80,10 +81,7 @@ function shown<M>(codec: Codec<M>, message: Message<M>, sent: unknown): unknown 
 
 function comesBack<M>(what: string, codec: Codec<M>, message: Message<M>, specs: fc.Arbitrary<Json>): void {
   test(`the specification of a ${what} comes back as it was sent`, (t) => {
-    fc.assert(
-      fc.property(specs, (sent) => isDeepStrictEqual(shown(codec, message, sent), sent)),
-      SEED,
-    );
+    forAll([specs], SEED, (sent) => isDeepStrictEqual(shown(codec, message, sent), sent));
     t.pass();
   });
 }
@@ -106,24 +104,18 @@ test("a network is shown as it was created", (t) => {
       IPAM: all({ Config: fc.array(all({ Subnet: word }, { IPRange: word, Gateway: word }), { maxLength: 2 }) }),
     },
   );
-  fc.assert(
-    fc.property(sent, (wanted) => {
-      const spec = networkFromJson(wanted, NEWEST);
-      const kept = NetworkSpec.decode(NetworkSpec.encode(spec).finish());
-      // The cluster adopts the requested IPAM configuration unchanged.
-      const found = networkToJson(
-        Network.fromPartial({ id: "n", spec: kept, ipam: kept.ipam } as never),
-        NEWEST,
-      ) as Json;
-      const { IPAM, ...rest } = wanted as { readonly IPAM?: { readonly Config: unknown } } & Json;
-      const configs = (found.IPAM as { readonly Config: unknown }).Config;
-      return (
-        Object.entries(rest).every(([key, value]) => isDeepStrictEqual(found[key], value)) &&
-        isDeepStrictEqual(configs, IPAM?.Config ?? [])
-      );
-    }),
-    SEED,
-  );
+  forAll([sent], SEED, (wanted) => {
+    const spec = networkFromJson(wanted, NEWEST);
+    const kept = NetworkSpec.decode(NetworkSpec.encode(spec).finish());
+    // The cluster adopts the requested IPAM configuration unchanged.
+    const found = networkToJson(Network.fromPartial({ id: "n", spec: kept, ipam: kept.ipam } as never), NEWEST) as Json;
+    const { IPAM, ...rest } = wanted as { readonly IPAM?: { readonly Config: unknown } } & Json;
+    const configs = (found.IPAM as { readonly Config: unknown }).Config;
+    return (
+      Object.entries(rest).every(([key, value]) => isDeepStrictEqual(found[key], value)) &&
+      isDeepStrictEqual(configs, IPAM?.Config ?? [])
+    );
+  });
   t.pass();
 });
 

@@ -2,6 +2,7 @@
 import type { ExecutionContext } from "ava";
 import fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
+import { forAll } from "../../for-all.js";
 import { Conversation, codeOf, outcome } from "./clients.js";
 import { type Declare, type DriverUnderTest, drifted } from "./driver.js";
 import { FAMILY_FIXTURES, type FamilyFixture } from "./family-fixture.js";
@@ -85,8 +86,10 @@ export function familyTests(declare: Declare, driver: DriverUnderTest): void {
 
   check("any sequence of changes in both families leaves what a fresh start would", async (t, client) => {
     const before = client.inside(() => driver.dump());
-    fc.assert(
-      fc.property(fc.array(wantedLists([ip, ip6]), { minLength: 2, maxLength: 6 }), (lists) => {
+    forAll(
+      [fc.array(wantedLists([ip, ip6]), { minLength: 2, maxLength: 6 })],
+      { numRuns: driver.sequences },
+      (lists) => {
         const balancer = driver.create();
         for (const wanted of lists) {
           client.inside(() => balancer.apply(wanted));
@@ -94,8 +97,7 @@ export function familyTests(declare: Declare, driver: DriverUnderTest): void {
           if (drifts.length > 0) throw new Error(drifts.join("; "));
         }
         return true;
-      }),
-      { numRuns: driver.sequences },
+      },
     );
     client.inside(() => driver.create().clear());
     t.is(

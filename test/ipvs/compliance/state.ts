@@ -3,6 +3,7 @@ import type { ExecutionContext } from "ava";
 import fc from "fast-check";
 import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.js";
 import { inNamespace } from "../../../netns/index.js";
+import { forAll } from "../../for-all.js";
 import { outcome, spread } from "./clients.js";
 import { type Declare, type DriverUnderTest, drifted, TAMPERED } from "./driver.js";
 import { FAMILY_FIXTURES, type FamilyFixture } from "./family-fixture.js";
@@ -80,18 +81,15 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Fami
   });
 
   check("any sequence of changes leaves what a fresh start would", async (t, { inside }) => {
-    fc.assert(
-      fc.property(fc.array(wantedLists([cast]), { minLength: 2, maxLength: 6 }), (lists) => {
-        const balancer = driver.create();
-        for (const wanted of lists) {
-          inside(() => balancer.apply(wanted));
-          const drifts = drifted(inside(() => driver.create().observe(wanted)));
-          if (drifts.length > 0) throw new Error(drifts.join("; "));
-        }
-        return true;
-      }),
-      { numRuns: driver.sequences },
-    );
+    forAll([fc.array(wantedLists([cast]), { minLength: 2, maxLength: 6 })], { numRuns: driver.sequences }, (lists) => {
+      const balancer = driver.create();
+      for (const wanted of lists) {
+        inside(() => balancer.apply(wanted));
+        const drifts = drifted(inside(() => driver.create().observe(wanted)));
+        if (drifts.length > 0) throw new Error(drifts.join("; "));
+      }
+      return true;
+    });
     t.deepEqual(
       drifted(inside(() => driver.create().observe([]))).length,
       inside(() => leftBehind(driver.create())),

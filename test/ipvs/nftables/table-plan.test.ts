@@ -7,6 +7,7 @@ import { countObjects, planNewTable, planTable, type TableOperation } from "../.
 import { EMPTY_TABLE, type TableState, wantedTable } from "../../../ipvs/nftables/table-state.js";
 import { serviceChanges } from "../../../ipvs/service-changes.js";
 import { slotsOf } from "../../../ipvs/slots.js";
+import { forAll } from "../../for-all.js";
 import { A, A6, B, B6, C, TCP80, web, web6 } from "../services.js";
 
 const plan = (before: readonly VirtualService[], after: readonly VirtualService[], shards = ALL) =>
@@ -177,11 +178,9 @@ test("equal states need no operations, and each written object is counted", (t) 
 });
 
 test("slots of different services never share a key", (t) => {
-  fc.assert(
-    fc.property(fc.integer({ min: 256, max: 65535 * 256 }), fc.integer({ min: 0, max: 16383 }), (mark, index) => {
-      const key = firstSlotOf(mark) + index;
-      t.true(key <= 0xffffffff);
-      t.deepEqual(slotOfKey(shardOf(mark), key), { mark, index });
-    }),
-  );
+  forAll([fc.integer({ min: 256, max: 65535 * 256 }), fc.integer({ min: 0, max: 16383 })], (mark, index) => {
+    const key = firstSlotOf(mark) + index;
+    t.true(key <= 0xffffffff);
+    t.deepEqual(slotOfKey(shardOf(mark), key), { mark, index });
+  });
 });

@@ -32,8 +32,7 @@ test("the ingress network, nodes, a network of its own, a service and its tasks"
 });
 
 test("chosen subnet, gateway, range, reserved addresses and VXLAN id are taken as they are", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   const config = {
     subnet: "192.168.7.0/24",
     gateway: "192.168.7.254",
@@ -56,8 +55,7 @@ test("chosen subnet, gateway, range, reserved addresses and VXLAN id are taken a
 });
 
 test("with DNS round robin a service has no virtual IP; without networks it has nothing", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("shop"));
     tx.create("service", service("rr", ["shop"], { endpoint: { mode: Mode.DNSRR } }));
@@ -72,8 +70,7 @@ test("with DNS round robin a service has no virtual IP; without networks it has 
 });
 
 test("a service keeps its virtual IPs over changes, and gives back those of networks that it leaves", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     for (const id of ["ingress", "one", "two"]) tx.create("network", network(id, { ingress: id === "ingress" }));
     tx.create("service", service("web", ["one"]));
@@ -98,8 +95,7 @@ test("a service keeps its virtual IPs over changes, and gives back those of netw
 });
 
 test("a task reports an exhausted network, and continues when an address leaves quarantine", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("tiny", { ipam: { configs: [{ subnet: "10.9.0.0/29" }] } }));
     tx.create("service", service("web", ["tiny"]));
@@ -121,8 +117,7 @@ test("a task reports an exhausted network, and continues when an address leaves 
 });
 
 test("a port that another service has: the tasks say so, and go on when it is free", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
     tx.create("service", service("one", [], { endpoint: ports(8080) }));
@@ -136,8 +131,7 @@ test("a port that another service has: the tasks say so, and go on when it is fr
 });
 
 test("a network that waits for a subnet gets the one of a network that goes", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   const asked = { ipam: { configs: [{ subnet: "10.9.0.0/16" }] } };
   await world.change((tx) => tx.create("network", network("one", asked)));
   await world.change((tx) => {
@@ -153,8 +147,7 @@ test("a network that waits for a subnet gets the one of a network that goes", as
 });
 
 test("a cancelled task gets no address", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("shop"));
     tx.create("service", service("web", ["shop"]));
@@ -193,8 +186,7 @@ test("after a leader change, recently released addresses stay quarantined and ot
 });
 
 test("only as many blocked objects are retried as there are free addresses", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("tiny", { ipam: { configs: [{ subnet: "10.9.0.0/29" }] } }));
     tx.create("service", service("web", ["tiny"], { endpoint: { mode: Mode.DNSRR } }));

@@ -19,8 +19,7 @@ test("only Docker's nodes need an address on the networks of their tasks", (t) =
 });
 
 test("a Docker node has an address on each network of its tasks while one of them is not over; others on ingress alone", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
     for (const id of ["one", "two"]) tx.create("network", network(id));
@@ -47,8 +46,7 @@ test("a Docker node has an address on each network of its tasks while one of the
 });
 
 test("a node that is later recognized as Docker's gets attachments for its tasks", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("one"));
     tx.create("node", Node.fromPartial({ id: "n1" }));
@@ -64,8 +62,7 @@ test("a node that is later recognized as Docker's gets attachments for its tasks
 });
 
 test("a node that cannot have an address on one network has those on the others", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("full", { ipam: { configs: [{ subnet: "10.9.0.0/30" }] } }));
     tx.create("network", network("free"));
@@ -81,8 +78,7 @@ test("a node that cannot have an address on one network has those on the others"
 });
 
 test("a container's own attachment gets the address that it asks for, or says why not", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await world.change((tx) => {
     tx.create("network", network("one", { ipv6Enabled: true }));
     tx.create("node", node("n1", TSWARM));
@@ -103,8 +99,7 @@ test("a container's own attachment gets the address that it asks for, or says wh
 });
 
 test("a node is on an encrypted ingress network only while it can encrypt it", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   const able = (encryption: string): typeof TSWARM => ({
     engine: { ...TSWARM.engine, labels: { ...TSWARM.engine.labels, "tswarm.encryption": encryption } as never },
   });

@@ -10,8 +10,7 @@ const named = (world: World, name: string): Network =>
   world.store.view((read) => read.find("network", "name", name))[0]!;
 
 test("a task on the node's own network gets no address there, and its service no virtual one", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   await addNodeLocalNetworks(world.store, seededBytes(1), () => t.fail());
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
@@ -55,8 +54,7 @@ test("a new leader undoes the overlay allocation that an older version made for 
 });
 
 test("a user's network with a predefined name is kept, with a warning", async (t) => {
-  const world = new World(t);
-  world.start();
+  const world = World.started(t);
   const told: string[] = [];
   await world.change((tx) => {
     tx.create("network", network("Host"));

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { ADDRESS_QUARANTINE_MS, OffsetPool } from "../../../src/manager/allocator/offset-pool.js";
+import { forAll } from "../../for-all.js";
 
 /** Models tasks that hold one offset each, and the persisted pool state that the next leader restores. */
 class Model {
@@ -79,27 +80,23 @@ const step = fc.record({
 });
 
 test("no offset is allocated twice or reused during its quarantine, across leader changes", (t) => {
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(fc.constantFrom(7, 20, 64), fc.array(step, { maxLength: 150 }), (size, steps) => {
-        const model = new Model(size);
-        for (const { kind, pick, pauseMs } of steps) {
-          model.now += pauseMs;
-          let wrong: string | undefined;
-          if (kind === "release") model.release(pick);
-          else if (kind === "restart") model.restart();
-          else if (kind === "choose") wrong = model.choose(pick % size);
-          else wrong = model.take(kind === "lost");
-          if (wrong) throw new Error(wrong);
-        }
-        // Nothing leaks: once all offsets are released and out of quarantine, all can be allocated.
-        while (model.held.size > 0) model.release(0);
-        model.now += ADDRESS_QUARANTINE_MS;
-        for (let i = 0; i < size - 2; i++) if (model.pool.take(model.now) === undefined) throw new Error("one is lost");
-      }),
-      { numRuns: 400 },
-    ),
-  );
+  forAll([fc.constantFrom(7, 20, 64), fc.array(step, { maxLength: 150 })], { numRuns: 400 }, (size, steps) => {
+    const model = new Model(size);
+    for (const { kind, pick, pauseMs } of steps) {
+      model.now += pauseMs;
+      let wrong: string | undefined;
+      if (kind === "release") model.release(pick);
+      else if (kind === "restart") model.restart();
+      else if (kind === "choose") wrong = model.choose(pick % size);
+      else wrong = model.take(kind === "lost");
+      if (wrong) throw new Error(wrong);
+    }
+    // Nothing leaks: once all offsets are released and out of quarantine, all can be allocated.
+    while (model.held.size > 0) model.release(0);
+    model.now += ADDRESS_QUARANTINE_MS;
+    for (let i = 0; i < size - 2; i++) if (model.pool.take(model.now) === undefined) throw new Error("one is lost");
+  });
+  t.pass();
 });
 
 test("each leader in quick succession can allocate half as many offsets as the one before", (t) => {

@@ -1,41 +1,38 @@
 import test from "ava";
 import fc from "fast-check";
 import { SparseBitmap } from "../../../src/manager/allocator/sparse-bitmap.js";
+import { forAll } from "../../for-all.js";
 
 test("a bitmap behaves like a set of numbers", (t) => {
   const SIZE = 40_000;
   const index = fc.oneof(fc.integer({ min: 0, max: SIZE - 1 }), fc.integer({ min: 0, max: 70 }));
   const run = fc.tuple(index, fc.integer({ min: 1, max: 3000 }), fc.boolean());
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(fc.array(run, { maxLength: 20 }), index, (runs, from) => {
-        const bitmap = new SparseBitmap(SIZE);
-        const members = new Set<number>();
-        for (const [start, length, add] of runs) {
-          for (let i = start; i < Math.min(start + length, SIZE); i++) {
-            if (add) {
-              bitmap.add(i);
-              members.add(i);
-            } else {
-              bitmap.delete(i);
-              members.delete(i);
-            }
-          }
+  forAll([fc.array(run, { maxLength: 20 }), index], { numRuns: 60 }, (runs, from) => {
+    const bitmap = new SparseBitmap(SIZE);
+    const members = new Set<number>();
+    for (const [start, length, add] of runs) {
+      for (let i = start; i < Math.min(start + length, SIZE); i++) {
+        if (add) {
+          bitmap.add(i);
+          members.add(i);
+        } else {
+          bitmap.delete(i);
+          members.delete(i);
         }
-        let expected: number | undefined = from;
-        while (members.has(expected)) expected++;
-        if (expected >= SIZE) expected = undefined;
-        const present = [...members].filter((member) => member >= from && member < from + 5000);
-        const firstPresent = present.length > 0 ? Math.min(...present) : undefined;
-        return (
-          bitmap.nextAbsent(from, SIZE) === expected &&
-          bitmap.nextPresent(from, from + 5000) === firstPresent &&
-          bitmap.has(from) === members.has(from)
-        );
-      }),
-      { numRuns: 60 },
-    ),
-  );
+      }
+    }
+    let expected: number | undefined = from;
+    while (members.has(expected)) expected++;
+    if (expected >= SIZE) expected = undefined;
+    const present = [...members].filter((member) => member >= from && member < from + 5000);
+    const firstPresent = present.length > 0 ? Math.min(...present) : undefined;
+    return (
+      bitmap.nextAbsent(from, SIZE) === expected &&
+      bitmap.nextPresent(from, from + 5000) === firstPresent &&
+      bitmap.has(from) === members.has(from)
+    );
+  });
+  t.pass();
 });
 
 test("a full bitmap of 2^24 has no gap but the one that was made", (t) => {

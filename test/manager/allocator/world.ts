@@ -34,6 +34,12 @@ export class World {
     t.teardown(() => this.stop());
   }
 
+  static started(t: ExecutionContext): World {
+    const world = new World(t);
+    world.start();
+    return world;
+  }
+
   start(): void {
     const log = (line: string) => this.logged.push(line);
     const subnetSources = [

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { DeadlineWheel } from "../../../src/async/deadline-wheel.js";
+import { forAll } from "../../for-all.js";
 
 const SLOT_MS = 100;
 
@@ -11,39 +12,37 @@ const command = fc.oneof(
 );
 
 test("each deadline expires once, never early and less than a slot late, however it is moved", (t) => {
-  fc.assert(
-    fc.property(fc.array(command, { maxLength: 200 }), (commands) => {
-      const wheel = new DeadlineWheel<number>(SLOT_MS);
-      const model = new Map<number, number>();
-      let now = 1_000_000;
-      const look = () => {
-        for (const key of wheel.take(now)) {
-          const dueMs = model.get(key);
-          if (dueMs === undefined || dueMs > now) throw new Error(`${key} came though it is not due`);
-          model.delete(key);
-        }
-        for (const [key, dueMs] of model) {
-          if (dueMs + SLOT_MS <= now) throw new Error(`${key} did not come`);
-        }
-        if (wheel.size !== model.size) throw new Error("another number");
-        const next = wheel.nextMs;
-        if ((next === undefined) !== (model.size === 0)) throw new Error("it says wrongly when to look");
-        if (next !== undefined && next > Math.min(...model.values()) + SLOT_MS) throw new Error("it says so too late");
-      };
-      for (const one of commands) {
-        if (one.kind === "set") {
-          wheel.set(one.key, now + one.inMs);
-          model.set(one.key, now + one.inMs);
-        } else if (one.kind === "delete") {
-          if (wheel.delete(one.key) !== model.delete(one.key)) throw new Error("it deletes what is not there");
-        } else {
-          now += one.ms;
-        }
-        look();
+  forAll([fc.array(command, { maxLength: 200 })], (commands) => {
+    const wheel = new DeadlineWheel<number>(SLOT_MS);
+    const model = new Map<number, number>();
+    let now = 1_000_000;
+    const look = () => {
+      for (const key of wheel.take(now)) {
+        const dueMs = model.get(key);
+        if (dueMs === undefined || dueMs > now) throw new Error(`${key} came though it is not due`);
+        model.delete(key);
       }
-      return true;
-    }),
-  );
+      for (const [key, dueMs] of model) {
+        if (dueMs + SLOT_MS <= now) throw new Error(`${key} did not come`);
+      }
+      if (wheel.size !== model.size) throw new Error("another number");
+      const next = wheel.nextMs;
+      if ((next === undefined) !== (model.size === 0)) throw new Error("it says wrongly when to look");
+      if (next !== undefined && next > Math.min(...model.values()) + SLOT_MS) throw new Error("it says so too late");
+    };
+    for (const one of commands) {
+      if (one.kind === "set") {
+        wheel.set(one.key, now + one.inMs);
+        model.set(one.key, now + one.inMs);
+      } else if (one.kind === "delete") {
+        if (wheel.delete(one.key) !== model.delete(one.key)) throw new Error("it deletes what is not there");
+      } else {
+        now += one.ms;
+      }
+      look();
+    }
+    return true;
+  });
   t.pass();
 });
 

@@ -6,6 +6,7 @@ import {
   type NodeStatusChange,
   type SessionHolder,
 } from "../../../src/manager/dispatcher/node-liveness.js";
+import { forAll } from "../../for-all.js";
 
 const PERIOD = 1000;
 const settings = { periodMs: PERIOD, graceFactor: 3, takeoverFactor: 6 };
@@ -92,68 +93,66 @@ const event = fc.record({
 });
 
 test("a node with a session is never declared down, one without is detected in time, and losses are bounded", (t) => {
-  fc.assert(
-    fc.property(fc.array(event, { maxLength: 150 }), (events) => {
-      const census = new NodeLiveness(() => settings);
-      const ids = Array.from({ length: 12 }, (_, i) => `n${i}`);
-      census.begin(before(...ids), START);
-      const held = new Map<string, SessionHolder>();
-      const known = new Set(ids);
-      const down = new Map<string, number>();
-      /** For each node, the time since which no manager has reported it alive. */
-      const silent = new Map(ids.map((id) => [id, START]));
-      let now = START;
-      for (const { kind, node, holder: number, ms } of events) {
-        const id = `n${node}`;
-        const holder = number === 0 ? A! : B!;
-        if (kind === "arrive") {
-          census.arrived(id, holder);
+  forAll([fc.array(event, { maxLength: 150 })], (events) => {
+    const census = new NodeLiveness(() => settings);
+    const ids = Array.from({ length: 12 }, (_, i) => `n${i}`);
+    census.begin(before(...ids), START);
+    const held = new Map<string, SessionHolder>();
+    const known = new Set(ids);
+    const down = new Map<string, number>();
+    /** For each node, the time since which no manager has reported it alive. */
+    const silent = new Map(ids.map((id) => [id, START]));
+    let now = START;
+    for (const { kind, node, holder: number, ms } of events) {
+      const id = `n${node}`;
+      const holder = number === 0 ? A! : B!;
+      if (kind === "arrive") {
+        census.arrived(id, holder);
+        held.set(id, holder);
+        known.add(id);
+        down.delete(id);
+        silent.delete(id);
+      } else if (kind === "claim") {
+        const isOver = census.claimed([id], holder).length > 0;
+        const isOthers = held.has(id) && held.get(id) !== holder;
+        if (isOver !== (!known.has(id) || down.has(id) || isOthers)) throw new Error(`${id}: wrongly claimed`);
+        if (!isOver) {
           held.set(id, holder);
-          known.add(id);
-          down.delete(id);
           silent.delete(id);
-        } else if (kind === "claim") {
-          const isOver = census.claimed([id], holder).length > 0;
-          const isOthers = held.has(id) && held.get(id) !== holder;
-          if (isOver !== (!known.has(id) || down.has(id) || isOthers)) throw new Error(`${id}: wrongly claimed`);
-          if (!isOver) {
-            held.set(id, holder);
-            silent.delete(id);
-          }
-        } else if (kind === "left") {
-          census.left(id, holder, ms, now);
-          if (held.get(id) === holder) {
-            held.delete(id);
-            silent.set(id, now);
-          }
-        } else if (kind === "gone") {
-          census.holderGone(holder, now);
-          for (const [other, by] of held) {
-            if (by !== holder) continue;
-            held.delete(other);
-            silent.set(other, now);
-          }
-        } else if (kind === "remove") {
-          census.removed(id);
-          known.delete(id);
+        }
+      } else if (kind === "left") {
+        census.left(id, holder, ms, now);
+        if (held.get(id) === holder) {
           held.delete(id);
-          down.delete(id);
-          silent.delete(id);
-        } else {
-          now += ms;
-          for (const { nodeId, state } of census.sweep(now, false)) {
-            if (held.has(nodeId) || !known.has(nodeId)) throw new Error(`${nodeId} is given up though it is held`);
-            if (state === NodeState.DOWN) down.set(nodeId, now);
-          }
-          if (down.size > Math.max(2, known.size / 2 + 1)) throw new Error("too many are down");
-          for (const [other, sinceMs] of silent) {
-            const isSeen = down.has(other) || census.nextMs !== undefined;
-            if (now > sinceMs + 6200 && !isSeen) throw new Error(`${other} is forgotten`);
-          }
+          silent.set(id, now);
+        }
+      } else if (kind === "gone") {
+        census.holderGone(holder, now);
+        for (const [other, by] of held) {
+          if (by !== holder) continue;
+          held.delete(other);
+          silent.set(other, now);
+        }
+      } else if (kind === "remove") {
+        census.removed(id);
+        known.delete(id);
+        held.delete(id);
+        down.delete(id);
+        silent.delete(id);
+      } else {
+        now += ms;
+        for (const { nodeId, state } of census.sweep(now, false)) {
+          if (held.has(nodeId) || !known.has(nodeId)) throw new Error(`${nodeId} is given up though it is held`);
+          if (state === NodeState.DOWN) down.set(nodeId, now);
+        }
+        if (down.size > Math.max(2, known.size / 2 + 1)) throw new Error("too many are down");
+        for (const [other, sinceMs] of silent) {
+          const isSeen = down.has(other) || census.nextMs !== undefined;
+          if (now > sinceMs + 6200 && !isSeen) throw new Error(`${other} is forgotten`);
         }
       }
-      return true;
-    }),
-  );
+    }
+    return true;
+  });
   t.pass();
 });

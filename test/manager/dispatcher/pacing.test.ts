@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { Debounce, DebouncedFlusher } from "../../../src/manager/dispatcher/debounced-flusher.js";
 import { RegistrationLimit } from "../../../src/manager/dispatcher/registration-limit.js";
 import { SliceScheduler } from "../../../src/store/slice-scheduler.js";
+import { forAll } from "../../for-all.js";
 
 test("changes are flushed after the debounce interval, and never later than the maximum delay", (t) => {
   const debounce = new Debounce<string>();
@@ -30,24 +31,22 @@ test("a change that comes alone goes out at once", (t) => {
 });
 
 test("at any pace of changes the wait has its bound", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.nat(30), { minLength: 1, maxLength: 60 }), (gaps) => {
-      const debounce = new Debounce<string>();
-      let now = 0;
-      let firstMs: number | undefined;
-      for (const gap of gaps) {
-        for (const end = now + gap; now < end; now++) {
-          if (debounce.due(now).length === 0) continue;
-          debounce.delete("a");
-          firstMs = undefined;
-        }
-        if (firstMs !== undefined && now - firstMs > 50) return false;
-        firstMs ??= now;
-        debounce.note("a", now);
+  forAll([fc.array(fc.nat(30), { minLength: 1, maxLength: 60 })], (gaps) => {
+    const debounce = new Debounce<string>();
+    let now = 0;
+    let firstMs: number | undefined;
+    for (const gap of gaps) {
+      for (const end = now + gap; now < end; now++) {
+        if (debounce.due(now).length === 0) continue;
+        debounce.delete("a");
+        firstMs = undefined;
       }
-      return true;
-    }),
-  );
+      if (firstMs !== undefined && now - firstMs > 50) return false;
+      firstMs ??= now;
+      debounce.note("a", now);
+    }
+    return true;
+  });
   t.pass();
 });
 

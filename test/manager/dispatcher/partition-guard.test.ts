@@ -8,6 +8,7 @@ import {
   mayDeclareDown,
   nextLossCheckMs,
 } from "../../../src/manager/dispatcher/partition-guard.js";
+import { forAll } from "../../for-all.js";
 
 test("how many nodes may be lost at once: half, and two in any case", (t) => {
   const table = [
@@ -41,31 +42,28 @@ test("old losses do not count, and losses leave the window one by one", (t) => {
 });
 
 test("silent nodes are all declared down eventually, but never more than the allowed share per window", (t) => {
-  fc.assert(
-    fc.property(
-      fc.integer({ min: 1, max: 60 }),
-      fc.array(fc.integer({ min: 0, max: 40_000 }), { maxLength: 200 }),
-      (size, pauses) => {
-        const nodes: KnownNode[] = Array.from({ length: size }, (_, i) => there(`n${i}`));
-        const losses: number[] = [];
-        let now = 1_000_000;
-        for (const pause of [...pauses, ...Array.from({ length: 200 }, () => LOSS_WINDOW_MS)]) {
-          now += pause;
-          const at = nodes.findIndex(({ isDown }) => !isDown);
-          if (at < 0) break;
-          const counts = countLosses(nodes, now);
-          if (!mayDeclareDown(counts)) {
-            if (!(nextLossCheckMs(nodes, now) > now)) return false;
-            continue;
-          }
-          nodes[at] = lostAt(nodes[at]!.id, now);
-          losses.push(now);
-          const atOnce = losses.filter((one) => one > now - LOSS_WINDOW_MS).length;
-          if (atOnce > maxLosses(counts.nodes)) return false;
+  forAll(
+    [fc.integer({ min: 1, max: 60 }), fc.array(fc.integer({ min: 0, max: 40_000 }), { maxLength: 200 })],
+    (size, pauses) => {
+      const nodes: KnownNode[] = Array.from({ length: size }, (_, i) => there(`n${i}`));
+      const losses: number[] = [];
+      let now = 1_000_000;
+      for (const pause of [...pauses, ...Array.from({ length: 200 }, () => LOSS_WINDOW_MS)]) {
+        now += pause;
+        const at = nodes.findIndex(({ isDown }) => !isDown);
+        if (at < 0) break;
+        const counts = countLosses(nodes, now);
+        if (!mayDeclareDown(counts)) {
+          if (!(nextLossCheckMs(nodes, now) > now)) return false;
+          continue;
         }
-        return nodes.every(({ isDown }) => isDown);
-      },
-    ),
+        nodes[at] = lostAt(nodes[at]!.id, now);
+        losses.push(now);
+        const atOnce = losses.filter((one) => one > now - LOSS_WINDOW_MS).length;
+        if (atOnce > maxLosses(counts.nodes)) return false;
+      }
+      return nodes.every(({ isDown }) => isDown);
+    },
   );
   t.pass();
 });

@@ -10,6 +10,7 @@ import {
   withRotatedKeys,
 } from "../../../src/manager/keymanager/key-ring.js";
 import { ROTATION_MS } from "../../../src/model/network-encryption.js";
+import { forAll } from "../../for-all.js";
 
 const NOW_MS = Date.UTC(2026, 0, 1);
 const fresh = () => withAllKeys(Cluster.fromPartial({ id: "c" }), randomBytes, NOW_MS);
@@ -54,17 +55,15 @@ test("keys of other subsystems are kept, and an incomplete ring is filled", (t) 
 });
 
 test("Lamport times increase regardless of the clock; SwarmKit's do not encode the rotation time", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.integer({ min: 0, max: 4_000_000_000_000 }), { maxLength: 8 }), (times) => {
-      let cluster = fresh();
-      for (const nowMs of times) {
-        const next = withRotatedKeys(cluster, randomBytes, nowMs);
-        t.true(next.encryptionKeyLamportClock > cluster.encryptionKeyLamportClock);
-        for (const subsystem of SUBSYSTEMS) t.is(ring(next, subsystem).length, 3);
-        cluster = next;
-      }
-    }),
-  );
+  forAll([fc.array(fc.integer({ min: 0, max: 4_000_000_000_000 }), { maxLength: 8 })], (times) => {
+    let cluster = fresh();
+    for (const nowMs of times) {
+      const next = withRotatedKeys(cluster, randomBytes, nowMs);
+      t.true(next.encryptionKeyLamportClock > cluster.encryptionKeyLamportClock);
+      for (const subsystem of SUBSYSTEMS) t.is(ring(next, subsystem).length, 3);
+      cluster = next;
+    }
+  });
   const swarmkit = Cluster.fromPartial({
     networkBootstrapKeys: [{ subsystem: SUBSYSTEMS[0], key: Buffer.alloc(16), lamportTime: 40_000 }],
   });

@@ -2,9 +2,20 @@ import test from "ava";
 import fc from "fast-check";
 import { Endpoint } from "../../../src/api/generated/tswarm/v1/link.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
+import { forAll } from "../../for-all.js";
 import { RelayWorld } from "./relay-world.js";
 
 const ids = (map: ReadonlyMap<string, unknown>) => [...map.keys()].sort();
+
+/** Two linked agents that subscribe to the network "shop". */
+function twoInShop(): RelayWorld {
+  const world = new RelayWorld(2);
+  for (const number of [1, 2]) {
+    world.link(number);
+    world.subscribe(number, "shop");
+  }
+  return world;
+}
 
 test("a row reaches those who take part in its network, and nobody else", (t) => {
   const world = new RelayWorld(3);
@@ -59,11 +70,7 @@ test("the owner hears that a row is applied when the last of the others has appl
 });
 
 test("an older revision that a node has applied says nothing of a newer row", (t) => {
-  const world = new RelayWorld(2);
-  for (const number of [1, 2]) {
-    world.link(number);
-    world.subscribe(number, "shop");
-  }
+  const world = twoInShop();
   world.publish(1, "web", "shop", 1);
   world.settle();
   world.publish(1, "web", "shop", 2);
@@ -112,11 +119,7 @@ test("a row without other subscribers is acknowledged at once, and again when re
 });
 
 test("an owner whose link broke while its row is on the way is not told before the others have it", (t) => {
-  const world = new RelayWorld(2);
-  for (const number of [1, 2]) {
-    world.link(number);
-    world.subscribe(number, "shop");
-  }
+  const world = twoInShop();
   world.settle();
   world.publish(1, "web", "shop", 1);
   world.managerReceives(1);
@@ -150,11 +153,7 @@ test("a blocked owner gets each acknowledgement once, later", (t) => {
 });
 
 test("rows outlive a broken link, are removed with their node, and must be republished when it returns", (t) => {
-  const world = new RelayWorld(2);
-  for (const number of [1, 2]) {
-    world.link(number);
-    world.subscribe(number, "shop");
-  }
+  const world = twoInShop();
   world.publish(1, "web", "shop", 1);
   world.settle();
   world.unlink(1);
@@ -169,11 +168,7 @@ test("rows outlive a broken link, are removed with their node, and must be repub
 });
 
 test("a node cannot publish or remove another node's rows", (t) => {
-  const world = new RelayWorld(2);
-  for (const number of [1, 2]) {
-    world.link(number);
-    world.subscribe(number, "shop");
-  }
+  const world = twoInShop();
   world.publish(1, "web", "shop", 1);
   world.settle();
   const forged = Endpoint.fromPartial({ id: "n1.web", nodeId: "n1", networkId: "shop", revision: 9 });
@@ -263,35 +258,31 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 test("in whatever order things happen: in the end everybody sees what was published, and every row is acknowledged", (t) => {
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-        const world = new RelayWorld(4);
-        let revision = 0;
-        for (const one of steps) {
-          if (one.kind === "flush") world.flush();
-          else if (one.kind === "service") world.setService(one.id, one.networks, one.address);
-          else if (one.kind === "link") world.link(one.node);
-          else if (one.kind === "unlink") world.unlink(one.node);
-          else if (one.kind === "gone") {
-            world.agent(one.node).linkDown();
-            world.machine.nodeGone(`n${one.node}`);
-          } else if (one.kind === "manager") world.managerReceives(one.node);
-          else if (one.kind === "agent") world.agent(one.node).receive();
-          else if (one.kind === "subscribe") world.subscribe(one.node, ...one.networks);
-          else if (one.kind === "publish") {
-            // A row never changes its network, so the network is part of its id.
-            world.publish(one.node, `${one.name}/${one.network}`, one.network, ++revision);
-          } else if (one.kind === "withdraw") world.withdraw(one.node, `${one.name}/${one.network}`);
-          checkAcknowledged(world);
-        }
-        for (const number of [1, 2, 3, 4]) if (!world.agent(number).linked) world.link(number);
-        world.settle();
-        checkConverged(world);
-      }),
-      { numRuns: 400 },
-    ),
-  );
+  forAll([fc.array(step, { maxLength: 120 })], { numRuns: 400 }, (steps) => {
+    const world = new RelayWorld(4);
+    let revision = 0;
+    for (const one of steps) {
+      if (one.kind === "flush") world.flush();
+      else if (one.kind === "service") world.setService(one.id, one.networks, one.address);
+      else if (one.kind === "link") world.link(one.node);
+      else if (one.kind === "unlink") world.unlink(one.node);
+      else if (one.kind === "gone") {
+        world.agent(one.node).linkDown();
+        world.machine.nodeGone(`n${one.node}`);
+      } else if (one.kind === "manager") world.managerReceives(one.node);
+      else if (one.kind === "agent") world.agent(one.node).receive();
+      else if (one.kind === "subscribe") world.subscribe(one.node, ...one.networks);
+      else if (one.kind === "publish") {
+        // A row never changes its network, so the network is part of its id.
+        world.publish(one.node, `${one.name}/${one.network}`, one.network, ++revision);
+      } else if (one.kind === "withdraw") world.withdraw(one.node, `${one.name}/${one.network}`);
+      checkAcknowledged(world);
+    }
+    for (const number of [1, 2, 3, 4]) if (!world.agent(number).linked) world.link(number);
+    world.settle();
+    checkConverged(world);
+  });
+  t.pass();
 });
 
 /** Checks that acknowledgements are true: every linked node on the network has the row, or a newer state of the network. */

@@ -1,5 +1,5 @@
 /** Tests the network attachments behind `docker run --network NAME` against a whole manager. */
-import { type Client, status } from "@grpc/grpc-js";
+import type { Client } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ResourceAllocatorService } from "../../../src/api/generated/docker/swarmkit/v1/resource.js";

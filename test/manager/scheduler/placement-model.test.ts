@@ -12,6 +12,7 @@ import { Rankings } from "../../../src/manager/scheduler/rankings.js";
 import { failureRank } from "../../../src/manager/scheduler/recent-failures.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
 import { WorkBudget } from "../../../src/manager/scheduler/work-budget.js";
+import { forAll } from "../../for-all.js";
 import {
   labelled,
   NOW,
@@ -128,21 +129,17 @@ test("placements and reasons match a brute-force check of every node for every t
       failing: fc.subarray(nodes.map(({ id }) => id)),
     }),
   );
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(scene, ({ nodes, running, fields, count, own, failing }) => {
-        const make = () => {
-          const state = stateOf(nodes, running);
-          for (const id of failing) for (let i = 0; i < 5; i++) fail(state, id, i);
-          return state;
-        };
-        const group = Array.from({ length: count }, (_, i) => task(`t${i}`, fields));
-        const expected = placeSimply(make(), nodes, group);
-        return JSON.stringify(answers(placeAll(make(), group, { own }))) === JSON.stringify(expected);
-      }),
-      { numRuns: 300 },
-    ),
-  );
+  forAll([scene], { numRuns: 300 }, ({ nodes, running, fields, count, own, failing }) => {
+    const make = () => {
+      const state = stateOf(nodes, running);
+      for (const id of failing) for (let i = 0; i < 5; i++) fail(state, id, i);
+      return state;
+    };
+    const group = Array.from({ length: count }, (_, i) => task(`t${i}`, fields));
+    const expected = placeSimply(make(), nodes, group);
+    return JSON.stringify(answers(placeAll(make(), group, { own }))) === JSON.stringify(expected);
+  });
+  t.pass();
 });
 
 /** Records a failed task of the service on the given node. */
@@ -173,49 +170,45 @@ test("no distribution over zones and racks that is possible is more even", (t) =
         own: fc.boolean(),
       }),
     );
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(scene, ({ shapes, start, count, own }) => {
-        const fields = { spec: { ...reserves(1e9), ...spreadOver("node.labels.zone", "node.labels.rack") } };
-        const nodes = shapes.map(({ zone, rack, room }, i) =>
-          labelled(
-            `n${i}`,
-            { zone, rack },
-            { description: { resources: { nanoCpus: (room + start[i]!) * 1e9, memoryBytes: 2 ** 40 } } },
-          ),
-        );
-        const running = start.flatMap((tasks, i) =>
-          Array.from({ length: tasks }, (_, k) => runs(`r${i}.${k}`, `n${i}`, fields)),
-        );
-        const state = stateOf(nodes, running);
-        const decisions = placeAll(
-          state,
-          Array.from({ length: count }, (_, i) => task(`t${i}`, fields)),
-          { own },
-        );
-        const placed = decisions.filter(({ entry }) => entry).length;
-        const room = shapes.reduce((sum, shape) => sum + shape.room, 0);
-        if (placed !== Math.min(count, room)) return false;
-        const got = nodes.map(({ id }, i) => start[i]! + decisions.filter(({ entry }) => entry?.id === id).length);
-        const zone = (i: number) => shapes[i]!.zone;
-        const rack = (i: number) => zone(i) + shapes[i]!.rack;
-        const all = distributions(
-          shapes.map((shape) => shape.room),
-          placed,
-        ).map((more) => more.map((n, i) => n + start[i]!));
-        const least = (list: readonly (readonly number[])[], key: (i: number) => string) =>
-          Math.min(...list.map((one) => unevenness(one, key)));
-        if (unevenness(got, zone) !== least(all, zone)) return false;
-        const zones = JSON.stringify(sums(got, zone));
-        const sameZones = all.filter((one) => JSON.stringify(sums(one, zone)) === zones);
-        if (unevenness(got, rack) !== least(sameZones, rack)) return false;
-        const racks = JSON.stringify(sums(got, rack));
-        const sameRacks = sameZones.filter((one) => JSON.stringify(sums(one, rack)) === racks);
-        return unevenness(got, String) === least(sameRacks, String);
-      }),
-      { numRuns: 400 },
-    ),
-  );
+  forAll([scene], { numRuns: 400 }, ({ shapes, start, count, own }) => {
+    const fields = { spec: { ...reserves(1e9), ...spreadOver("node.labels.zone", "node.labels.rack") } };
+    const nodes = shapes.map(({ zone, rack, room }, i) =>
+      labelled(
+        `n${i}`,
+        { zone, rack },
+        { description: { resources: { nanoCpus: (room + start[i]!) * 1e9, memoryBytes: 2 ** 40 } } },
+      ),
+    );
+    const running = start.flatMap((tasks, i) =>
+      Array.from({ length: tasks }, (_, k) => runs(`r${i}.${k}`, `n${i}`, fields)),
+    );
+    const state = stateOf(nodes, running);
+    const decisions = placeAll(
+      state,
+      Array.from({ length: count }, (_, i) => task(`t${i}`, fields)),
+      { own },
+    );
+    const placed = decisions.filter(({ entry }) => entry).length;
+    const room = shapes.reduce((sum, shape) => sum + shape.room, 0);
+    if (placed !== Math.min(count, room)) return false;
+    const got = nodes.map(({ id }, i) => start[i]! + decisions.filter(({ entry }) => entry?.id === id).length);
+    const zone = (i: number) => shapes[i]!.zone;
+    const rack = (i: number) => zone(i) + shapes[i]!.rack;
+    const all = distributions(
+      shapes.map((shape) => shape.room),
+      placed,
+    ).map((more) => more.map((n, i) => n + start[i]!));
+    const least = (list: readonly (readonly number[])[], key: (i: number) => string) =>
+      Math.min(...list.map((one) => unevenness(one, key)));
+    if (unevenness(got, zone) !== least(all, zone)) return false;
+    const zones = JSON.stringify(sums(got, zone));
+    const sameZones = all.filter((one) => JSON.stringify(sums(one, zone)) === zones);
+    if (unevenness(got, rack) !== least(sameZones, rack)) return false;
+    const racks = JSON.stringify(sums(got, rack));
+    const sameRacks = sameZones.filter((one) => JSON.stringify(sums(one, rack)) === racks);
+    return unevenness(got, String) === least(sameRacks, String);
+  });
+  t.pass();
 });
 
 /** Lists all ways to distribute `count` tasks over bins with the given capacities. */
@@ -258,68 +251,63 @@ test("incrementally updated state gives the same result as state built from scra
     fc.record({ kind: fc.constant("end" as const), pick: fc.nat(1000), isFailure: fc.boolean() }),
   );
   const services = fc.tuple(anyFields, anyFields, anyFields.map(zoned));
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(services, fc.array(event, { maxLength: 40 }), (fields, events) => {
-        const state = stateOf([]);
-        const rankings = new Rankings(state);
-        const nodes = new Map<string, Node>();
-        const living = new Map<string, Task>();
-        let made = 0;
-        for (const one of events) {
-          if (one.kind === "node") {
-            nodes.set(one.node.id, one.node);
-            state.setNode(one.node);
-          } else if (one.kind === "gone") {
-            nodes.delete(one.id);
-            state.removeNode(one.id);
-          } else if (one.kind === "end") {
-            const ids = [...living.keys()];
-            const id = ids[one.pick % ids.length];
-            if (id === undefined) continue;
-            const ended = one.isFailure ? TaskState.FAILED : TaskState.SHUTDOWN;
-            state.see({ ...living.get(id)!, status: { ...living.get(id)!.status!, state: ended } }, NOW);
-            living.delete(id);
-          } else {
-            const group = Array.from({ length: one.count }, () =>
-              task(`t${made++}`, { serviceId: `s${one.service}`, ...fields[one.service] }),
-            );
-            const wanted = requirementsOf(group[0]!, "spread");
-            const rules = rulesOf(group[0]!);
-            const { ranking, isOwn } = rankings.choose(wanted, rules, group.length);
-            // Advance in small slices, as the scheduler does.
-            while (!ranking.advance(new WorkBudget(5)));
-            const failures = [...nodes.keys()].flatMap((id) =>
-              [...(state.entry(id)?.failures ?? [])].map(([version, n]) => ({ id, version, n })),
-            );
-            const scratch = stateOf([...nodes.values()], [...living.values()]);
-            for (const { id, version, n } of failures)
-              scratch.entry(id)!.failures = new Map([...(scratch.entry(id)!.failures ?? []), [version, n]]);
-            const expected = answers(placeAll(scratch, group, { own: isOwn }));
-            const run = new GroupPlacement(state, ranking, rules, isOwn);
-            const decisions = group.map((each) => run.place(each));
-            run.end();
-            const got = answers(decisions);
-            const running = [...living.values()].filter(({ serviceId }) => serviceId === `s${one.service}`);
-            const even = (list: readonly string[]) =>
-              wanted.spread.length > 0 ? byZone([...running.map(({ nodeId }) => nodeId), ...list], nodes) : list;
-            if (JSON.stringify(even(got)) !== JSON.stringify(even(expected))) return false;
-            group.forEach((each, i) => {
-              const nodeId = decisions[i]!.entry?.id;
-              if (nodeId)
-                living.set(each.id, { ...each, nodeId, status: { ...each.status!, state: TaskState.RUNNING } });
-            });
-          }
-        }
-        return IDS.every((id) => {
-          const entry = state.entry(id);
-          const here = [...living.values()].filter(({ nodeId }) => nodeId === id);
-          return (entry?.holders ?? 0) === here.length && (entry?.tasks ?? 0) === here.length;
+  forAll([services, fc.array(event, { maxLength: 40 })], { numRuns: 300 }, (fields, events) => {
+    const state = stateOf([]);
+    const rankings = new Rankings(state);
+    const nodes = new Map<string, Node>();
+    const living = new Map<string, Task>();
+    let made = 0;
+    for (const one of events) {
+      if (one.kind === "node") {
+        nodes.set(one.node.id, one.node);
+        state.setNode(one.node);
+      } else if (one.kind === "gone") {
+        nodes.delete(one.id);
+        state.removeNode(one.id);
+      } else if (one.kind === "end") {
+        const ids = [...living.keys()];
+        const id = ids[one.pick % ids.length];
+        if (id === undefined) continue;
+        const ended = one.isFailure ? TaskState.FAILED : TaskState.SHUTDOWN;
+        state.see({ ...living.get(id)!, status: { ...living.get(id)!.status!, state: ended } }, NOW);
+        living.delete(id);
+      } else {
+        const group = Array.from({ length: one.count }, () =>
+          task(`t${made++}`, { serviceId: `s${one.service}`, ...fields[one.service] }),
+        );
+        const wanted = requirementsOf(group[0]!, "spread");
+        const rules = rulesOf(group[0]!);
+        const { ranking, isOwn } = rankings.choose(wanted, rules, group.length);
+        // Advance in small slices, as the scheduler does.
+        while (!ranking.advance(new WorkBudget(5)));
+        const failures = [...nodes.keys()].flatMap((id) =>
+          [...(state.entry(id)?.failures ?? [])].map(([version, n]) => ({ id, version, n })),
+        );
+        const scratch = stateOf([...nodes.values()], [...living.values()]);
+        for (const { id, version, n } of failures)
+          scratch.entry(id)!.failures = new Map([...(scratch.entry(id)!.failures ?? []), [version, n]]);
+        const expected = answers(placeAll(scratch, group, { own: isOwn }));
+        const run = new GroupPlacement(state, ranking, rules, isOwn);
+        const decisions = group.map((each) => run.place(each));
+        run.end();
+        const got = answers(decisions);
+        const running = [...living.values()].filter(({ serviceId }) => serviceId === `s${one.service}`);
+        const even = (list: readonly string[]) =>
+          wanted.spread.length > 0 ? byZone([...running.map(({ nodeId }) => nodeId), ...list], nodes) : list;
+        if (JSON.stringify(even(got)) !== JSON.stringify(even(expected))) return false;
+        group.forEach((each, i) => {
+          const nodeId = decisions[i]!.entry?.id;
+          if (nodeId) living.set(each.id, { ...each, nodeId, status: { ...each.status!, state: TaskState.RUNNING } });
         });
-      }),
-      { numRuns: 300 },
-    ),
-  );
+      }
+    }
+    return IDS.every((id) => {
+      const entry = state.entry(id);
+      const here = [...living.values()].filter(({ nodeId }) => nodeId === id);
+      return (entry?.holders ?? 0) === here.length && (entry?.tasks ?? 0) === here.length;
+    });
+  });
+  t.pass();
 });
 
 function zoned(fields: TaskFields): TaskFields {
@@ -339,23 +327,15 @@ function byZone(list: readonly string[], nodes: ReadonlyMap<string, Node>): read
 }
 
 test("shares differ by at most one", (t) => {
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(
-        fc.integer({ min: 1, max: 12 }),
-        fc.integer({ min: 0, max: 60 }),
-        fc.boolean(),
-        (nodeCount, count, own) => {
-          const state = stateOf(Array.from({ length: nodeCount }, (_, i) => ready(`n${i}`)));
-          placeAll(
-            state,
-            Array.from({ length: count }, (_, i) => task(`t${i}`)),
-            { own },
-          );
-          const counts = Array.from({ length: nodeCount }, (_, i) => state.entry(`n${i}`)!.tasks);
-          return Math.max(...counts) - Math.min(...counts) <= 1 && counts.reduce((a, b) => a + b, 0) === count;
-        },
-      ),
-    ),
-  );
+  forAll([fc.integer({ min: 1, max: 12 }), fc.integer({ min: 0, max: 60 }), fc.boolean()], (nodeCount, count, own) => {
+    const state = stateOf(Array.from({ length: nodeCount }, (_, i) => ready(`n${i}`)));
+    placeAll(
+      state,
+      Array.from({ length: count }, (_, i) => task(`t${i}`)),
+      { own },
+    );
+    const counts = Array.from({ length: nodeCount }, (_, i) => state.entry(`n${i}`)!.tasks);
+    return Math.max(...counts) - Math.min(...counts) <= 1 && counts.reduce((a, b) => a + b, 0) === count;
+  });
+  t.pass();
 });

@@ -7,6 +7,7 @@ import { Ranking } from "../../../src/manager/scheduler/ranking.js";
 import { type Move, planRebalance } from "../../../src/manager/scheduler/rebalance.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
 import { WorkBudget } from "../../../src/manager/scheduler/work-budget.js";
+import { forAll } from "../../for-all.js";
 import { labelled, ready, reserves, runs, spreadOver, stateOf, type TaskFields, task } from "./sample-cluster.js";
 
 const MANY = { moves: 1000 };
@@ -88,30 +89,26 @@ test("in the end nothing differs by two that could be moved, every move was wort
     start: fc.array(fc.integer({ min: 0, max: 8 }), { minLength: 2, maxLength: 7 }),
     limit: fc.integer({ min: 0, max: 40 }),
   });
-  t.notThrows(() =>
-    fc.assert(
-      fc.property(scene, ({ start, limit }) => {
-        const ids = start.map((_, i) => `n${i}`);
-        const nodes = ids.map((id) => ready(id));
-        const tasks = tasksOn(Object.fromEntries(ids.map((id, i) => [id, start[i]!])));
-        const state = stateOf(nodes, tasks);
-        const moves = plan(state, tasks, {}, { moves: limit });
-        const counts = [...start];
-        for (const { from, to } of moves) {
-          if (counts[ids.indexOf(from)]! - counts[ids.indexOf(to)]! < 2) return false;
-          counts[ids.indexOf(from)]!--;
-          counts[ids.indexOf(to)]!++;
-        }
-        const total = start.reduce((sum, count) => sum + count, 0);
-        const ceiling = Math.ceil(total / ids.length);
-        const floor = Math.floor(total / ids.length);
-        const over = start.reduce((sum, count) => sum + Math.max(0, count - ceiling), 0);
-        const under = start.reduce((sum, count) => sum + Math.max(0, floor - count), 0);
-        const needed = Math.max(over, under);
-        if (moves.length !== Math.min(limit, needed)) return false;
-        return moves.length < needed || Math.max(...counts) - Math.min(...counts) <= 1;
-      }),
-      { numRuns: 300 },
-    ),
-  );
+  forAll([scene], { numRuns: 300 }, ({ start, limit }) => {
+    const ids = start.map((_, i) => `n${i}`);
+    const nodes = ids.map((id) => ready(id));
+    const tasks = tasksOn(Object.fromEntries(ids.map((id, i) => [id, start[i]!])));
+    const state = stateOf(nodes, tasks);
+    const moves = plan(state, tasks, {}, { moves: limit });
+    const counts = [...start];
+    for (const { from, to } of moves) {
+      if (counts[ids.indexOf(from)]! - counts[ids.indexOf(to)]! < 2) return false;
+      counts[ids.indexOf(from)]!--;
+      counts[ids.indexOf(to)]!++;
+    }
+    const total = start.reduce((sum, count) => sum + count, 0);
+    const ceiling = Math.ceil(total / ids.length);
+    const floor = Math.floor(total / ids.length);
+    const over = start.reduce((sum, count) => sum + Math.max(0, count - ceiling), 0);
+    const under = start.reduce((sum, count) => sum + Math.max(0, floor - count), 0);
+    const needed = Math.max(over, under);
+    if (moves.length !== Math.min(limit, needed)) return false;
+    return moves.length < needed || Math.max(...counts) - Math.min(...counts) <= 1;
+  });
+  t.pass();
 });

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { type MergeLane, OrderedMerge } from "../../../src/model/logs/ordered-merge.js";
+import { forAll } from "../../for-all.js";
 
 const numbers = () => new OrderedMerge<number>((a, b) => a - b);
 
@@ -61,31 +62,29 @@ test("equal items come out in the order in which their sources were opened", (t)
 
 test("sources in order, offered in any pieces, come out as one sorted list", (t) => {
   const source = fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 30 }).map((list) => list.sort((a, b) => a - b));
-  fc.assert(
-    fc.property(fc.array(source, { maxLength: 8 }), fc.integer({ min: 1, max: 7 }), (sources, piece) => {
-      const merge = numbers();
-      const left = sources.map((list) => [...list]);
-      const lanes: MergeLane<number>[] = [];
-      const due = new Set<number>();
-      const feed = () => {
-        for (const at of [...due]) {
-          due.delete(at);
-          const next = left[at]!.splice(0, piece);
-          if (next.length > 0) lanes[at]!.offer(next);
-          else lanes[at]!.close();
-        }
-      };
-      sources.forEach((_list, at) => {
-        lanes.push(merge.open(() => due.add(at)));
-        due.add(at);
-      });
-      const out: number[] = [];
-      for (feed(); merge.isReady; feed()) out.push(...merge.take(piece));
-      t.deepEqual(
-        out,
-        sources.flat().sort((a, b) => a - b),
-      );
-      t.true(lanes.every((lane) => lane.isClosed));
-    }),
-  );
+  forAll([fc.array(source, { maxLength: 8 }), fc.integer({ min: 1, max: 7 })], (sources, piece) => {
+    const merge = numbers();
+    const left = sources.map((list) => [...list]);
+    const lanes: MergeLane<number>[] = [];
+    const due = new Set<number>();
+    const feed = () => {
+      for (const at of [...due]) {
+        due.delete(at);
+        const next = left[at]!.splice(0, piece);
+        if (next.length > 0) lanes[at]!.offer(next);
+        else lanes[at]!.close();
+      }
+    };
+    sources.forEach((_list, at) => {
+      lanes.push(merge.open(() => due.add(at)));
+      due.add(at);
+    });
+    const out: number[] = [];
+    for (feed(); merge.isReady; feed()) out.push(...merge.take(piece));
+    t.deepEqual(
+      out,
+      sources.flat().sort((a, b) => a - b),
+    );
+    t.true(lanes.every((lane) => lane.isClosed));
+  });
 });

@@ -4,6 +4,7 @@ import { LogMessage, LogStream } from "../../../src/api/generated/docker/swarmki
 import { nanosOf, timestampOfNanos } from "../../../src/api/time.js";
 import { linesOfTail, notice, tailOf } from "../../../src/model/logs/log-protocol.js";
 import { ResumePoint } from "../../../src/model/logs/resume-point.js";
+import { forAll } from "../../for-all.js";
 
 const line = (taskId: string, nanos: number, text = "", stream = LogStream.LOG_STREAM_STDOUT) =>
   LogMessage.fromPartial({
@@ -15,25 +16,23 @@ const line = (taskId: string, nanos: number, text = "", stream = LogStream.LOG_S
 
 test("after a break a log that is read again from any earlier line gives what is new, and nothing twice", (t) => {
   const log = fc.array(fc.tuple(fc.constantFrom("a", "b"), fc.integer({ min: 0, max: 3 })), { maxLength: 30 });
-  fc.assert(
-    fc.property(log, fc.nat(30), fc.nat(30), (steps, first, back) => {
-      let now = 0;
-      const lines = steps.map(([task, step], number) => {
-        now += step;
-        return line(task, now, String(number));
-      });
-      const read = Math.min(first, lines.length);
-      const point = new ResumePoint();
-      const taken = lines.slice(0, read).filter((one) => point.take(one));
-      t.is(taken.length, read, "without a break all are new");
-      point.broke();
-      // The stream resumes from a timestamp, so all lines with that timestamp are sent again.
-      const from = lines[Math.max(0, read - back)]?.timestamp;
-      const again = lines.filter(({ timestamp }) => nanosOf(timestamp) >= nanosOf(from));
-      taken.push(...again.filter((one) => point.take(one)));
-      t.deepEqual(taken.map(({ data }) => data.toString()).sort(), lines.map(({ data }) => data.toString()).sort());
-    }),
-  );
+  forAll([log, fc.nat(30), fc.nat(30)], (steps, first, back) => {
+    let now = 0;
+    const lines = steps.map(([task, step], number) => {
+      now += step;
+      return line(task, now, String(number));
+    });
+    const read = Math.min(first, lines.length);
+    const point = new ResumePoint();
+    const taken = lines.slice(0, read).filter((one) => point.take(one));
+    t.is(taken.length, read, "without a break all are new");
+    point.broke();
+    // The stream resumes from a timestamp, so all lines with that timestamp are sent again.
+    const from = lines[Math.max(0, read - back)]?.timestamp;
+    const again = lines.filter(({ timestamp }) => nanosOf(timestamp) >= nanosOf(from));
+    taken.push(...again.filter((one) => point.take(one)));
+    t.deepEqual(taken.map(({ data }) => data.toString()).sort(), lines.map(({ data }) => data.toString()).sort());
+  });
 });
 
 test("a clock that was set back loses no line", (t) => {

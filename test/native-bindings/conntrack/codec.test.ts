@@ -14,6 +14,7 @@ import { AF_INET, AF_INET6 } from "../../../native-bindings/libc.js";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { parseAttributes, parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
+import { forAll } from "../../for-all.js";
 import { parseMutants } from "../mutate.js";
 
 const u32 = fc.nat(0xffffffff);
@@ -64,15 +65,12 @@ function payloadOf(write: (writer: MessageWriter) => void): Buffer {
 }
 
 test("conntrack entries round-trip in both directions", (t) => {
-  fc.assert(
-    fc.property(entry, (value) => {
-      const bytes = payloadOf((writer) => writeConntrackEntry(writer, value));
-      const parsed = parseConntrackEntry(bytes);
-      t.deepEqual(parsed, value);
-      t.true(payloadOf((writer) => writeConntrackEntry(writer, parsed)).equals(bytes));
-    }),
-    { numRuns: 300 },
-  );
+  forAll([entry], { numRuns: 300 }, (value) => {
+    const bytes = payloadOf((writer) => writeConntrackEntry(writer, value));
+    const parsed = parseConntrackEntry(bytes);
+    t.deepEqual(parsed, value);
+    t.true(payloadOf((writer) => writeConntrackEntry(writer, parsed)).equals(bytes));
+  });
 });
 
 const udp: Tuple = {

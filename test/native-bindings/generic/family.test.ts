@@ -9,6 +9,7 @@ import {
 import { findFamily, GenericSocket } from "../../../native-bindings/generic/socket.js";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
+import { forAll } from "../../for-all.js";
 
 const u32 = fc.integer({ min: 0, max: 0xffffffff });
 const name = fc.string({
@@ -45,31 +46,28 @@ test("a family name that does not fit its field is refused", (t) => {
 });
 
 test("a family survives the wire", (t) => {
-  fc.assert(fc.property(family, (value) => t.deepEqual(parseFamily(encode(value)), value)));
+  forAll([family], (value) => t.deepEqual(parseFamily(encode(value)), value));
   t.pass();
 });
 
 test("mutated answers of the controller are parsed or refused as malformed, nothing else", (t) => {
   let refused = 0;
-  fc.assert(
-    fc.property(
-      family,
-      fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 20, maxLength: 20 }),
-      (value, mutations) => {
-        const bytes = encode(value);
-        for (const [at, byte] of mutations) {
-          const mutated = Buffer.from(bytes);
-          mutated[at % bytes.length] = byte;
-          try {
-            parseFamily(mutated);
-          } catch (error) {
-            if (!(error instanceof NetlinkFormatError)) throw error;
-            refused++;
-          }
-        }
-      },
-    ),
+  forAll(
+    [family, fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 20, maxLength: 20 })],
     { numRuns: 500 },
+    (value, mutations) => {
+      const bytes = encode(value);
+      for (const [at, byte] of mutations) {
+        const mutated = Buffer.from(bytes);
+        mutated[at % bytes.length] = byte;
+        try {
+          parseFamily(mutated);
+        } catch (error) {
+          if (!(error instanceof NetlinkFormatError)) throw error;
+          refused++;
+        }
+      }
+    },
   );
   t.true(refused > 0);
 });

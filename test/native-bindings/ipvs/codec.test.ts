@@ -10,6 +10,7 @@ import { parseTimeouts, writeTimeouts } from "../../../native-bindings/ipvs/time
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
+import { forAll } from "../../for-all.js";
 import { addressOf, destination, service } from "./arbitraries.js";
 
 function message(command: number, write: (writer: MessageWriter) => void): Buffer {
@@ -26,29 +27,23 @@ const encodeDestination = (value: IpvsDestinationReport) =>
   message(5, (writer) => writeDestinationReport(writer, value));
 
 test("services survive the wire", (t) => {
-  fc.assert(fc.property(service, (value) => t.deepEqual(parseService(attributesOf(encodeService(value))), value)));
+  forAll([service], (value) => t.deepEqual(parseService(attributesOf(encodeService(value))), value));
 });
 
 test("destinations survive the wire", (t) => {
-  fc.assert(
-    fc.property(destination, (value) => t.deepEqual(parseDestination(attributesOf(encodeDestination(value))), value)),
-  );
+  forAll([destination], (value) => t.deepEqual(parseDestination(attributesOf(encodeDestination(value))), value));
 });
 
 test("timeouts survive the wire", (t) => {
   const seconds = fc.integer({ min: 0, max: 0xffffffff });
-  fc.assert(
-    fc.property(fc.record({ tcpS: seconds, tcpFinS: seconds, udpS: seconds }), (value) =>
-      t.deepEqual(parseTimeouts(attributesOf(message(12, (writer) => writeTimeouts(writer, value)))), value),
-    ),
+  forAll([fc.record({ tcpS: seconds, tcpFinS: seconds, udpS: seconds })], (value) =>
+    t.deepEqual(parseTimeouts(attributesOf(message(12, (writer) => writeTimeouts(writer, value)))), value),
   );
 });
 
 test("addresses survive the wire", (t) => {
   for (const family of ["ipv4", "ipv6"] as const) {
-    fc.assert(
-      fc.property(addressOf(family), (address) => t.is(decodeAddress(family, encodeAddress(family, address)), address)),
-    );
+    forAll([addressOf(family)], (address) => t.is(decodeAddress(family, encodeAddress(family, address)), address));
   }
 });
 
@@ -93,8 +88,10 @@ test("100,000 mutated messages are read or refused as malformed, nothing else", 
       refused++;
     }
   };
-  fc.assert(
-    fc.property(service, destination, fc.array(mutation, { minLength: 50, maxLength: 50 }), (s, d, mutations) => {
+  forAll(
+    [service, destination, fc.array(mutation, { minLength: 50, maxLength: 50 })],
+    { numRuns: 1000 },
+    (s, d, mutations) => {
       const [serviceBytes, destinationBytes] = [encodeService(s), encodeDestination(d)];
       for (const [at, byte] of mutations) {
         const [one, two] = [Buffer.from(serviceBytes), Buffer.from(destinationBytes)];
@@ -103,8 +100,7 @@ test("100,000 mutated messages are read or refused as malformed, nothing else", 
         attempt(() => parseService(attributesOf(one)));
         attempt(() => parseDestination(attributesOf(two.subarray(0, two.length - (at % 5)))));
       }
-    }),
-    { numRuns: 1000 },
+    },
   );
   t.is(read + refused, 100_000);
   t.true(read > 1000 && refused > 1000);

@@ -18,12 +18,13 @@ import {
 } from "../../../native-bindings/netlink/message-reader.js";
 import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
 import { parseAcknowledgement } from "../../../native-bindings/netlink/socket.js";
+import { forAll } from "../../for-all.js";
 import { parseMutants } from "../mutate.js";
 import { acknowledgement, datagram } from "./scripted-kernel.js";
 
 test("every kind of attribute comes back", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       fc.nat(0xff),
       fc.nat(0xffff),
       fc.nat(0xffffffff),
@@ -31,32 +32,32 @@ test("every kind of attribute comes back", (t) => {
       fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
       fc.string({ unit: fc.constantFrom("a", "é", "漢", " ") }),
       fc.uint8Array({ maxLength: 40 }),
-      (u8, u16, u32, i32, u64, text, bytes) => {
-        const writer = new MessageWriter(16);
-        writer
-          .begin(1, 2)
-          .attrU8(1, u8)
-          .attrU16(2, u16)
-          .attrU16be(3, u16)
-          .attrU32(4, u32)
-          .attrU32be(5, u32)
-          .attrI32(6, i32);
-        writer.attrU64(7, u64).attrU64be(8, u64).attrString(9, text).attrBytes(10, bytes).attrFlag(11).end();
-        const [message] = parseMessages(writer.bytes());
-        const found = parseAttributes(message!.payload);
-        t.is(readU8(found.get(1)!), u8);
-        t.is(readU16(found.get(2)!), u16);
-        t.is(readU16be(found.get(3)!), u16);
-        t.is(readU32(found.get(4)!), u32);
-        t.is(readU32be(found.get(5)!), u32);
-        t.is(readI32(found.get(6)!), i32);
-        t.is(readU64(found.get(7)!), u64);
-        t.is(readU64be(found.get(8)!), u64);
-        t.is(readString(found.get(9)!), text);
-        t.deepEqual([...found.get(10)!], [...bytes]);
-        t.is(found.get(11)?.length, 0);
-      },
-    ),
+    ],
+    (u8, u16, u32, i32, u64, text, bytes) => {
+      const writer = new MessageWriter(16);
+      writer
+        .begin(1, 2)
+        .attrU8(1, u8)
+        .attrU16(2, u16)
+        .attrU16be(3, u16)
+        .attrU32(4, u32)
+        .attrU32be(5, u32)
+        .attrI32(6, i32);
+      writer.attrU64(7, u64).attrU64be(8, u64).attrString(9, text).attrBytes(10, bytes).attrFlag(11).end();
+      const [message] = parseMessages(writer.bytes());
+      const found = parseAttributes(message!.payload);
+      t.is(readU8(found.get(1)!), u8);
+      t.is(readU16(found.get(2)!), u16);
+      t.is(readU16be(found.get(3)!), u16);
+      t.is(readU32(found.get(4)!), u32);
+      t.is(readU32be(found.get(5)!), u32);
+      t.is(readI32(found.get(6)!), i32);
+      t.is(readU64(found.get(7)!), u64);
+      t.is(readU64be(found.get(8)!), u64);
+      t.is(readString(found.get(9)!), text);
+      t.deepEqual([...found.get(10)!], [...bytes]);
+      t.is(found.get(11)?.length, 0);
+    },
   );
 });
 

@@ -5,61 +5,44 @@ import { type NetlinkMessage, parseMessages } from "../../../native-bindings/net
 import { NftBatch } from "../../../native-bindings/nftables/batch.js";
 import { decodeComment, encodeComment } from "../../../native-bindings/nftables/comment.js";
 import { parseChain, parseElements, parseRule, parseSet } from "../../../native-bindings/nftables/object-reader.js";
+import { forAll } from "../../for-all.js";
 import { anyChain, anyElements, anyRule, anySet } from "./arbitraries.js";
 
 const RUNS = { numRuns: 500 };
 
 test("rules read back as they were written", (t) => {
-  fc.assert(
-    fc.property(anyRule, (rule) => same(parseRule(onlyMessage(new NftBatch().addRule(rule))), rule)),
-    RUNS,
-  );
+  forAll([anyRule], RUNS, (rule) => same(parseRule(onlyMessage(new NftBatch().addRule(rule))), rule));
   t.pass();
 });
 
 test("chains read back as they were written", (t) => {
-  fc.assert(
-    fc.property(anyChain, (chain) => same(parseChain(onlyMessage(new NftBatch().addChain(chain))), chain)),
-    RUNS,
-  );
+  forAll([anyChain], RUNS, (chain) => same(parseChain(onlyMessage(new NftBatch().addChain(chain))), chain));
   t.pass();
 });
 
 test("sets read back as they were written", (t) => {
-  fc.assert(
-    fc.property(anySet, (set) => same(parseSet(onlyMessage(new NftBatch().addSet(set))), set)),
-    RUNS,
-  );
+  forAll([anySet], RUNS, (set) => same(parseSet(onlyMessage(new NftBatch().addSet(set))), set));
   t.pass();
 });
 
 test("elements read back as they were written, over as many messages as they take", (t) => {
-  fc.assert(
-    fc.property(anyElements, (elements) => {
-      const batch = new NftBatch().addElements({ family: "ip", table: "t", name: "s" }, elements);
-      const read = changes(batch).flatMap((message) => parseElements(message).elements);
-      return same(read, elements);
-    }),
-    { numRuns: 200 },
-  );
+  forAll([anyElements], { numRuns: 200 }, (elements) => {
+    const batch = new NftBatch().addElements({ family: "ip", table: "t", name: "s" }, elements);
+    const read = changes(batch).flatMap((message) => parseElements(message).elements);
+    return same(read, elements);
+  });
   t.pass();
 });
 
 test("comments read back as they were written; other user data holds none", (t) => {
-  fc.assert(
-    fc.property(fc.string({ maxLength: 30, unit: "grapheme" }), (comment) => {
-      fc.pre(!comment.includes("\0"));
-      return decodeComment(encodeComment(comment)) === comment;
-    }),
-    RUNS,
-  );
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
-      const comment = decodeComment(bytes);
-      return comment === undefined || typeof comment === "string";
-    }),
-    RUNS,
-  );
+  forAll([fc.string({ maxLength: 30, unit: "grapheme" })], RUNS, (comment) => {
+    fc.pre(!comment.includes("\0"));
+    return decodeComment(encodeComment(comment)) === comment;
+  });
+  forAll([fc.uint8Array({ maxLength: 300 })], RUNS, (bytes) => {
+    const comment = decodeComment(bytes);
+    return comment === undefined || typeof comment === "string";
+  });
   t.is(decodeComment(undefined), undefined);
   t.is(decodeComment(Buffer.from([0, 9, 65])), undefined);
   t.throws(() => encodeComment("x".repeat(128)), { instanceOf: RangeError });

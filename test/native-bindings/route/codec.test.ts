@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import type fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
@@ -26,6 +26,7 @@ import {
   writeRouteQuery,
 } from "../../../native-bindings/route/route.js";
 import { parseRule, writeRule, writeRuleDump } from "../../../native-bindings/route/rule.js";
+import { forAll } from "../../for-all.js";
 import * as random from "./arbitraries.js";
 
 function payloadOf(write: (writer: MessageWriter) => void): Buffer {
@@ -43,15 +44,12 @@ function roundTrip<T>(
   parse: (payload: Buffer) => T,
 ): void {
   test(`${name}: object, bytes, object; and bytes, object, bytes`, (t) => {
-    fc.assert(
-      fc.property(values, (value) => {
-        const bytes = payloadOf((writer) => write(writer, value));
-        const parsed = parse(bytes);
-        t.deepEqual(parsed, value);
-        t.true(payloadOf((writer) => write(writer, parsed)).equals(bytes));
-      }),
-      { numRuns: 300 },
-    );
+    forAll([values], { numRuns: 300 }, (value) => {
+      const bytes = payloadOf((writer) => write(writer, value));
+      const parsed = parse(bytes);
+      t.deepEqual(parsed, value);
+      t.true(payloadOf((writer) => write(writer, parsed)).equals(bytes));
+    });
   });
 }
 
@@ -87,23 +85,18 @@ function expectedSpec(spec: LinkSpec): Link {
 }
 
 test("a link specification round-trips through its message", (t) => {
-  fc.assert(
-    fc.property(random.linkSpec, (spec) => {
-      t.deepEqual(parseLink(payloadOf((writer) => writeLinkSpec(writer, spec))), expectedSpec(spec));
-    }),
-    { numRuns: 300 },
-  );
+  forAll([random.linkSpec], { numRuns: 300 }, (spec) => {
+    t.deepEqual(parseLink(payloadOf((writer) => writeLinkSpec(writer, spec))), expectedSpec(spec));
+  });
 });
 
 test("bridge port options are parsed from IFLA_LINKINFO and from IFLA_PROTINFO", (t) => {
-  fc.assert(
-    fc.property(random.bridgePortOptions, (options) => {
-      const asked = payloadOf((writer) => writeBridgePortChange(writer, 7, options));
-      t.deepEqual(parseLink(asked).port, options);
-      const told = Buffer.concat([Buffer.alloc(rt.IFINFOMSG_BYTES), slaveInfo(asked.subarray(rt.IFINFOMSG_BYTES + 4))]);
-      t.deepEqual(parseLink(told).port, options);
-    }),
-  );
+  forAll([random.bridgePortOptions], (options) => {
+    const asked = payloadOf((writer) => writeBridgePortChange(writer, 7, options));
+    t.deepEqual(parseLink(asked).port, options);
+    const told = Buffer.concat([Buffer.alloc(rt.IFINFOMSG_BYTES), slaveInfo(asked.subarray(rt.IFINFOMSG_BYTES + 4))]);
+    t.deepEqual(parseLink(told).port, options);
+  });
 });
 
 function slaveInfo(options: Buffer): Buffer {

@@ -12,6 +12,7 @@ import type {
   WireguardPeer,
   WireguardPeerReport,
 } from "../../../native-bindings/wireguard/device.js";
+import { forAll } from "../../for-all.js";
 
 const u16 = fc.integer({ min: 0, max: 0xffff });
 const u32 = fc.integer({ min: 0, max: 0xffffffff });
@@ -62,43 +63,39 @@ const attributesOf = (bytes: Buffer): Attributes => parseGeneric(parseMessages(b
 const encode = (value: WireguardDevice) => message((writer) => writeDeviceReport(writer, value));
 
 test("devices survive the wire", (t) => {
-  fc.assert(fc.property(device, (value) => t.deepEqual(parseDevice([attributesOf(encode(value))]), value)));
+  forAll([device], (value) => t.deepEqual(parseDevice([attributesOf(encode(value))]), value));
 });
 
 test("a dump of several messages gives one device, and a peer that is continued stays one", (t) => {
-  fc.assert(
-    fc.property(device, fc.nat(), (value, at) => {
-      const split = value.peers.length === 0 ? 0 : at % value.peers.length;
-      const rest = value.peers.slice(split);
-      const cut = rest[0]?.allowedAddresses.slice(0, 1) ?? [];
-      const first = rest.slice(0, 1).map((one) => ({ ...one, allowedAddresses: cut }));
-      const continued = rest.map((one, index) =>
-        index === 0 ? { ...one, allowedAddresses: one.allowedAddresses.slice(1), sentBytes: 0 } : one,
-      );
-      const messages = [
-        { ...value, peers: [...value.peers.slice(0, split), ...first] },
-        { ...value, peers: continued },
-      ];
-      t.deepEqual(parseDevice(messages.map((one) => attributesOf(encode(one)))), value);
-    }),
-  );
+  forAll([device, fc.nat()], (value, at) => {
+    const split = value.peers.length === 0 ? 0 : at % value.peers.length;
+    const rest = value.peers.slice(split);
+    const cut = rest[0]?.allowedAddresses.slice(0, 1) ?? [];
+    const first = rest.slice(0, 1).map((one) => ({ ...one, allowedAddresses: cut }));
+    const continued = rest.map((one, index) =>
+      index === 0 ? { ...one, allowedAddresses: one.allowedAddresses.slice(1), sentBytes: 0 } : one,
+    );
+    const messages = [
+      { ...value, peers: [...value.peers.slice(0, split), ...first] },
+      { ...value, peers: continued },
+    ];
+    t.deepEqual(parseDevice(messages.map((one) => attributesOf(encode(one)))), value);
+  });
 });
 
 test("an encoded peer change parses back to the same peer", (t) => {
-  fc.assert(
-    fc.property(fc.uniqueArray(peer, { selector: ({ publicKey }) => publicKey, minLength: 1 }), (peers) => {
-      const bytes = message((writer) => {
-        writeChange(writer, "wg0", { peers });
-        // The decoder requires the interface index, which the kernel's replies include.
-        writer.attrU32(1, 7);
-      });
-      const read = parseDevice([attributesOf(bytes)]).peers;
-      t.deepEqual(
-        read.map(({ lastHandshakeMs, receivedBytes, sentBytes, ...settings }) => settings),
-        peers,
-      );
-    }),
-  );
+  forAll([fc.uniqueArray(peer, { selector: ({ publicKey }) => publicKey, minLength: 1 })], (peers) => {
+    const bytes = message((writer) => {
+      writeChange(writer, "wg0", { peers });
+      // The decoder requires the interface index, which the kernel's replies include.
+      writer.attrU32(1, 7);
+    });
+    const read = parseDevice([attributesOf(bytes)]).peers;
+    t.deepEqual(
+      read.map(({ lastHandshakeMs, receivedBytes, sentBytes, ...settings }) => settings),
+      peers,
+    );
+  });
 });
 
 test("a private key is written and never read", (t) => {
@@ -146,23 +143,20 @@ for (const [what, change] of [
 test("mutated messages are read or refused as malformed, nothing else", (t) => {
   const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
   let [read, refused] = [0, 0];
-  fc.assert(
-    fc.property(device, fc.array(mutation, { minLength: 50, maxLength: 50 }), (value, mutations) => {
-      const bytes = encode(value);
-      for (const [at, byte] of mutations) {
-        const mutated = Buffer.from(bytes);
-        mutated[at % mutated.length] = byte;
-        try {
-          parseDevice([attributesOf(mutated.subarray(0, mutated.length - (at % 5)))]);
-          read++;
-        } catch (error) {
-          if (!(error instanceof NetlinkFormatError)) throw error;
-          refused++;
-        }
+  forAll([device, fc.array(mutation, { minLength: 50, maxLength: 50 })], { numRuns: 400 }, (value, mutations) => {
+    const bytes = encode(value);
+    for (const [at, byte] of mutations) {
+      const mutated = Buffer.from(bytes);
+      mutated[at % mutated.length] = byte;
+      try {
+        parseDevice([attributesOf(mutated.subarray(0, mutated.length - (at % 5)))]);
+        read++;
+      } catch (error) {
+        if (!(error instanceof NetlinkFormatError)) throw error;
+        refused++;
       }
-    }),
-    { numRuns: 400 },
-  );
+    }
+  });
   t.is(read + refused, 20_000);
   t.true(read > 500 && refused > 500);
 });

@@ -12,6 +12,7 @@ import {
   parsePolicy,
   type XfrmOperation,
 } from "../../../native-bindings/xfrm/index.js";
+import { forAll } from "../../for-all.js";
 import { parseMutants } from "../mutate.js";
 
 const u8 = fc.nat(0xff);
@@ -75,28 +76,22 @@ function payloadOf({ write }: XfrmOperation): Buffer {
 }
 
 test("associations round-trip in both directions", (t) => {
-  fc.assert(
-    fc.property(association, (value) => {
-      const bytes = payloadOf(addAssociation(value));
-      const { usage, ...parsed } = parseAssociation(bytes);
-      t.deepEqual(parsed, value);
-      t.is(usage.sentSequence, 0);
-      t.true(payloadOf(addAssociation(parsed)).equals(bytes));
-    }),
-    { numRuns: 300 },
-  );
+  forAll([association], { numRuns: 300 }, (value) => {
+    const bytes = payloadOf(addAssociation(value));
+    const { usage, ...parsed } = parseAssociation(bytes);
+    t.deepEqual(parsed, value);
+    t.is(usage.sentSequence, 0);
+    t.true(payloadOf(addAssociation(parsed)).equals(bytes));
+  });
 });
 
 test("policies round-trip in both directions", (t) => {
-  fc.assert(
-    fc.property(policy, (value) => {
-      const bytes = payloadOf(addPolicy(value));
-      const parsed = parsePolicy(bytes);
-      t.deepEqual(parsed, value);
-      t.true(payloadOf(addPolicy(parsed)).equals(bytes));
-    }),
-    { numRuns: 300 },
-  );
+  forAll([policy], { numRuns: 300 }, (value) => {
+    const bytes = payloadOf(addPolicy(value));
+    const parsed = parsePolicy(bytes);
+    t.deepEqual(parsed, value);
+    t.true(payloadOf(addPolicy(parsed)).equals(bytes));
+  });
 });
 
 const isExpected = (error: unknown) => error instanceof NetlinkFormatError;

@@ -8,6 +8,7 @@ import {
 } from "../../../netns/packet-filter/iptables-compile.js";
 import type { PacketRule } from "../../../netns/packet-filter/rules.js";
 import { HOOK_STAGES } from "../../../netns/packet-filter/stage.js";
+import { forAll } from "../../for-all.js";
 
 const CASES: readonly [rule: Omit<PacketRule, "key">, lines: string[]][] = [
   [
@@ -97,19 +98,16 @@ for (const [rule, lines] of CASES) {
 }
 
 test("chunks of ports hold every port once, and never more than multiport takes", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.nat({ max: 300 }), { minLength: 1, maxLength: 200 }), (ports) => {
-      const chunks = multiportChunks(ports).map((chunk) => chunk.split(","));
-      const places = chunks.map((items) => items.reduce((sum, item) => sum + (item.includes(":") ? 2 : 1), 0));
-      const held = chunks.flat().flatMap((item) => {
-        const [first, last = first] = item.split(":").map(Number) as [number, number?];
-        return Array.from({ length: last - first + 1 }, (_, index) => first + index);
-      });
-      const wanted = [...new Set(ports)].sort((a, b) => a - b);
-      return places.every((count) => count <= 15) && JSON.stringify(held) === JSON.stringify(wanted);
-    }),
-    { numRuns: 2000 },
-  );
+  forAll([fc.array(fc.nat({ max: 300 }), { minLength: 1, maxLength: 200 })], { numRuns: 2000 }, (ports) => {
+    const chunks = multiportChunks(ports).map((chunk) => chunk.split(","));
+    const places = chunks.map((items) => items.reduce((sum, item) => sum + (item.includes(":") ? 2 : 1), 0));
+    const held = chunks.flat().flatMap((item) => {
+      const [first, last = first] = item.split(":").map(Number) as [number, number?];
+      return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+    });
+    const wanted = [...new Set(ports)].sort((a, b) => a - b);
+    return places.every((count) => count <= 15) && JSON.stringify(held) === JSON.stringify(wanted);
+  });
   t.deepEqual(multiportChunks([5, 4, 3, 80, 443, 442]), ["3:5,80,442:443"]);
   t.deepEqual(multiportChunks(Array.from({ length: 20_000 }, (_, index) => index)), ["0:19999"]);
 });

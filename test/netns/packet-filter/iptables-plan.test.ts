@@ -4,6 +4,7 @@ import { compileIptables } from "../../../netns/packet-filter/iptables-compile.j
 import { compareIptables, restoreInput } from "../../../netns/packet-filter/iptables-plan.js";
 import { parseIptablesSave, splitWords } from "../../../netns/packet-filter/iptables-save.js";
 import type { PacketRules } from "../../../netns/packet-filter/rules.js";
+import { forAll } from "../../for-all.js";
 
 const RULES: PacketRules = [
   { key: "a/1", hook: "forward", match: { source: "10.0.0.1" }, action: { kind: "drop" } },
@@ -147,13 +148,10 @@ test("a line that this version prints otherwise counts as it is printed", (t) =>
 });
 
 test("words read back as they were quoted; any text parses", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.string({ minLength: 1 }).filter((word) => !/[\n\r]/.test(word))), (words) => {
-      const line = words.map((word) => `"${word.replaceAll(/["\\]/g, "\\$&")}"`).join(" ");
-      return JSON.stringify(splitWords(line)) === JSON.stringify(words);
-    }),
-    { numRuns: 1000 },
-  );
+  forAll([fc.array(fc.string({ minLength: 1 }).filter((word) => !/[\n\r]/.test(word)))], { numRuns: 1000 }, (words) => {
+    const line = words.map((word) => `"${word.replaceAll(/["\\]/g, "\\$&")}"`).join(" ");
+    return JSON.stringify(splitWords(line)) === JSON.stringify(words);
+  });
   fc.assert(
     fc.property(
       fc.array(fc.constantFrom("*nat", ":X - [0:0]", "-A X -j Y", "COMMIT", "\n", "-A", ":", "*", '"', " ", "#")),

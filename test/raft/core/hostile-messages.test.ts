@@ -3,6 +3,7 @@ import test from "ava";
 import fc from "fast-check";
 import { type Entry, EntryType, type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { draft } from "../../../src/raft/core/outgoing.js";
+import { forAll } from "../../for-all.js";
 import { votersState } from "./memory-member.js";
 import { entries, leader, member, settle, settledLeader } from "./one-member.js";
 
@@ -88,28 +89,25 @@ const STARTS = {
 
 for (const [name, start] of Object.entries(STARTS)) {
   test(`${name} bears any messages`, (t) => {
-    fc.assert(
-      fc.property(fc.array(anyMessage, { maxLength: 30 }), fc.array(fc.nat(29)), (messages, pauses) => {
-        const one = start();
-        let { commit, term } = one.core;
-        let votes = one.core.status().hardState;
-        const chosen = new Map<number, number>();
-        for (const [at, message] of messages.entries()) {
-          one.core.step(message);
-          if (pauses.includes(at)) for (const { Index, Term } of settle(one).applied) chosen.set(Index, Term);
-          if (one.core.commit < commit || one.core.term < term || one.core.commit > one.core.lastIndex) return false;
-          ({ commit, term } = one.core);
-          const { hardState } = one.core.status();
-          if (hardState.term === votes.term && votes.vote !== "0" && hardState.vote !== votes.vote) return false;
-          votes = hardState;
-          for (let tick = 0; tick < 3; tick++) one.core.tick();
-        }
-        settle(one);
-        // What was applied is in the log as it was, or is covered by a snapshot.
-        return one.log.entries.every(({ Index, Term }) => Index > one.applied || (chosen.get(Index) ?? Term) === Term);
-      }),
-      { numRuns: 300 },
-    );
+    forAll([fc.array(anyMessage, { maxLength: 30 }), fc.array(fc.nat(29))], { numRuns: 300 }, (messages, pauses) => {
+      const one = start();
+      let { commit, term } = one.core;
+      let votes = one.core.status().hardState;
+      const chosen = new Map<number, number>();
+      for (const [at, message] of messages.entries()) {
+        one.core.step(message);
+        if (pauses.includes(at)) for (const { Index, Term } of settle(one).applied) chosen.set(Index, Term);
+        if (one.core.commit < commit || one.core.term < term || one.core.commit > one.core.lastIndex) return false;
+        ({ commit, term } = one.core);
+        const { hardState } = one.core.status();
+        if (hardState.term === votes.term && votes.vote !== "0" && hardState.vote !== votes.vote) return false;
+        votes = hardState;
+        for (let tick = 0; tick < 3; tick++) one.core.tick();
+      }
+      settle(one);
+      // What was applied is in the log as it was, or is covered by a snapshot.
+      return one.log.entries.every(({ Index, Term }) => Index > one.applied || (chosen.get(Index) ?? Term) === Term);
+    });
     t.pass();
   });
 }

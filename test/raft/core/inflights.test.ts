@@ -2,6 +2,7 @@
 import test from "ava";
 import fc from "fast-check";
 import { Inflights } from "../../../src/raft/core/inflights.js";
+import { forAll } from "../../for-all.js";
 
 const steps = fc.array(
   fc.oneof(
@@ -13,38 +14,34 @@ const steps = fc.array(
 );
 
 test("the growing ring buffer behaves like a FIFO list", (t) => {
-  fc.assert(
-    fc.property(
-      fc.integer({ min: 1, max: 9 }),
-      fc.integer({ min: 1, max: 80 }),
-      steps,
-      (maxMessages, maxBytes, taken) => {
-        const inflights = new Inflights(maxMessages, maxBytes);
-        let model: { index: number; bytes: number }[] = [];
-        let last = 0;
-        for (const step of taken) {
-          if ("add" in step) {
-            const isFull = model.length >= maxMessages || model.reduce((sum, one) => sum + one.bytes, 0) >= maxBytes;
-            if (inflights.full !== isFull) return false;
-            if (isFull) continue;
-            last += step.after;
-            model.push({ index: last, bytes: step.add });
-            inflights.add(last, step.add);
-          } else if ("free" in step) {
-            const upTo = (model[0]?.index ?? 0) + step.free;
-            model = model.filter(({ index }) => index > upTo);
-            inflights.freeUpTo(upTo);
-          } else {
-            model = [];
-            inflights.clear();
-          }
-          if (inflights.count !== model.length || inflights.bytes !== model.reduce((sum, one) => sum + one.bytes, 0))
-            return false;
-        }
-        return true;
-      },
-    ),
+  forAll(
+    [fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 80 }), steps],
     { numRuns: 500 },
+    (maxMessages, maxBytes, taken) => {
+      const inflights = new Inflights(maxMessages, maxBytes);
+      let model: { index: number; bytes: number }[] = [];
+      let last = 0;
+      for (const step of taken) {
+        if ("add" in step) {
+          const isFull = model.length >= maxMessages || model.reduce((sum, one) => sum + one.bytes, 0) >= maxBytes;
+          if (inflights.full !== isFull) return false;
+          if (isFull) continue;
+          last += step.after;
+          model.push({ index: last, bytes: step.add });
+          inflights.add(last, step.add);
+        } else if ("free" in step) {
+          const upTo = (model[0]?.index ?? 0) + step.free;
+          model = model.filter(({ index }) => index > upTo);
+          inflights.freeUpTo(upTo);
+        } else {
+          model = [];
+          inflights.clear();
+        }
+        if (inflights.count !== model.length || inflights.bytes !== model.reduce((sum, one) => sum + one.bytes, 0))
+          return false;
+      }
+      return true;
+    },
   );
   t.pass();
 });

@@ -3,6 +3,7 @@ import test from "ava";
 import fc from "fast-check";
 import type { Entry, SnapshotMetadata } from "../../../src/api/generated/raftpb/raft.js";
 import { entryBytes, RaftLog, totalBytes } from "../../../src/raft/core/log.js";
+import { forAll } from "../../for-all.js";
 import { votersState } from "./memory-member.js";
 
 const snapshotAt = (index: number, term: number): SnapshotMetadata => ({ index, term, confState: votersState(["1"]) });
@@ -38,109 +39,106 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 test("cursors, terms and bytes follow from what was appended, dropped, written and made durable", (t) => {
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-      const log = new RaftLog(snapshotAt(0, 0), [], 0, 0);
-      let first = 1;
-      let model: { readonly entry: Entry; readonly id: number }[] = [];
-      // The disk's contents after the completed writes, as a map from index to the entry's id in the model.
-      let disk = new Map<number, number>();
-      const writes: { sequence: number; entries: { index: number; id: number }[]; snapshot: number }[] = [];
-      let sequence = 0;
-      let term = 1;
-      let ids = 0;
-      let written = 0;
-      let committed = 0;
-      let handedOut = 0;
-      const last = () => first + model.length - 1;
-      for (const one of steps) {
-        if (one.kind === "append") {
-          const added = Array.from({ length: one.count }, (_, at) => entry(last() + 1 + at, term, one.bytes));
-          model.push(...added.map((each) => ({ entry: each, id: ++ids })));
-          log.append(added);
-        } else if (one.kind === "truncate") {
-          const from = Math.max(committed + 1, last() - one.amount);
-          term++;
-          log.truncate(from);
-          model = model.slice(0, Math.max(0, from - first));
-          written = Math.min(written, from - 1);
-        } else if (one.kind === "commit") {
-          committed = Math.min(last(), committed + one.amount);
-          log.committed = committed;
-        } else if (one.kind === "take") {
-          const snapshot = log.takeUnwrittenSnapshot();
-          const taken = log.takeUnwritten();
-          const expected = model.filter(({ entry: { Index } }) => Index > written);
-          if (taken.length !== expected.length || taken.some((each, at) => each !== expected[at]!.entry)) return false;
-          written = last();
-          sequence++;
-          if (taken.length === 0 && snapshot === undefined) continue;
-          writes.push({
-            sequence,
-            entries: expected.map(({ entry: { Index: index }, id }) => ({ index, id })),
-            snapshot: snapshot?.index ?? 0,
-          });
-          log.writes.add({ sequence, provesUpTo: last(), snapshot: snapshot?.index ?? 0, ownVote: 0 });
-        } else if (one.kind === "persist") {
-          const write = writes.shift();
-          if (write === undefined) continue;
-          if (write.snapshot > 0) disk = new Map();
-          const from = write.entries[0]?.index ?? Number.POSITIVE_INFINITY;
-          disk = new Map([...disk].filter(([index]) => index < from));
-          for (const { index, id } of write.entries) disk.set(index, id);
-          for (const ended of log.writes.takeUpTo(write.sequence)) {
-            if (ended.snapshot > 0) {
-              log.snapshotPersisted(ended.snapshot);
-              if (log.handedOut >= ended.snapshot) log.appliedTo(ended.snapshot);
-            }
-            log.persistedTo(ended.provesUpTo);
+  forAll([fc.array(step, { maxLength: 120 })], { numRuns: 1500 }, (steps) => {
+    const log = new RaftLog(snapshotAt(0, 0), [], 0, 0);
+    let first = 1;
+    let model: { readonly entry: Entry; readonly id: number }[] = [];
+    // The disk's contents after the completed writes, as a map from index to the entry's id in the model.
+    let disk = new Map<number, number>();
+    const writes: { sequence: number; entries: { index: number; id: number }[]; snapshot: number }[] = [];
+    let sequence = 0;
+    let term = 1;
+    let ids = 0;
+    let written = 0;
+    let committed = 0;
+    let handedOut = 0;
+    const last = () => first + model.length - 1;
+    for (const one of steps) {
+      if (one.kind === "append") {
+        const added = Array.from({ length: one.count }, (_, at) => entry(last() + 1 + at, term, one.bytes));
+        model.push(...added.map((each) => ({ entry: each, id: ++ids })));
+        log.append(added);
+      } else if (one.kind === "truncate") {
+        const from = Math.max(committed + 1, last() - one.amount);
+        term++;
+        log.truncate(from);
+        model = model.slice(0, Math.max(0, from - first));
+        written = Math.min(written, from - 1);
+      } else if (one.kind === "commit") {
+        committed = Math.min(last(), committed + one.amount);
+        log.committed = committed;
+      } else if (one.kind === "take") {
+        const snapshot = log.takeUnwrittenSnapshot();
+        const taken = log.takeUnwritten();
+        const expected = model.filter(({ entry: { Index } }) => Index > written);
+        if (taken.length !== expected.length || taken.some((each, at) => each !== expected[at]!.entry)) return false;
+        written = last();
+        sequence++;
+        if (taken.length === 0 && snapshot === undefined) continue;
+        writes.push({
+          sequence,
+          entries: expected.map(({ entry: { Index: index }, id }) => ({ index, id })),
+          snapshot: snapshot?.index ?? 0,
+        });
+        log.writes.add({ sequence, provesUpTo: last(), snapshot: snapshot?.index ?? 0, ownVote: 0 });
+      } else if (one.kind === "persist") {
+        const write = writes.shift();
+        if (write === undefined) continue;
+        if (write.snapshot > 0) disk = new Map();
+        const from = write.entries[0]?.index ?? Number.POSITIVE_INFINITY;
+        disk = new Map([...disk].filter(([index]) => index < from));
+        for (const { index, id } of write.entries) disk.set(index, id);
+        for (const ended of log.writes.takeUpTo(write.sequence)) {
+          if (ended.snapshot > 0) {
+            log.snapshotPersisted(ended.snapshot);
+            if (log.handedOut >= ended.snapshot) log.appliedTo(ended.snapshot);
           }
-        } else if (one.kind === "apply") {
-          const page = log.takeCommitted(one.amount * 10);
-          for (const each of page) {
-            // Entries are handed out in order, once each, and only when committed and durable.
-            if (each.Index !== ++handedOut || handedOut > committed) return false;
-            if (disk.get(each.Index) !== model[each.Index - first]?.id) return false;
-          }
-          if (page.length > 1 && totalBytes(page) > one.amount * 10) return false;
-          if (handedOut > log.applied) log.appliedTo(handedOut);
-        } else if (one.kind === "compact") {
-          const { applied } = log;
-          if (log.pendingSnapshot !== undefined || applied === 0) continue;
-          const keepFrom = applied + 1 - one.amount;
-          log.compact(snapshotAt(applied, log.term(applied)!), keepFrom);
-          if (keepFrom > first) {
-            model = model.slice(keepFrom - first);
-            first = keepFrom;
-          }
-        } else {
-          // The snapshot may end before the log does; the entries after it are discarded.
-          const index = committed + one.amount + 1;
-          log.restore(snapshotAt(index, ++term));
-          model = [];
-          first = index + 1;
-          written = index;
-          committed = index;
-          handedOut = index;
+          log.persistedTo(ended.provesUpTo);
         }
-        if (log.first !== first || log.last !== last()) return false;
-        if (log.bytes !== totalBytes(model.map((each) => each.entry))) return false;
-        if (model.some(({ entry: each }) => log.term(each.Index) !== each.Term || !log.has(each.Index, each.Term)))
-          return false;
-        if (log.term(last() + 1) !== undefined || log.term(first - 2) !== undefined) return false;
-        // No entry counts as durable if a pending write will overwrite it.
-        const settled = [...writes].reduce(
-          (at, { entries: [head], snapshot }) => Math.min(at, snapshot > 0 ? 0 : (head?.index ?? at) - 1),
-          Number.POSITIVE_INFINITY,
-        );
-        for (let index = Math.max(first, committed + 1); index <= log.persisted; index++) {
-          if (index > settled || disk.get(index) !== model[index - first]!.id) return false;
+      } else if (one.kind === "apply") {
+        const page = log.takeCommitted(one.amount * 10);
+        for (const each of page) {
+          // Entries are handed out in order, once each, and only when committed and durable.
+          if (each.Index !== ++handedOut || handedOut > committed) return false;
+          if (disk.get(each.Index) !== model[each.Index - first]?.id) return false;
         }
+        if (page.length > 1 && totalBytes(page) > one.amount * 10) return false;
+        if (handedOut > log.applied) log.appliedTo(handedOut);
+      } else if (one.kind === "compact") {
+        const { applied } = log;
+        if (log.pendingSnapshot !== undefined || applied === 0) continue;
+        const keepFrom = applied + 1 - one.amount;
+        log.compact(snapshotAt(applied, log.term(applied)!), keepFrom);
+        if (keepFrom > first) {
+          model = model.slice(keepFrom - first);
+          first = keepFrom;
+        }
+      } else {
+        // The snapshot may end before the log does; the entries after it are discarded.
+        const index = committed + one.amount + 1;
+        log.restore(snapshotAt(index, ++term));
+        model = [];
+        first = index + 1;
+        written = index;
+        committed = index;
+        handedOut = index;
       }
-      return true;
-    }),
-    { numRuns: 1500 },
-  );
+      if (log.first !== first || log.last !== last()) return false;
+      if (log.bytes !== totalBytes(model.map((each) => each.entry))) return false;
+      if (model.some(({ entry: each }) => log.term(each.Index) !== each.Term || !log.has(each.Index, each.Term)))
+        return false;
+      if (log.term(last() + 1) !== undefined || log.term(first - 2) !== undefined) return false;
+      // No entry counts as durable if a pending write will overwrite it.
+      const settled = [...writes].reduce(
+        (at, { entries: [head], snapshot }) => Math.min(at, snapshot > 0 ? 0 : (head?.index ?? at) - 1),
+        Number.POSITIVE_INFINITY,
+      );
+      for (let index = Math.max(first, committed + 1); index <= log.persisted; index++) {
+        if (index > settled || disk.get(index) !== model[index - first]!.id) return false;
+      }
+    }
+    return true;
+  });
   t.pass();
 });
 

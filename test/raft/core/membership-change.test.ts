@@ -21,6 +21,7 @@ import {
   leaveJoint,
   restoreMembership,
 } from "../../../src/raft/core/membership-change.js";
+import { forAll } from "../../for-all.js";
 
 const { ConfChangeAddNode, ConfChangeRemoveNode, ConfChangeUpdateNode, ConfChangeAddLearnerNode } = ConfChangeType;
 const context = Buffer.alloc(0);
@@ -184,57 +185,48 @@ function attempt(make: () => Membership): Membership | undefined {
 }
 
 test("a joint change has the result of applying its parts in order", (t) => {
-  fc.assert(
-    fc.property(anyMembership, anyChanges, (from, changes) => {
-      const roles = new Map<string, "voter" | "learner">();
-      for (const id of from.voters) roles.set(id, "voter");
-      for (const id of from.learners) roles.set(id, "learner");
-      for (const { type, nodeId } of changes) {
-        if (type === ConfChangeAddNode) roles.set(nodeId, "voter");
-        else if (type === ConfChangeAddLearnerNode) roles.set(nodeId, "learner");
-        else if (type === ConfChangeRemoveNode) roles.delete(nodeId);
-      }
-      const having = (role: string) => sorted([...roles].filter(([, one]) => one === role).map(([id]) => id));
-      const expected =
-        having("voter").length === 0
-          ? undefined
-          : brief({ ...NO_MEMBERSHIP, voters: having("voter"), learners: having("learner") });
-      const joint = attempt(() => enterJoint(from, true, changes));
-      if (joint === undefined || expected === undefined) return joint === undefined && expected === undefined;
-      // In a joint configuration, no voter of either half is a learner, and no member is dropped.
-      const everybody = membersOf(joint);
-      if (joint.learners.some((id) => votersOf(joint).includes(id))) return false;
-      if (
-        from.voters.some((id) => !everybody.includes(id)) ||
-        brief({ ...NO_MEMBERSHIP, voters: joint.outgoing }) !== brief({ ...NO_MEMBERSHIP, voters: from.voters })
-      )
-        return false;
-      return brief(leaveJoint(joint)) === expected;
-    }),
-    { numRuns: 2000 },
-  );
+  forAll([anyMembership, anyChanges], { numRuns: 2000 }, (from, changes) => {
+    const roles = new Map<string, "voter" | "learner">();
+    for (const id of from.voters) roles.set(id, "voter");
+    for (const id of from.learners) roles.set(id, "learner");
+    for (const { type, nodeId } of changes) {
+      if (type === ConfChangeAddNode) roles.set(nodeId, "voter");
+      else if (type === ConfChangeAddLearnerNode) roles.set(nodeId, "learner");
+      else if (type === ConfChangeRemoveNode) roles.delete(nodeId);
+    }
+    const having = (role: string) => sorted([...roles].filter(([, one]) => one === role).map(([id]) => id));
+    const expected =
+      having("voter").length === 0
+        ? undefined
+        : brief({ ...NO_MEMBERSHIP, voters: having("voter"), learners: having("learner") });
+    const joint = attempt(() => enterJoint(from, true, changes));
+    if (joint === undefined || expected === undefined) return joint === undefined && expected === undefined;
+    // In a joint configuration, no voter of either half is a learner, and no member is dropped.
+    const everybody = membersOf(joint);
+    if (joint.learners.some((id) => votersOf(joint).includes(id))) return false;
+    if (
+      from.voters.some((id) => !everybody.includes(id)) ||
+      brief({ ...NO_MEMBERSHIP, voters: joint.outgoing }) !== brief({ ...NO_MEMBERSHIP, voters: from.voters })
+    )
+      return false;
+    return brief(leaveJoint(joint)) === expected;
+  });
   t.pass();
 });
 
 test("where a simple change is allowed, the joint one comes to the same", (t) => {
-  fc.assert(
-    fc.property(anyMembership, anyChanges, (from, changes) => {
-      const simple = attempt(() => applySimpleChange(from, changes));
-      return simple === undefined || brief(simple) === brief(leaveJoint(enterJoint(from, false, changes)));
-    }),
-    { numRuns: 2000 },
-  );
+  forAll([anyMembership, anyChanges], { numRuns: 2000 }, (from, changes) => {
+    const simple = attempt(() => applySimpleChange(from, changes));
+    return simple === undefined || brief(simple) === brief(leaveJoint(enterJoint(from, false, changes)));
+  });
   t.pass();
 });
 
 test("every membership round-trips through a snapshot's ConfState", (t) => {
-  fc.assert(
-    fc.property(anyMembership, anyChanges, fc.boolean(), (from, changes, autoLeave) => {
-      const joint = attempt(() => enterJoint(from, autoLeave, changes)) ?? from;
-      return [from, joint].every((one) => brief(restoreMembership(confStateOf(one))) === brief(one));
-    }),
-    { numRuns: 1000 },
-  );
+  forAll([anyMembership, anyChanges, fc.boolean()], { numRuns: 1000 }, (from, changes, autoLeave) => {
+    const joint = attempt(() => enterJoint(from, autoLeave, changes)) ?? from;
+    return [from, joint].every((one) => brief(restoreMembership(confStateOf(one))) === brief(one));
+  });
   t.deepEqual(restoreMembership(undefined), NO_MEMBERSHIP);
   t.deepEqual(restoreMembership({ ...confStateOf(NO_MEMBERSHIP), voters: ["10", "9", "10"] }).voters, ["9", "10"]);
 });

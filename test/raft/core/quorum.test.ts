@@ -3,6 +3,7 @@ import test from "ava";
 import fc from "fast-check";
 import { compareMembers, type MemberId } from "../../../src/raft/core/member-id.js";
 import { jointVote, majorityReached, majorityVote, type VoteResult } from "../../../src/raft/core/quorum.js";
+import { forAll } from "../../for-all.js";
 
 const voters = fc.uniqueArray(fc.integer({ min: 1, max: 9 }).map(String), { maxLength: 7 });
 const votes = fc
@@ -24,48 +25,40 @@ const resultOf = (seen: ReadonlySet<boolean>): VoteResult =>
   seen.size === 2 ? "pending" : seen.has(true) ? "won" : "lost";
 
 test("an election is decided when no vote that is still to come can change it", (t) => {
-  fc.assert(
-    fc.property(voters, votes, (ids, given) => majorityVote(ids, given) === resultOf(outcomes(ids, given))),
+  forAll(
+    [voters, votes],
     { numRuns: 1000 },
+    (ids, given) => majorityVote(ids, given) === resultOf(outcomes(ids, given)),
   );
   t.pass();
 });
 
 test("a joint election needs both, and is lost when one is", (t) => {
-  fc.assert(
-    fc.property(voters, voters, votes, (one, other, given) => {
-      const halves = [majorityVote(one, given), majorityVote(other, given)];
-      const expected = halves.includes("lost") ? "lost" : halves.includes("pending") ? "pending" : "won";
-      return jointVote(one, other, given) === expected;
-    }),
-    { numRuns: 1000 },
-  );
+  forAll([voters, voters, votes], { numRuns: 1000 }, (one, other, given) => {
+    const halves = [majorityVote(one, given), majorityVote(other, given)];
+    const expected = halves.includes("lost") ? "lost" : halves.includes("pending") ? "pending" : "won";
+    return jointVote(one, other, given) === expected;
+  });
   t.pass();
 });
 
 test("what a majority has reached is the greatest value that more than half have", (t) => {
-  fc.assert(
-    fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
-      const naive = [...Array(21).keys()]
-        .filter((value) => 2 * values.filter((one) => one >= value).length > values.length)
-        .at(-1)!;
-      return majorityReached([...values]) === naive;
-    }),
-    { numRuns: 1000 },
-  );
+  forAll([fc.array(fc.nat(20), { minLength: 1, maxLength: 9 })], { numRuns: 1000 }, (values) => {
+    const naive = [...Array(21).keys()]
+      .filter((value) => 2 * values.filter((one) => one >= value).length > values.length)
+      .at(-1)!;
+    return majorityReached([...values]) === naive;
+  });
   t.is(majorityReached([]), Number.POSITIVE_INFINITY);
 });
 
 test("ids are ordered as the numbers that they are", (t) => {
-  fc.assert(
-    fc.property(
-      fc.bigInt({ min: 1n, max: (1n << 63n) - 1n }),
-      fc.bigInt({ min: 1n, max: (1n << 63n) - 1n }),
-      (one, other) => {
-        const expected = one < other ? -1 : one > other ? 1 : 0;
-        return Math.sign(compareMembers(String(one), String(other))) === expected;
-      },
-    ),
+  forAll(
+    [fc.bigInt({ min: 1n, max: (1n << 63n) - 1n }), fc.bigInt({ min: 1n, max: (1n << 63n) - 1n })],
+    (one, other) => {
+      const expected = one < other ? -1 : one > other ? 1 : 0;
+      return Math.sign(compareMembers(String(one), String(other))) === expected;
+    },
   );
   t.pass();
 });

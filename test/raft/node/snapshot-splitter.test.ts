@@ -2,6 +2,7 @@ import test from "ava";
 import fc from "fast-check";
 import { type ClusterSnapshot, Snapshot, StoreSnapshot } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { SnapshotFormatError, type SnapshotPiece, SnapshotSplitter } from "../../../src/raft/node/snapshot-splitter.js";
+import { forAll } from "../../for-all.js";
 
 const text = fc.string({ maxLength: 40 });
 const member = fc.record({
@@ -58,32 +59,28 @@ function merged(pieces: readonly SnapshotPiece[]): { store: StoreSnapshot; membe
 
 test("any snapshot, cut anywhere, into pieces of any size, gives the same objects and members", (t) => {
   const lengths = fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1, maxLength: 10 });
-  fc.assert(
-    fc.property(
-      fc.array(snapshots, { maxLength: 4 }),
-      lengths,
-      fc.integer({ min: 1, max: 500 }),
-      (parts, cuts, size) => {
-        // Concatenated protobuf messages form one merged message.
-        const bytes = Buffer.concat(parts.map((part) => Snapshot.encode(part).finish()));
-        const whole = merged(split(bytes.length > 0 ? [bytes] : []));
-        const expected = {
-          store: StoreSnapshot.create({
-            nodes: parts.flatMap((part) => part.store?.nodes ?? []),
-            services: parts.flatMap((part) => part.store?.services ?? []),
-            tasks: parts.flatMap((part) => part.store?.tasks ?? []),
-            extensions: parts.flatMap((part) => part.store?.extensions ?? []),
-          }),
-          membership: {
-            members: parts.flatMap((part) => part.membership?.members ?? []),
-            removed: parts.flatMap((part) => part.membership?.removed ?? []),
-          },
-        };
-        t.deepEqual(whole, expected);
-        t.deepEqual(merged(split(cut(bytes, cuts), size)), expected);
-      },
-    ),
+  forAll(
+    [fc.array(snapshots, { maxLength: 4 }), lengths, fc.integer({ min: 1, max: 500 })],
     { numRuns: 300 },
+    (parts, cuts, size) => {
+      // Concatenated protobuf messages form one merged message.
+      const bytes = Buffer.concat(parts.map((part) => Snapshot.encode(part).finish()));
+      const whole = merged(split(bytes.length > 0 ? [bytes] : []));
+      const expected = {
+        store: StoreSnapshot.create({
+          nodes: parts.flatMap((part) => part.store?.nodes ?? []),
+          services: parts.flatMap((part) => part.store?.services ?? []),
+          tasks: parts.flatMap((part) => part.store?.tasks ?? []),
+          extensions: parts.flatMap((part) => part.store?.extensions ?? []),
+        }),
+        membership: {
+          members: parts.flatMap((part) => part.membership?.members ?? []),
+          removed: parts.flatMap((part) => part.membership?.removed ?? []),
+        },
+      };
+      t.deepEqual(whole, expected);
+      t.deepEqual(merged(split(cut(bytes, cuts), size)), expected);
+    },
   );
 });
 
@@ -141,15 +138,12 @@ for (const [what, hex] of BROKEN) {
 }
 
 test("garbage never gives anything else than a named error", (t) => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 1, max: 50 }), (bytes, length) => {
-      try {
-        split(cut(bytes, [length]));
-      } catch (error) {
-        t.true(error instanceof SnapshotFormatError, String(error));
-      }
-    }),
-    { numRuns: 500 },
-  );
+  forAll([fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 1, max: 50 })], { numRuns: 500 }, (bytes, length) => {
+    try {
+      split(cut(bytes, [length]));
+    } catch (error) {
+      t.true(error instanceof SnapshotFormatError, String(error));
+    }
+  });
   t.pass();
 });

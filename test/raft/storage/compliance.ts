@@ -34,8 +34,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "what was appended comes back, byte for byte",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       const data = Buffer.from(Array.from({ length: 5000 }, (_, at) => at & 0xff));
       const large = { ...entry(3, 2, data), Type: 2 };
       await storage.append(batch(entries(1, 2), hardState(1, 0, "9223372036854775807")));
@@ -49,8 +48,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "an entry replaces what stands at its index, and drops what follows",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 6)));
       await storage.append(batch([entry(3, 2)]));
       await storage.append(batch([entry(4, 2), entry(5, 2), entry(4, 3)]));
@@ -61,8 +59,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "the whole log may be replaced from its first entry on",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 3)));
       await storage.append(batch(entries(1, 2, 4)));
       t.deepEqual(shown((await reloaded(bed, storage)).entries), shown(entries(1, 2, 4)));
@@ -71,8 +68,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "calls that overlap resolve in their order and all count",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       const order: number[] = [];
       await Promise.all(
         Array.from({ length: 50 }, async (_, at) => {
@@ -96,8 +92,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "what need not be durable is written when the storage is closed",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 2), hardState(1, 0)));
       await storage.append({ entries: [], hardState: hardState(1, 2), mustSync: false });
       t.is((await reloaded(bed, storage)).hardState.commit, 2);
@@ -106,8 +101,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "the identity stays, through compaction and later lives, and can be changed",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.setIdentity(Buffer.from("member 1"));
       await storage.append(batch(entries(1, 10), hardState(1, 10)));
       await storeSnapshot(storage, snapshotAt(10));
@@ -122,8 +116,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "a snapshot comes back in its chunks, and only once it is committed",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 5), hardState(1, 5)));
       const chunks = [Buffer.from("a"), Buffer.alloc(0), Buffer.alloc(700_000, 7), Buffer.from("z")];
       const sink = await storage.createSnapshot(snapshotAt(5));
@@ -143,8 +136,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "an aborted snapshot leaves nothing; two may be written at once",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 5), hardState(1, 5)));
       const [one, two] = [await storage.createSnapshot(snapshotAt(4)), await storage.createSnapshot(snapshotAt(5))];
       await one.write(Buffer.from("one"));
@@ -159,8 +151,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "compaction keeps the entries from keepFrom on, and as many snapshots as asked",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       for (let index = 1; index <= 60; index++) await storage.append(batch([entry(index)], hardState(1, index)));
       for (const index of [20, 40, 50]) {
         await storeSnapshot(storage, snapshotAt(index));
@@ -177,8 +168,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "a snapshot that is installed replaces the whole log, and the log goes on after it",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 10), hardState(1, 3)));
       await storeSnapshot(storage, snapshotAt(100, 4));
       const installed = storage.installSnapshot(snapshotAt(100, 4), hardState(5, 100));
@@ -193,8 +183,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "a snapshot that was received and not installed does not count",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 3), hardState(1, 3)));
       await storeSnapshot(storage, snapshotAt(100, 4));
       await storage.close();
@@ -209,8 +198,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "a snapshot that is not there can be neither installed nor leant on",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 3)));
       await t.throwsAsync(async () => storage.compact(snapshotAt(2), 3, 1), { instanceOf: SnapshotMissingError });
       await t.throwsAsync(async () => storage.installSnapshot(snapshotAt(9), undefined), {
@@ -234,8 +222,7 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
   [
     "a closed one takes nothing any more",
     async (bed, t) => {
-      const storage = await bed.open();
-      await storage.load();
+      const storage = await loaded(bed);
       await storage.append(batch(entries(1, 1)));
       await storage.close();
       await t.throwsAsync(storage.append(batch(entries(2, 2))), { message: /closed/ });
@@ -265,4 +252,10 @@ export function testCompliance(name: string, makeBed: () => Promise<StorageBed>)
       }
     });
   }
+}
+
+async function loaded(bed: StorageBed): Promise<LogStorage> {
+  const storage = await bed.open();
+  await storage.load();
+  return storage;
 }

@@ -5,6 +5,7 @@ import { Message } from "../../../src/api/generated/raftpb/raft.js";
 import { RaftBatch } from "../../../src/api/generated/tswarm/v1/raft.js";
 import { readBatch } from "../../../src/raft/transport/batch-reader.js";
 import { batchHead, messageBytes, writeBatch } from "../../../src/raft/transport/batch-writer.js";
+import { forAll } from "../../for-all.js";
 import { anyMessage, memberId } from "./messages.js";
 
 const address = fc.constantFrom("", "10.0.0.1:4242", "[fe80::1]:2377");
@@ -12,36 +13,29 @@ const write = (from: string, at: string, messages: readonly Message[], instance 
   writeBatch(batchHead(from, at, instance), messages, messages.map(messageBytes));
 
 test("a batch has the bytes that the generated code gives it", (t) => {
-  fc.assert(
-    fc.property(
-      memberId.filter((id) => id !== "0"),
-      address,
-      fc.array(anyMessage, { maxLength: 5 }),
-      (from, at, all) => {
-        const expected = Buffer.from(RaftBatch.encode({ from, address: at, messages: all, instance: "" }).finish());
-        t.deepEqual(write(from, at, all), expected);
-        t.deepEqual(
-          all.map(messageBytes),
-          all.map((one) => Message.encode(one).finish().length),
-        );
-      },
-    ),
-  );
+  forAll([memberId.filter((id) => id !== "0"), address, fc.array(anyMessage, { maxLength: 5 })], (from, at, all) => {
+    const expected = Buffer.from(RaftBatch.encode({ from, address: at, messages: all, instance: "" }).finish());
+    t.deepEqual(write(from, at, all), expected);
+    t.deepEqual(
+      all.map(messageBytes),
+      all.map((one) => Message.encode(one).finish().length),
+    );
+  });
 });
 
 test("a batch that was written is read again", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       memberId.filter((id) => id !== "0"),
       address,
       fc.constantFrom("", "a run of it"),
       fc.array(anyMessage, { maxLength: 5 }),
-      (from, at, instance, messages) => {
-        const batch = write(from, at, messages, instance);
-        t.deepEqual(readBatch(batch), { from, address: at, instance, messages });
-        t.is(RaftBatch.decode(batch).instance, instance);
-      },
-    ),
+    ],
+    (from, at, instance, messages) => {
+      const batch = write(from, at, messages, instance);
+      t.deepEqual(readBatch(batch), { from, address: at, instance, messages });
+      t.is(RaftBatch.decode(batch).instance, instance);
+    },
   );
 });
 
@@ -67,24 +61,21 @@ test("fields of later versions are skipped, at every level", (t) => {
 
 test("bytes that are no batch are refused with a RangeError or an Error, or read; nothing else happens", (t) => {
   const mutation = fc.record({ at: fc.nat(), byte: fc.nat(255), cut: fc.nat(20) });
-  fc.assert(
-    fc.property(
-      fc.array(anyMessage, { minLength: 1, maxLength: 3 }),
-      fc.array(mutation, { minLength: 1 }),
-      (all, mutations) => {
-        let bytes = write("7", "10.0.0.1:4242", all);
-        for (const { at, byte, cut } of mutations) {
-          if (bytes.length > 0) bytes[at % bytes.length] = byte;
-          if (cut === 0) bytes = bytes.subarray(0, at % (bytes.length + 1));
-        }
-        try {
-          const { messages } = readBatch(bytes);
-          for (const { entries } of messages) for (const { Data } of entries) t.true(Data.length <= bytes.length);
-        } catch (error) {
-          t.true(error instanceof Error);
-        }
-      },
-    ),
+  forAll(
+    [fc.array(anyMessage, { minLength: 1, maxLength: 3 }), fc.array(mutation, { minLength: 1 })],
+    (all, mutations) => {
+      let bytes = write("7", "10.0.0.1:4242", all);
+      for (const { at, byte, cut } of mutations) {
+        if (bytes.length > 0) bytes[at % bytes.length] = byte;
+        if (cut === 0) bytes = bytes.subarray(0, at % (bytes.length + 1));
+      }
+      try {
+        const { messages } = readBatch(bytes);
+        for (const { entries } of messages) for (const { Data } of entries) t.true(Data.length <= bytes.length);
+      } catch (error) {
+        t.true(error instanceof Error);
+      }
+    },
   );
 });
 

@@ -6,6 +6,7 @@ import {
   laterCompactionPoint,
   type RecordContent,
 } from "../../../src/raft/wal/record-content.js";
+import { forAll } from "../../for-all.js";
 import { entry, hardState, snapshotAt } from "../storage/log-contents.js";
 
 const optional = <Value>(arbitrary: fc.Arbitrary<Value>) => fc.option(arbitrary, { nil: undefined });
@@ -23,12 +24,10 @@ const content: fc.Arbitrary<RecordContent> = fc.record({
 });
 
 test("record content round-trips", (t) => {
-  fc.assert(
-    fc.property(content, (some) => {
-      const found = decodeContent(encodeContent(some));
-      t.deepEqual({ ...found }, Object.fromEntries(Object.entries(some).filter(([, value]) => value !== undefined)));
-    }),
-  );
+  forAll([content], (some) => {
+    const found = decodeContent(encodeContent(some));
+    t.deepEqual({ ...found }, Object.fromEntries(Object.entries(some).filter(([, value]) => value !== undefined)));
+  });
 });
 
 test("malformed record content is rejected", (t) => {

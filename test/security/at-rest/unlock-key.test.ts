@@ -8,6 +8,7 @@ import {
   parseUnlockKey,
   UnlockKeyError,
 } from "../../../src/security/at-rest/unlock-key.js";
+import { forAll } from "../../for-all.js";
 
 interface Vector {
   readonly input: { readonly op: string; readonly key: string; readonly bytes_hex: string };
@@ -45,11 +46,9 @@ test("a key with a typing error is refused, and its text is not cited", (t) => {
 });
 
 test("what is formatted is parsed again", (t) => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 70 }), (bytes) => {
-      t.deepEqual(parseUnlockKey(formatUnlockKey(bytes)), Buffer.from(bytes));
-    }),
-  );
+  forAll([fc.uint8Array({ maxLength: 70 })], (bytes) => {
+    t.deepEqual(parseUnlockKey(formatUnlockKey(bytes)), Buffer.from(bytes));
+  });
   t.is(makeKek().length, KEK_BYTES);
   t.notDeepEqual(makeKek(), makeKek());
 });

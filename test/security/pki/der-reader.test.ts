@@ -19,33 +19,34 @@ import { DerError, DerReader, MAX_DER_BYTES } from "../../../src/security/pki/de
 import { readCertificate } from "../../../src/security/pki/parse-certificate.js";
 import { decodePem, encodePem } from "../../../src/security/pki/pem.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
+import { forAll } from "../../for-all.js";
 
 test("what is written is read as the same value", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       fc.uint8Array({ minLength: 1, maxLength: 200 }),
       fc.array(fc.nat({ max: 0x7fff_ffff }), { maxLength: 8 }),
       fc.date({ min: new Date("1950-01-01"), max: new Date("9999-12-31"), noInvalidDate: true }),
       fc.integer({ min: 0, max: 7 }),
-      (bytes, arcs, date, unusedBits) => {
-        const masked = Buffer.from(bytes);
-        masked[masked.length - 1]! &= 0xff << unusedBits;
-        const seconds = Math.floor(date.getTime() / 1000) * 1000;
-        const id = ["1.2", "2.999", "0.39"].map((head) => [head, ...arcs].join("."));
-        const reader = new DerReader(
-          sequence(integer(bytes), bitString(masked, unusedBits), ...id.map(oid), time(seconds), trueValue()),
-        );
-        const inside = reader.enter(TAG.sequence);
-        reader.end();
-        t.is(BigInt(`0x0${inside.unsigned().toString("hex")}`), BigInt(`0x${Buffer.from(bytes).toString("hex")}`));
-        t.deepEqual(inside.bitString(), { octets: masked, unusedBits });
-        for (const one of id) t.is(inside.oid(), one);
-        // UTCTime has no century, so years before 1950 and after 2049 are encoded as GeneralizedTime.
-        t.is(inside.time(), seconds);
-        t.true(inside.boolean());
-        inside.end();
-      },
-    ),
+    ],
+    (bytes, arcs, date, unusedBits) => {
+      const masked = Buffer.from(bytes);
+      masked[masked.length - 1]! &= 0xff << unusedBits;
+      const seconds = Math.floor(date.getTime() / 1000) * 1000;
+      const id = ["1.2", "2.999", "0.39"].map((head) => [head, ...arcs].join("."));
+      const reader = new DerReader(
+        sequence(integer(bytes), bitString(masked, unusedBits), ...id.map(oid), time(seconds), trueValue()),
+      );
+      const inside = reader.enter(TAG.sequence);
+      reader.end();
+      t.is(BigInt(`0x0${inside.unsigned().toString("hex")}`), BigInt(`0x${Buffer.from(bytes).toString("hex")}`));
+      t.deepEqual(inside.bitString(), { octets: masked, unusedBits });
+      for (const one of id) t.is(inside.oid(), one);
+      // UTCTime has no century, so years before 1950 and after 2049 are encoded as GeneralizedTime.
+      t.is(inside.time(), seconds);
+      t.true(inside.boolean());
+      inside.end();
+    },
   );
 });
 
@@ -128,38 +129,38 @@ function damaged(der: Buffer, changes: readonly { at: number; octet: number; kin
 }
 
 test("arbitrary bytes parse as a certificate or fail with a typed error", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       fc.oneof(
         fc.uint8Array({ maxLength: 300 }),
         damage.map((changes) => damaged(ROOT, changes)),
       ),
-      (bytes) => {
-        try {
-          readCertificate(Buffer.from(bytes));
-        } catch (error) {
-          if (!(error instanceof CertificateError)) throw error;
-        }
-      },
-    ),
+    ],
     { numRuns: 3000 },
+    (bytes) => {
+      try {
+        readCertificate(Buffer.from(bytes));
+      } catch (error) {
+        if (!(error instanceof CertificateError)) throw error;
+      }
+    },
   );
   t.pass();
 });
 
 test("random or modified bytes are rejected as a certificate request", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       fc.oneof(
         fc.uint8Array({ maxLength: 300 }),
         damage.map((changes) => damaged(CSR, changes)),
       ),
-      (bytes) => {
-        fc.pre(!CSR.equals(bytes));
-        t.throws(() => readCsr(encodePem("CERTIFICATE REQUEST", Buffer.from(bytes))), { instanceOf: CsrError });
-      },
-    ),
+    ],
     { numRuns: 2000 },
+    (bytes) => {
+      fc.pre(!CSR.equals(bytes));
+      t.throws(() => readCsr(encodePem("CERTIFICATE REQUEST", Buffer.from(bytes))), { instanceOf: CsrError });
+    },
   );
 });
 

@@ -9,6 +9,7 @@ import {
   tokenMatches,
 } from "../../../src/security/pki/join-token.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
+import { forAll } from "../../for-all.js";
 
 interface Vector {
   readonly input: { readonly op: string; readonly token: string; readonly fips: boolean; readonly secret_hex: string };
@@ -62,17 +63,15 @@ test("a token's digest matches the reference test vector", (t) => {
 });
 
 test("tokens round-trip for any root and random bytes", (t) => {
-  fc.assert(
-    fc.property(fc.string(), fc.uint8Array({ minLength: 16, maxLength: 16 }), fc.boolean(), (root, bytes, fips) => {
-      const token = joinToken(root, { fips, random: () => bytes });
-      const read = parseJoinToken(token);
-      t.is(read.digest, rootDigest(root));
-      t.is(read.fips, fips);
-      t.is(read.version, fips ? 2 : 1);
-      t.is(read.secret, token.slice(-25));
-      t.is(token.length, fips ? 87 : 85);
-    }),
-  );
+  forAll([fc.string(), fc.uint8Array({ minLength: 16, maxLength: 16 }), fc.boolean()], (root, bytes, fips) => {
+    const token = joinToken(root, { fips, random: () => bytes });
+    const read = parseJoinToken(token);
+    t.is(read.digest, rootDigest(root));
+    t.is(read.fips, fips);
+    t.is(read.version, fips ? 2 : 1);
+    t.is(read.secret, token.slice(-25));
+    t.is(token.length, fips ? 87 : 85);
+  });
 });
 
 test("two tokens of one root differ in their random part alone", (t) => {
@@ -83,17 +82,17 @@ test("two tokens of one root differ in their random part alone", (t) => {
 });
 
 test("any text is parsed or rejected, and the error never quotes it", (t) => {
-  fc.assert(
-    fc.property(
+  forAll(
+    [
       fc.oneof(
         fc.string({ minLength: 4 }),
         fc.string({ minLength: 4 }).map((text) => `SWMTKN-1-${text}`),
       ),
-      (text) => {
-        const error = t.throws(() => parseJoinToken(text), { instanceOf: JoinTokenError });
-        t.false(error.message.includes(text));
-      },
-    ),
+    ],
+    (text) => {
+      const error = t.throws(() => parseJoinToken(text), { instanceOf: JoinTokenError });
+      t.false(error.message.includes(text));
+    },
   );
   t.throws(() => parseJoinToken(`SWMTKN-1-${"0".repeat(1 << 20)}`), { instanceOf: JoinTokenError });
 });

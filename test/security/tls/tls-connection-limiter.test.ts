@@ -5,6 +5,7 @@ import {
   type ConnectionLimits,
   TlsConnectionLimiter,
 } from "../../../src/security/tls/tls-connection-limiter.js";
+import { forAll } from "../../for-all.js";
 
 const LIMITS: ConnectionLimits = {
   total: 10,
@@ -53,26 +54,24 @@ test("whatever comes and goes, no limit is passed, and an empty port has no coun
     fc.record({ do: fc.constant("verify" as const), at: fc.nat(), node }),
     fc.record({ do: fc.constant("close" as const), at: fc.nat() }),
   );
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-      const gate = new TlsConnectionLimiter(LIMITS);
-      const inside: AdmittedConnection[] = [];
-      for (const one of steps) {
-        if (one.do === "open") {
-          const admitted = gate.open(one.address);
-          if (typeof admitted !== "string") inside.push(admitted);
-        } else {
-          const admitted = inside[one.at % inside.length];
-          if (!admitted) continue;
-          if (one.do === "verify" && admitted.place.kind === "handshake") gate.verified(admitted, one.node);
-          if (one.do === "close") gate.closed(inside.splice(inside.indexOf(admitted), 1)[0]!);
-        }
-        const { total, handshakes, anonymous } = gate.counts;
-        if (total !== inside.length || total > 10 || handshakes > 5 || anonymous > 4) return false;
+  forAll([fc.array(step, { maxLength: 200 })], (steps) => {
+    const gate = new TlsConnectionLimiter(LIMITS);
+    const inside: AdmittedConnection[] = [];
+    for (const one of steps) {
+      if (one.do === "open") {
+        const admitted = gate.open(one.address);
+        if (typeof admitted !== "string") inside.push(admitted);
+      } else {
+        const admitted = inside[one.at % inside.length];
+        if (!admitted) continue;
+        if (one.do === "verify" && admitted.place.kind === "handshake") gate.verified(admitted, one.node);
+        if (one.do === "close") gate.closed(inside.splice(inside.indexOf(admitted), 1)[0]!);
       }
-      for (const admitted of inside) gate.closed(admitted);
-      return gate.counts.total === 0;
-    }),
-  );
+      const { total, handshakes, anonymous } = gate.counts;
+      if (total !== inside.length || total > 10 || handshakes > 5 || anonymous > 4) return false;
+    }
+    for (const admitted of inside) gate.closed(admitted);
+    return gate.counts.total === 0;
+  });
   t.pass();
 });

@@ -1,4 +1,6 @@
 /** The compliance suite for runtimes: real processes, containers of a real engine, and the fakes of simulations. */
+
+import { text as textOf } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
 import type { TaskSandbox } from "../../../../src/agent/runtime/contract.js";
 import {
@@ -162,10 +164,4 @@ export function testRealRuntime(title: string, makeBed: MakeBed<RealRuntimeBed>)
 async function begin(bed: RuntimeBed, controller: TaskController): Promise<StartedTask> {
   await bed.until(controller.prepare(never(), () => {}));
   return bed.until(controller.start(bed.sandbox));
-}
-
-async function textOf(stream: NodeJS.ReadableStream): Promise<string> {
-  let text = "";
-  for await (const part of stream) text += part;
-  return text;
 }
