@@ -12,7 +12,7 @@ interface Layer {
 }
 
 const KERNEL = ["native-bindings", "netns", "ipsec", "ipvs", "overlay", "wireguard"];
-const BASE = ["src/async", "src/log", "src/api", "src/rpc"];
+const BASE = ["src/collections", "src/async", "src/log", "src/api", "src/rpc"];
 
 const LAYERS: readonly Layer[] = [
   { folder: "native-bindings", imports: [], reason: "system calls and codecs do not depend on what they are used for" },
@@ -37,6 +37,7 @@ const LAYERS: readonly Layer[] = [
     imports: ["native-bindings", "netns"],
     reason: "a WireGuard device works without a cluster",
   },
+  { folder: "src/collections", imports: [], reason: "maps do not depend on what they hold" },
   { folder: "src/async", imports: [], reason: "timers and queues do not depend on what waits in them" },
   { folder: "src/log", imports: [], reason: "every daemon writes the same log" },
   { folder: "src/help", imports: [], reason: "tsctl and tswarmd format their help in the same way" },

@@ -9,9 +9,9 @@ export function taskProcesses(nodeId: string, stateDir: string): readonly number
 }
 
 /** Kills a process, which may have ended already, for example together with another one that was killed. */
-export function killIfThere(pid: number): void {
+export function killIfThere(pid: number, signal: NodeJS.Signals = "SIGKILL"): void {
   try {
-    process.kill(pid, "SIGKILL");
+    process.kill(pid, signal);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }

@@ -1,5 +1,6 @@
 /** Reads how full the host's table of tracked connections is. When the table is full, no new connection can be established. */
 import { readFileSync } from "node:fs";
+import { unlessMissing } from "./missing-file.js";
 
 export interface TrackedConnections {
   readonly used: number;
@@ -9,10 +10,5 @@ export interface TrackedConnections {
 /** Returns the number of conntrack entries and their limit. @returns undefined where the kernel does not track connections */
 export function trackedConnections(): TrackedConnections | undefined {
   const read = (name: string) => Number(readFileSync(`/proc/sys/net/netfilter/nf_conntrack_${name}`, "utf8"));
-  try {
-    return { used: read("count"), limit: read("max") };
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return unlessMissing(() => ({ used: read("count"), limit: read("max") }));
 }

@@ -1,5 +1,6 @@
 /** Stores records as Resource objects. Managers of earlier releases keep those without reading them, but could not decode a new kind of object. */
 import type { Resource } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { getOrAdd } from "../collections/get-or-add.js";
 import type { StoreReader } from "../store/tables.js";
 import type { Transaction } from "../store/transaction.js";
 
@@ -42,12 +43,7 @@ export class Records<Value> {
 
   of({ payload }: Resource): Value {
     const bytes = payload!.value;
-    let value = this.#decoded.get(bytes);
-    if (value === undefined) {
-      value = this.#codec.decode(bytes);
-      this.#decoded.set(bytes, value);
-    }
-    return value;
+    return getOrAdd(this.#decoded, bytes, () => this.#codec.decode(bytes));
   }
 
   /** Creates or replaces a record. Nothing is written when it is stored like this already. */

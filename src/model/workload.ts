@@ -4,6 +4,7 @@
  */
 import type { ContainerSpec, ContainerSpec_DNSConfig, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../api/generated/tswarm/v1/process.js";
+import { getOrAdd } from "../collections/get-or-add.js";
 
 export type Workload = ProcessWorkload | ContainerWorkload | OtherWorkload;
 
@@ -66,12 +67,7 @@ const workloads = new WeakMap<TaskSpec, Workload>();
 
 export function readWorkload(task: TaskSpec | undefined): Workload {
   if (!task) return NOTHING;
-  let workload = workloads.get(task);
-  if (workload === undefined) {
-    workload = decode(task);
-    workloads.set(task, workload);
-  }
-  return workload;
+  return getOrAdd(workloads, task, () => decode(task));
 }
 
 /** Returns only the name of the runtime, which needs no decoding of the payload. */

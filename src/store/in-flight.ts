@@ -2,6 +2,8 @@
  * The transactions that are in the log but not applied yet, and the state of the objects after them. The next transaction is based on
  * that state and does not need to wait: it follows them in the log, so it takes effect only if they do.
  */
+
+import { getOrAdd } from "../collections/get-or-add.js";
 import { Overlay } from "./overlay.js";
 import type { Proposal } from "./proposer.js";
 import type { Kind, StoreReader } from "./tables.js";
@@ -58,11 +60,7 @@ export class InFlight {
     for (const { kind, action, object } of proposal.changes) {
       if (action === "remove") this.#overlay.remove(kind, object.id);
       else this.#overlay.put(kind, object);
-      let owners = this.#owners.get(kind);
-      if (!owners) {
-        owners = new Map();
-        this.#owners.set(kind, owners);
-      }
+      const owners = getOrAdd(this.#owners, kind, () => new Map());
       owners.set(object.id, proposal);
     }
   }

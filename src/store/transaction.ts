@@ -2,6 +2,7 @@
 import type { Meta } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Timestamp } from "../api/generated/google/protobuf/timestamp.js";
 import { timestampOf } from "../api/time.js";
+import { getOrAdd } from "../collections/get-or-add.js";
 import { type Change, type ChangeAction, versionOf } from "./change.js";
 import { StoreError } from "./errors.js";
 import { Overlay } from "./overlay.js";
@@ -110,11 +111,7 @@ export class Transaction implements StoreReader {
   }
 
   #put<K extends Kind>(kind: K, action: ChangeAction, object: ObjectTypes[K]): void {
-    let ofKind = this.#pending.get(kind);
-    if (!ofKind) {
-      ofKind = new Map();
-      this.#pending.set(kind, ofKind);
-    }
+    const ofKind = getOrAdd(this.#pending, kind, () => new Map());
     let pending = ofKind.get(object.id);
     if (pending) {
       // The change that takes a name must follow the one that frees it, because other managers apply the changes one after the other.

@@ -2,6 +2,8 @@
  * Delivers commits to the watchers that are interested in them. The cost of a commit depends on the watchers that it
  * concerns, not on the total number of watchers.
  */
+
+import { getOrAdd } from "../collections/get-or-add.js";
 import type { Log } from "../log/log.js";
 import { stackOf } from "../log/stack-trace.js";
 import type { Commit, StoreEvent } from "./change.js";
@@ -130,13 +132,4 @@ function keysOf({ kind, object, previous }: StoreEvent, index: string): Iterable
   if (index === BY_ID) return [object.id];
   const keys = (INDEXES[kind] as unknown as Record<string, IndexKeys<ObjectTypes[Kind]>>)[index]!;
   return new Set([...keys(object), ...(previous ? keys(previous) : [])]);
-}
-
-function getOrAdd<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {
-  let value = map.get(key);
-  if (value === undefined) {
-    value = make();
-    map.set(key, value);
-  }
-  return value;
 }

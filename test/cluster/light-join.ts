@@ -6,6 +6,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { type JoinClusterResponse, NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
+import { getOrAdd } from "../../src/collections/get-or-add.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { parseJoinToken, rootDigest } from "../../src/security/pki/join-token.js";
 
@@ -57,12 +58,7 @@ async function fetchRoot(address: string, token: string): Promise<string> {
 
 /** Returns a cached TLS context, since all nodes of a cluster trust the same roots. */
 function contextOf(root: string): SecureContext {
-  let context = verifying.get(root);
-  if (!context) {
-    context = createSecureContext({ ca: root });
-    verifying.set(root, context);
-  }
-  return context;
+  return getOrAdd(verifying, root, () => createSecureContext({ ca: root }));
 }
 
 /** One call over a connection of its own. @throws Error with gRPC's code and text, or the connection's */

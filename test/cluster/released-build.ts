@@ -11,18 +11,24 @@ export function releasedBuild(): string {
   const folder = join(PROJECT, "build/released", COMMIT);
   if (!existsSync(folder)) {
     const work = `${folder}.work`;
-    rmSync(work, { recursive: true, force: true });
-    mkdirSync(work, { recursive: true });
-    const script = [
-      `git -C "$1" archive ${COMMIT} | tar -x -C "$2"`,
-      'cd "$2"',
-      "npm ci --include=dev --ignore-scripts --no-progress --loglevel=error",
-      "npm run --silent build",
-    ].join("\n");
-    execFileSync("bash", ["-euo", "pipefail", "-c", script, "bash", PROJECT, work], {
-      stdio: ["ignore", "ignore", "inherit"],
-    });
+    buildCommit(COMMIT, work);
     renameSync(work, folder);
   }
   return join(folder, "build");
+}
+
+/** Checks out a commit into the directory `work` and builds it. @param more shell commands to run there afterwards */
+export function buildCommit(commit: string, work: string, ...more: readonly string[]): void {
+  rmSync(work, { recursive: true, force: true });
+  mkdirSync(work, { recursive: true });
+  const script = [
+    `git -C "$1" archive ${commit} | tar -x -C "$2"`,
+    'cd "$2"',
+    "npm ci --include=dev --ignore-scripts --no-progress --loglevel=error",
+    "npm run --silent build",
+    ...more,
+  ].join("\n");
+  execFileSync("bash", ["-euo", "pipefail", "-c", script, "bash", PROJECT, work], {
+    stdio: ["ignore", "ignore", "inherit"],
+  });
 }

@@ -7,11 +7,6 @@ export function testNamespace(purpose: string): string {
   return `tsw-t${process.pid}x${++count}-${purpose}`;
 }
 
-/** Returns a unique link name of at most 15 characters: `t<pid>x<n>`. */
-export function testLink(): string {
-  return `t${process.pid}x${++count}`;
-}
-
 /** The id of a node: its first 8 characters become a part of the names of its namespaces. */
 export function testNodeId(): string {
   return `${process.pid.toString(36).padStart(5, "0")}${(++count).toString(36).padStart(3, "0")}node`;

@@ -15,8 +15,8 @@ import {
 import { logLevelFile } from "../../src/log/level.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
-import { nodeId } from "./test-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
+import { nodeId } from "./test-cluster.js";
 
 interface Outcome {
   readonly code: number | null;
@@ -47,7 +47,6 @@ function run(t: ExecutionContext, args: readonly string[], stdin: "pipe" | "igno
   const ended = new Promise<Outcome>((resolve) => child.on("close", (code) => resolve({ code, ...output })));
   return { child, ready, ended };
 }
-
 
 /** Writes an empty bootstrap file, which requests a cluster with default settings. @returns the flags that name it */
 function bootstrap(dir: string): readonly string[] {

@@ -1,5 +1,6 @@
 /** Simulated store clients inside the managers. They record their requests and results, and check the invariants that apply at once. */
 import { Config } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { getOrAdd } from "../../src/collections/get-or-add.js";
 import { RaftError } from "../../src/raft/node/raft.js";
 import { versionOf } from "../../src/store/change.js";
 import { StoreError } from "../../src/store/errors.js";
@@ -160,11 +161,7 @@ export class Clients {
     const key = `k${action.key}`;
     const output = this.#look(service, key);
     if (output.kind !== "found") return;
-    let versions = this.#local.get(service.process);
-    if (!versions) {
-      versions = new Map();
-      this.#local.set(service.process, versions);
-    }
+    const versions = getOrAdd(this.#local, service.process, () => new Map());
     const before = versions.get(key) ?? 0;
     if (output.version < before) {
       this.#rules.broken("versions grow", `${key} at ${service.name} was @${before} and is @${output.version}`);

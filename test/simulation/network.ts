@@ -1,4 +1,6 @@
 /** The simulated network. It drops, duplicates, delays and reorders messages, and links can be cut in one or both directions. */
+
+import { getOrAdd } from "../../src/collections/get-or-add.js";
 import { SeededRandom } from "./random.js";
 import type { VirtualTime } from "./virtual-time.js";
 
@@ -85,11 +87,6 @@ export class Network {
 
   #randomOf(from: string, to: string): SeededRandom {
     const line = `${from}>${to}`;
-    let random = this.#randoms.get(line);
-    if (!random) {
-      random = new SeededRandom(this.#seed, line);
-      this.#randoms.set(line, random);
-    }
-    return random;
+    return getOrAdd(this.#randoms, line, () => new SeededRandom(this.#seed, line));
   }
 }

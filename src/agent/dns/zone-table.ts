@@ -1,5 +1,6 @@
 /** The zones of all networks that this node knows rows of, kept in sync with the cluster view. */
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { ClusterView } from "../cluster-view.js";
 import { NetworkZone, type ZoneCapabilities } from "./zone.js";
 
@@ -66,12 +67,7 @@ export class ZoneTable {
   }
 
   #make(networkId: string): NetworkZone {
-    let zone = this.#zones.get(networkId);
-    if (!zone) {
-      zone = new NetworkZone(this.#capabilities);
-      this.#zones.set(networkId, zone);
-    }
-    return zone;
+    return getOrAdd(this.#zones, networkId, () => new NetworkZone(this.#capabilities));
   }
 
   #dropEmpty(networkId: string): void {

@@ -13,6 +13,7 @@
  * without tasks; it is never forwarded upstream.
  */
 import { EndpointKind, EndpointState, ServiceResolution } from "../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { ClusterView, Endpoint, ServiceRow } from "../cluster-view.js";
 import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
@@ -119,11 +120,7 @@ export class NetworkZone {
     if (!isActive(endpoint) && endpoint.state !== EndpointState.ENDPOINT_CONNECTED) return;
     if (this.#isPublished(endpoint)) this.#addNames(endpoint);
     if (endpoint.serviceId === "") return;
-    let tasks = this.#tasks.get(endpoint.serviceId);
-    if (!tasks) {
-      tasks = new Map();
-      this.#tasks.set(endpoint.serviceId, tasks);
-    }
+    const tasks = getOrAdd(this.#tasks, endpoint.serviceId, () => new Map());
     tasks.set(endpoint.id, endpoint);
     this.#invalidateTasks(endpoint.serviceId);
   }
@@ -191,11 +188,11 @@ export class NetworkZone {
   }
 
   #entry(key: string): NameEntry {
-    let entry = this.#names.get(key);
-    if (!entry) {
-      entry = { services: new Set(), taskSets: new Set(), endpoints: new Set() };
-      this.#names.set(key, entry);
-    }
+    const entry = getOrAdd(this.#names, key, () => ({
+      services: new Set<string>(),
+      taskSets: new Set<string>(),
+      endpoints: new Set<string>(),
+    }));
     entry.records = undefined;
     return entry;
   }

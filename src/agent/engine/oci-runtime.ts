@@ -1,16 +1,7 @@
 /** Installs the OCI runtime `tswarm` of the node's engine, a shell script, and the files by which it finds the agent. */
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readIfExists } from "../../host/missing-file.js";
 import { OCI_RUNTIME } from "../../model/oci-runtime.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { AGENT, ATTACHED, ENGINE_CONTAINERS, LINK, runtimeScript } from "./runtime-script.js";
@@ -35,7 +26,7 @@ export function installRuntime(stateDir: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const path = runtimePath(stateDir);
   const text = runtimeScript(folder);
-  if (currentText(path) === text) return;
+  if (readIfExists(path) === text) return;
   // The script is replaced by a rename, because an engine may be running the old one at this moment.
   replaceFileSync(path, text, { mode: 0o700 });
 }
@@ -49,7 +40,7 @@ export function hasRuntime(stateDir: string): boolean {
 export function containersOfRuntime(stateDir: string): readonly string[] {
   const folder = join(stateDir, FOLDER, ENGINE_CONTAINERS);
   const ids = existsSync(folder) ? readdirSync(folder) : [];
-  return ids.filter((id) => currentText(join(folder, id, "hostconfig.json"))?.includes(`"Runtime":"${OCI_RUNTIME}"`));
+  return ids.filter((id) => readIfExists(join(folder, id, "hostconfig.json"))?.includes(`"Runtime":"${OCI_RUNTIME}"`));
 }
 
 export function removeRuntime(stateDir: string): void {
@@ -92,14 +83,5 @@ export function unlinkNode(stateDir: string): void {
 
 /** Returns the recorded path of the engine's socket; undefined when the node never had an engine. */
 export function rememberedEngine(stateDir: string): string | undefined {
-  return currentText(join(stateDir, FOLDER, ENGINE))?.trim();
-}
-
-function currentText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return readIfExists(join(stateDir, FOLDER, ENGINE))?.trim();
 }

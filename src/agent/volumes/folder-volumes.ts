@@ -9,6 +9,7 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { unlessMissing } from "../../host/missing-file.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
@@ -163,12 +164,7 @@ function makeData(path: string): void {
 
 /** Lists the volumes in a folder. Names that begin with a dot are not volumes, but half created or half removed. */
 function namesIn(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder).filter((name) => !name.startsWith("."));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw error;
-  }
+  return unlessMissing(() => readdirSync(folder).filter((name) => !name.startsWith("."))) ?? [];
 }
 
 /**

@@ -1,4 +1,6 @@
 /** Tracks which objects wait, why they do, and what must change before they are worth a retry. */
+
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { AllocationError, Blocker } from "./allocation-error.js";
 
 interface Wait {
@@ -29,11 +31,7 @@ export class BlockedAllocations {
     this.delete(id);
     this.#waits.set(id, { reason: message, blocker });
     if (!blocker) return isNew;
-    let ofKind = this.#byBlocker.get(blocker.kind);
-    if (!ofKind) {
-      ofKind = new Map();
-      this.#byBlocker.set(blocker.kind, ofKind);
-    }
+    const ofKind = getOrAdd(this.#byBlocker, blocker.kind, () => new Map());
     const ids = ofKind.get(blocker.id);
     if (ids) ids.add(id);
     else ofKind.set(blocker.id, new Set([id]));

@@ -7,6 +7,7 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { AllocationError } from "./allocation-error.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
@@ -129,12 +130,11 @@ export class PublishedPorts {
   }
 
   #space(protocol: Protocol): ProtocolSpace {
-    let space = this.#spaces.get(protocol);
-    if (!space) {
-      space = { taken: new SparseBitmap(LAST_PORT + 1), owners: new Map(), cursor: FIRST_DYNAMIC };
-      this.#spaces.set(protocol, space);
-    }
-    return space;
+    return getOrAdd(this.#spaces, protocol, () => ({
+      taken: new SparseBitmap(LAST_PORT + 1),
+      owners: new Map(),
+      cursor: FIRST_DYNAMIC,
+    }));
   }
 }
 

@@ -8,6 +8,7 @@ import type {
   RemoveTaskResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { runtimeName } from "../../model/workload.js";
 import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -72,11 +73,7 @@ function upToDateCheck(read: StoreReader): (task: Task) => boolean {
     if (!service) return false;
     const iteration = iterationOf(service);
     if (iteration !== undefined) return (task.jobIteration?.index ?? 0) === iteration;
-    let check = checks.get(service);
-    if (!check) {
-      check = new DirtyCheck(service);
-      checks.set(service, check);
-    }
+    const check = getOrAdd(checks, service, () => new DirtyCheck(service));
     return !check.isDirty(task, read.get("node", task.nodeId));
   };
 }

@@ -11,6 +11,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { StoreReader } from "../../store/tables.js";
 import { stateOf } from "../task-life.js";
 import type { TaskDependency } from "../task-references.js";
@@ -128,11 +129,7 @@ export class AssignmentFeed {
     if (needs.length === 0) this.#dependenciesByTask.delete(taskId);
     else this.#dependenciesByTask.set(taskId, needs);
     for (const need of needs) {
-      let state = this.#dependencies.get(need.key);
-      if (!state) {
-        state = { need, users: new Set(), isSent: false };
-        this.#dependencies.set(need.key, state);
-      }
+      const state = getOrAdd(this.#dependencies, need.key, () => ({ need, users: new Set<string>(), isSent: false }));
       state.users.add(taskId);
       this.#touch(state);
     }

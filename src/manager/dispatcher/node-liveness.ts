@@ -5,6 +5,7 @@
  */
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { HeartbeatSettings } from "./node-sessions.js";
 import { countLosses, maxLosses, nextLossCheckMs } from "./partition-guard.js";
 
@@ -203,21 +204,17 @@ export class NodeLiveness {
   #hold(nodeId: string, entry: Entry, holder: SessionHolder): void {
     entry.holder = holder;
     this.#deadlines.delete(nodeId);
-    let held = this.#held.get(holder);
-    if (!held) {
-      held = new Set();
-      this.#held.set(holder, held);
-    }
+    const held = getOrAdd(this.#held, holder, () => new Set());
     held.add(nodeId);
   }
 
   #entry(nodeId: string): Entry {
-    let entry = this.#entries.get(nodeId);
-    if (!entry) {
-      entry = { holder: undefined, downSinceMs: undefined, downAtMs: 0, away: DISCONNECTED };
-      this.#entries.set(nodeId, entry);
-    }
-    return entry;
+    return getOrAdd(this.#entries, nodeId, () => ({
+      holder: undefined,
+      downSinceMs: undefined,
+      downAtMs: 0,
+      away: DISCONNECTED,
+    }));
   }
 
   /** @deprecated Use {@link sweep}. */

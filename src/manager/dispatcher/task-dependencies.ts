@@ -2,6 +2,7 @@
 import type { Config, Secret, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { specDependencies, type TaskDependency } from "../task-references.js";
@@ -18,12 +19,7 @@ const known = new WeakMap<TaskSpec, readonly TaskDependency[]>();
 export function taskDependencies(task: Task): readonly TaskDependency[] {
   const state = stateOf(task);
   if (!task.spec || state < TaskState.ASSIGNED || state > TaskState.RUNNING || !isWanted(task)) return NOTHING;
-  let needs = known.get(task.spec);
-  if (!needs) {
-    needs = specDependencies(task.spec);
-    known.set(task.spec, needs);
-  }
-  return needs;
+  return getOrAdd(known, task.spec, () => specDependencies(task.spec));
 }
 
 /**

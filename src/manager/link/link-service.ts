@@ -11,6 +11,7 @@ import {
   type ObserveRequest,
   type ObserveResult,
 } from "../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
 import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
@@ -324,12 +325,7 @@ export const LINK_SERVICE = {
   link: {
     ...AgentLinkService.link,
     responseSerialize: (message: ManagerMessage): Buffer => {
-      let bytes = encoded.get(message);
-      if (!bytes) {
-        bytes = Buffer.from(ManagerMessage.encode(message).finish());
-        encoded.set(message, bytes);
-      }
-      return bytes;
+      return getOrAdd(encoded, message, () => Buffer.from(ManagerMessage.encode(message).finish()));
     },
   },
 };

@@ -9,6 +9,7 @@ import type {
   RowUpdate,
   ServiceRow,
 } from "../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { Acknowledgements, type AppliedRow } from "./acknowledgements.js";
 import { RelayRows, serviceKey } from "./relay-rows.js";
 
@@ -182,7 +183,7 @@ export class ManagerRelayMachine {
 
   #completeUpdate(link: Link, shared: Map<string, ManagerMessage>): ManagerMessage {
     const networkIds = [...link.subscription!].sort();
-    return getOrMake(shared, `complete ${networkIds.join()}`, () => {
+    return getOrAdd(shared, `complete ${networkIds.join()}`, () => {
       const endpoints = networkIds.flatMap((id) => [...this.rows.endpointsOfNetwork(id)]);
       const services = networkIds.flatMap((id) => [...this.rows.servicesOfNetwork(id)]);
       return this.#rowsMessage(true, endpoints, services);
@@ -192,7 +193,7 @@ export class ManagerRelayMachine {
   #delta(link: Link, shared: Map<string, ManagerMessage>): ManagerMessage {
     const endpoints = [...link.endpoints].sort();
     const services = [...link.services].sort();
-    return getOrMake(shared, `delta ${endpoints.join()} ${services.join()}`, () =>
+    return getOrAdd(shared, `delta ${endpoints.join()} ${services.join()}`, () =>
       this.#rowsMessage(false, endpoints, services),
     );
   }
@@ -286,13 +287,4 @@ function splitKey(key: string): { serviceId: string; networkId: string } {
 /** Compares two rows by their JSON, which works because rows are created in one place, with their fields in one order. */
 function sameRow(a: ServiceRow | undefined, b: ServiceRow): boolean {
   return a !== undefined && JSON.stringify(a) === JSON.stringify(b);
-}
-
-function getOrMake<Value>(map: Map<string, Value>, key: string, make: () => Value): Value {
-  let value = map.get(key);
-  if (value === undefined) {
-    value = make();
-    map.set(key, value);
-  }
-  return value;
 }

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { stateOf } from "../task-life.js";
@@ -41,21 +42,11 @@ export class DirtyCheck {
   }
 
   #compare(spec: TaskSpec | undefined): Difference {
-    let known = this.#specs.get(spec);
-    if (known === undefined) {
-      known = compareSpecs(spec && meaningOf(spec), meaningOf(this.#spec));
-      this.#specs.set(spec, known);
-    }
-    return known;
+    return getOrAdd(this.#specs, spec, () => compareSpecs(spec && meaningOf(spec), meaningOf(this.#spec)));
   }
 
   #sameEndpoint(spec: EndpointSpec | undefined): boolean {
-    let known = this.#endpoints.get(spec);
-    if (known === undefined) {
-      known = isSameEndpoint(spec, this.#service.spec?.endpoint);
-      this.#endpoints.set(spec, known);
-    }
-    return known;
+    return getOrAdd(this.#endpoints, spec, () => isSameEndpoint(spec, this.#service.spec?.endpoint));
   }
 }
 

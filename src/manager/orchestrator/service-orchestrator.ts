@@ -1,6 +1,7 @@
 /** Runs the reconcilers of the services that have changed, and writes what they decide to the store. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TimerQueue } from "../../async/timer-queue.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -142,12 +143,11 @@ export class ServiceOrchestrator implements Reconciler {
   }
 
   #open(serviceId: string, read: Pick<StoreReader, "get">): ServiceReconciler {
-    let reconciler = this.#reconcilers.get(serviceId);
-    if (!reconciler) {
-      reconciler = new ServiceReconciler(serviceId, read.get("service", serviceId));
-      this.#reconcilers.set(serviceId, reconciler);
-    }
-    return reconciler;
+    return getOrAdd(
+      this.#reconcilers,
+      serviceId,
+      () => new ServiceReconciler(serviceId, read.get("service", serviceId)),
+    );
   }
 
   #close(reconciler: ServiceReconciler): void {

@@ -5,6 +5,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type GenericResource, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { LargeMap } from "../../store/large-map.js";
 import { isOnNode, stateOf } from "../task-life.js";
 import { isStaying, startsAfter } from "../task-succession.js";
@@ -230,11 +231,7 @@ export class ClusterState {
     // The successor counts instead. A limit on each node must hold for as long as the task runs, though, which is long if the successor fails.
     if (counts && (!successor || (!isBeside && successor.isLimited))) {
       entry.tasks += sign;
-      let service = this.#services.get(serviceId);
-      if (!service) {
-        service = new ServiceLoad();
-        this.#services.set(serviceId, service);
-      }
+      const service = getOrAdd(this.#services, serviceId, () => new ServiceLoad());
       service.change(entry.index, sign);
       if (service.nodeCount === 0) this.#services.delete(serviceId);
     }

@@ -5,6 +5,7 @@
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { contains, parseAddress, rangeOf } from "../../model/address.js";
 
 export interface Constraint {
@@ -52,12 +53,7 @@ type Matcher = (node: Node) => boolean;
 const matchers = new WeakMap<Constraint, Matcher>();
 
 function matcherOf(constraint: Constraint): Matcher {
-  let matcher = matchers.get(constraint);
-  if (!matcher) {
-    matcher = compile(constraint);
-    matchers.set(constraint, matcher);
-  }
-  return matcher;
+  return getOrAdd(matchers, constraint, () => compile(constraint));
 }
 
 const NEVER: Matcher = () => false;

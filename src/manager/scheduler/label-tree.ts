@@ -4,6 +4,7 @@
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PlacementPreference } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 
 /** A label such as `node.labels.zone` or `engine.labels.zone`. */
 export interface SpreadLabel {
@@ -53,11 +54,7 @@ export class LabelTree {
     let branch = this.root;
     this.#labels.forEach((label, depth) => {
       const value = spreadValue(label, node);
-      let child = branch.children.get(value);
-      if (!child) {
-        child = this.#branch(depth + 1);
-        branch.children.set(value, child);
-      }
+      const child = getOrAdd(branch.children, value, () => this.#branch(depth + 1));
       branch = child;
     });
     return branch.leaf!;

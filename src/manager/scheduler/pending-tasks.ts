@@ -1,5 +1,6 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { startsAfter } from "../task-succession.js";
 import { mayHaveDemand } from "../volumes/task-demand.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";
@@ -48,11 +49,7 @@ export class PendingTasks {
   addToGroup(task: Task): void {
     // Each successor has the resources of its own predecessor to count on, so that the refusal of one says nothing about the next.
     const key = startsAfter(task) === undefined ? groupKey(task) : task.id;
-    let group = this.#groups.get(key);
-    if (!group) {
-      group = new PendingGroup(key, task);
-      this.#groups.set(key, group);
-    }
+    const group = getOrAdd(this.#groups, key, () => new PendingGroup(key, task));
     this.#waiting.set(task.id, group.add(task));
     this.#dueGroups.add(group);
   }

@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { TYPE } from "../../../src/agent/dns/constants.js";
 import type { DnsMessage, Edns, RecordData, ResourceRecord } from "../../../src/agent/dns/message.js";
-import { nameText } from "../../../src/agent/dns/name.js";
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength }).map((array) => Buffer.from(array));
 const exactBytes = (length: number) =>
@@ -23,11 +22,6 @@ function labelText(label: Uint8Array): string {
   }
   return text;
 }
-
-/** Generates names like those of services and tasks. */
-export const plainName = fc
-  .array(fc.stringMatching(/^[a-z0-9]([a-z0-9-]{0,10}[a-z0-9])?$/), { minLength: 1, maxLength: 3 })
-  .map((labels) => nameText(labels.join(".")));
 
 const typedData: fc.Arbitrary<{ type: number; data: RecordData }> = fc.oneof(
   fc.record({

@@ -15,6 +15,7 @@ import { innerCgroups, readHierarchies } from "../../../src/agent/runtime/proces
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ResourceRequirements } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
+import { unlessMissing } from "../../../src/host/missing-file.js";
 import { processRuntime } from "../../../src/model/workload.js";
 
 let count = 0;
@@ -157,10 +158,5 @@ export function until(condition: () => boolean): Promise<void> {
 }
 
 function linesOf(file: string): readonly string[] {
-  try {
-    return readFileSync(file, "utf8").split("\n").filter(Boolean);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw error;
-  }
+  return unlessMissing(() => readFileSync(file, "utf8").split("\n").filter(Boolean)) ?? [];
 }

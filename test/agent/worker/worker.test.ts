@@ -92,12 +92,19 @@ async function paused({ clock }: Bed): Promise<void> {
   await until("the worker pauses", () => clock.pauses.length > 0);
 }
 
+/** Assigns the task "one", and waits until it runs. */
+async function runOne({ worker, journal }: Pick<Bed, "worker" | "journal">): Promise<Task> {
+  const task = assignedTask("one");
+  worker.apply(complete([task]));
+  await journal.seen("RUNNING one");
+  return task;
+}
+
 const wanting = (task: Task, desiredState: TaskState): Task => ({ ...task, desiredState });
 
 test("a task advances through its states, and is reported as running only when it is in rotation", async (t) => {
   const { worker, journal, statuses } = await makeBed(t);
-  worker.apply(complete([assignedTask("one")]));
-  await journal.seen("RUNNING one");
+  await runOne({ worker, journal });
   t.deepEqual(journal.of("one"), [
     "ACCEPTED",
     "PREPARING",
@@ -118,9 +125,7 @@ test("a task advances through its states, and is reported as running only when i
 
 test("a task that is to stop leaves the rotation first, and its sandbox goes last", async (t) => {
   const { worker, journal } = await makeBed(t);
-  const task = assignedTask("one");
-  worker.apply(complete([task]));
-  await journal.seen("RUNNING one");
+  const task = await runOne({ worker, journal });
   worker.apply(incremental("1", "2", [wanting(task, TaskState.SHUTDOWN)]));
   await journal.seen("SHUTDOWN one");
   t.deepEqual(journal.of("one").slice(9), ["drain", "shutdown", "withdraw", "release", "SHUTDOWN"]);
@@ -129,9 +134,7 @@ test("a task that is to stop leaves the rotation first, and its sandbox goes las
 test("a task that exits is withdrawn before its exit is reported, and its sandbox lingers", async (t) => {
   const bed = await makeBed(t);
   const { worker, journal, executor, clock, statuses } = bed;
-  const task = assignedTask("one");
-  worker.apply(complete([task]));
-  await journal.seen("RUNNING one");
+  const task = await runOne({ worker, journal });
   executor.running.get("one")!.end({ code: 3, message: "out of memory: killed" });
   await journal.seen("FAILED one");
   t.deepEqual(journal.of("one").slice(9), ["withdraw", "FAILED"]);
@@ -148,8 +151,7 @@ test("a task that exits is withdrawn before its exit is reported, and its sandbo
 
 test("status 0 is COMPLETE", async (t) => {
   const { worker, journal, executor, statuses } = await makeBed(t);
-  worker.apply(complete([assignedTask("one")]));
-  await journal.seen("RUNNING one");
+  await runOne({ worker, journal });
   executor.running.get("one")!.end({ code: 0 });
   await journal.seen("COMPLETE one");
   t.is(statuses.get("one")!.message, "finished");
@@ -158,9 +160,7 @@ test("status 0 is COMPLETE", async (t) => {
 
 test("an unassigned task is stopped and removed, and nothing of it stays on disk", async (t) => {
   const { worker, journal, stateDir } = await makeBed(t);
-  const task = assignedTask("one");
-  worker.apply(complete([task]));
-  await journal.seen("RUNNING one");
+  const task = await runOne({ worker, journal });
   worker.apply(incremental("1", "2", [], [task]));
   await journal.seen("remove one");
   t.deepEqual(journal.of("one").slice(9), ["drain", "shutdown", "withdraw", "release", "remove"]);
@@ -330,8 +330,7 @@ test("a policy rejects new tasks, stops running ones, and is not bypassed by a l
 
 test("the agent goes on after a restart with no manager in reach: what runs is adopted and left alone", async (t) => {
   const first = await makeBed(t);
-  first.worker.apply(complete([assignedTask("one")]));
-  await first.journal.seen("RUNNING one");
+  await runOne(first);
   const second = await first.again();
   await second.journal.seen("activate one");
   t.deepEqual(second.journal.of("one"), ["connect", "activate"]);
@@ -342,8 +341,7 @@ test("the agent goes on after a restart with no manager in reach: what runs is a
 
 test("a task that ended while no agent ran is reported, and never put into rotation again", async (t) => {
   const first = await makeBed(t);
-  first.worker.apply(complete([assignedTask("one")]));
-  await first.journal.seen("RUNNING one");
+  await runOne(first);
   await first.worker.stop();
   first.executor.running.get("one")!.end({ code: 0 });
   const second = await first.again();
@@ -353,8 +351,7 @@ test("a task that ended while no agent ran is reported, and never put into rotat
 
 test("the network of an adopted task is tried until it works", async (t) => {
   const first = await makeBed(t);
-  first.worker.apply(complete([assignedTask("one")]));
-  await first.journal.seen("RUNNING one");
+  await runOne(first);
   const second = await first.again({ connect: [new Error("no bridge")], activate: [new Error("no rows")] });
   await paused(second);
   second.clock.advance(100);
@@ -368,8 +365,7 @@ test("the network of an adopted task is tried until it works", async (t) => {
 
 test("an adopted task that ends while its network is not up yet stays out of rotation", async (t) => {
   const first = await makeBed(t);
-  first.worker.apply(complete([assignedTask("one")]));
-  await first.journal.seen("RUNNING one");
+  await runOne(first);
   const second = await first.again({ connect: [new Error("no bridge")] });
   await paused(second);
   second.executor.running.get("one")!.end({ code: 2 });
@@ -389,8 +385,7 @@ test("resources of orphaned tasks are removed at start-up", async (t) => {
 
 test("a state file that holds no task is removed, the others count", async (t) => {
   const first = await makeBed(t);
-  first.worker.apply(complete([assignedTask("one")]));
-  await first.journal.seen("RUNNING one");
+  await runOne(first);
   await first.worker.stop();
   const folder = join(first.stateDir, "worker");
   writeFileSync(join(folder, "two.task"), "\xff\xff\xff rubbish");
@@ -431,9 +426,7 @@ test("the number of concurrent starts is limited", async (t) => {
 
 test("a task that cannot be drained or whose sandbox cannot be removed is stopped all the same", async (t) => {
   const { worker, journal, network, clock } = await makeBed(t);
-  const task = assignedTask("one");
-  worker.apply(complete([task]));
-  await journal.seen("RUNNING one");
+  const task = await runOne({ worker, journal });
   network.faults.drain = [new Error("nobody answers")];
   network.faults.release = [new Error("busy")];
   worker.apply(incremental("1", "2", [wanting(task, TaskState.SHUTDOWN)]));
@@ -444,9 +437,7 @@ test("a task that cannot be drained or whose sandbox cannot be removed is stoppe
 
 test("a task that is unassigned and assigned again restarts once its old resources are removed", async (t) => {
   const { worker, journal } = await makeBed(t);
-  const task = assignedTask("one");
-  worker.apply(complete([task]));
-  await journal.seen("RUNNING one");
+  const task = await runOne({ worker, journal });
   worker.apply(incremental("1", "2", [], [task]));
   worker.apply(incremental("2", "3", [task]));
   await journal.seen("RUNNING one", 2);
@@ -456,8 +447,7 @@ test("a task that is unassigned and assigned again restarts once its old resourc
 
 test("stopping the worker leaves its tasks running", async (t) => {
   const { worker, journal, executor } = await makeBed(t);
-  worker.apply(complete([assignedTask("one")]));
-  await journal.seen("RUNNING one");
+  await runOne({ worker, journal });
   await worker.stop();
   t.deepEqual(journal.of("one").slice(9), ["detach"]);
   t.true(executor.running.has("one"));

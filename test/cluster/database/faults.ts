@@ -1,6 +1,7 @@
 /** Causes faults on the hosts of a fabric, and repairs them. */
 import type { Postgres } from "../../../scripts/database/postgres.js";
 import type { Cluster } from "../../../scripts/fabric/cluster.js";
+import { killIfThere } from "../../../scripts/fabric/host-processes.js";
 import type { FaultKind } from "./sequence.js";
 
 export type Repair = () => void | Promise<void>;
@@ -72,11 +73,5 @@ function freeze(pid: number): Repair {
 }
 
 function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
-  for (const pid of pids) {
-    try {
-      process.kill(pid, signal);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
-    }
-  }
+  for (const pid of pids) killIfThere(pid, signal);
 }

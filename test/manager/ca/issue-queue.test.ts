@@ -19,6 +19,7 @@ import { permissionDenied, StatusError, unavailable } from "../../../src/rpc/sta
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { makeCsr, readCsr } from "../../../src/security/pki/csr.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
+import { gate } from "../../gate.js";
 import { newReplica, type Replica } from "../../store/replicas.js";
 import { seededBytes } from "../manual-clock.js";
 
@@ -95,10 +96,7 @@ test("a thousand nodes come at once: all get in, with few entries of the log, se
 
 test("requests beyond the queue's limit are rejected at once, and can be retried", async (t) => {
   const bed = await begun();
-  let sign: () => void = () => {};
-  const held = new Promise<void>((resolve) => {
-    sign = resolve;
-  });
+  const [held, sign] = gate();
   const slow: CertificateSigner = { sign: (cluster, requests) => held.then(() => bed.signer.sign(cluster, requests)) };
   const queue = new IssueQueue(bed.store, slow);
   const all = Array.from({ length: 2000 }, (_, i) => queue.issue(coming(i + 1)));

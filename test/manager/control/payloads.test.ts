@@ -38,7 +38,6 @@ async function makeConfig(cluster: TestCluster, name: string) {
   return { configId: config!.id, configName: name, target: file(name) };
 }
 
-
 const NAME_RULE =
   "invalid name, only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]";
 const SECRET_SIZE = "secret data must be larger than 0 and less than 512000 bytes";

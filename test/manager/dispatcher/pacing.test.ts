@@ -4,6 +4,7 @@ import { Debounce, DebouncedFlusher } from "../../../src/manager/dispatcher/debo
 import { RegistrationLimit } from "../../../src/manager/dispatcher/registration-limit.js";
 import { SliceScheduler } from "../../../src/store/slice-scheduler.js";
 import { forAll } from "../../for-all.js";
+import { gate } from "../../gate.js";
 
 test("changes are flushed after the debounce interval, and never later than the maximum delay", (t) => {
   const debounce = new Debounce<string>();
@@ -52,10 +53,7 @@ test("at any pace of changes the wait has its bound", (t) => {
 
 test("the flusher sends each pending key once, independently of the others", async (t) => {
   const sent: string[] = [];
-  let done = () => {};
-  const all = new Promise<void>((resolve) => {
-    done = resolve;
-  });
+  const [all, done] = gate();
   const rounds = new DebouncedFlusher<string>(new SliceScheduler(), (key) => {
     sent.push(key);
     if (sent.length === 199) done();

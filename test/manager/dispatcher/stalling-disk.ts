@@ -1,4 +1,5 @@
 import type { DiskFile } from "../../../src/raft/disk/disk.js";
+import { gate } from "../../gate.js";
 import { MemoryDisk } from "../../raft/disk/memory-disk.js";
 
 /** An in-memory disk that a test can stall. Nothing becomes durable until it resumes. */
@@ -7,10 +8,8 @@ export class StallingDisk extends MemoryDisk {
 
   /** Stalls the disk. @returns a function that resumes it */
   stall(): () => void {
-    let goOn = () => {};
-    this.#going = new Promise((resolve) => {
-      goOn = resolve;
-    });
+    const [opened, goOn] = gate();
+    this.#going = opened;
     return goOn;
   }
 

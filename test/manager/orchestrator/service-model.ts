@@ -5,6 +5,7 @@ import {
   TaskSpec,
 } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../../src/collections/get-or-add.js";
 import type { Action, Step } from "../../../src/manager/orchestrator/action.js";
 import { type Pass, ServiceReconciler } from "../../../src/manager/orchestrator/service-reconciler.js";
 import { ServiceRules } from "../../../src/manager/orchestrator/service-rules.js";
@@ -19,12 +20,9 @@ const specs = new Map<string, TaskSpec>();
 
 export function taskSpec(image: string, more: Parameters<typeof TaskSpec.fromPartial>[0] = {}): TaskSpec {
   const key = JSON.stringify([image, more]);
-  let spec = specs.get(key);
-  if (!spec) {
-    spec = TaskSpec.fromPartial({ runtime: { $case: "container", value: { image } }, ...more });
-    specs.set(key, spec);
-  }
-  return spec;
+  return getOrAdd(specs, key, () =>
+    TaskSpec.fromPartial({ runtime: { $case: "container", value: { image } }, ...more }),
+  );
 }
 
 export function replicated(replicas: number, more: ServiceFields = {}, version = 1): Service {

@@ -8,10 +8,10 @@ import { NetworkAttachmentConfig, NodeRole, TaskState } from "../../../src/api/g
 import { ContainerNetworksService } from "../../../src/api/generated/tswarm/v1/attachment.js";
 import { MAX_ATTACHMENTS_PER_NODE } from "../../../src/manager/resource-allocator/resource-allocator.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
+import { outcomeOf } from "../../rpc/call-outcome.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { FakeAgent } from "../fake-agent.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
-import { outcomeOf } from "../../rpc/call-outcome.js";
 
 const DOCKER = { engine: { engineVersion: "28.5.2", plugins: [{ type: "Network", name: "overlay" }] } };
 const { attachNetwork, detachNetwork } = ResourceAllocatorService;
@@ -41,7 +41,6 @@ const attach = (node: DockerNode, target: string, ...addresses: readonly string[
   call(node, attachNetwork, { config: NetworkAttachmentConfig.fromPartial({ target, addresses }), containerId: "c1" });
 
 const taskOf = (cluster: TestCluster, id: string) => cluster.manager.store.view((read) => read.get("task", id));
-
 
 test("a container is attached with an address, its node has one too, and both are free when it is detached", async (t) => {
   const cluster = await TestCluster.start(t, 1);
@@ -129,7 +128,10 @@ test("invalid attachment requests are refused with a reason", async (t) => {
     await outcomeOf(attach(node, "shared", "10.7.0.1")),
     "INVALID_ARGUMENT: invalid argument: 10.7.0.1 is not an address of network shared",
   );
-  t.is(await outcomeOf(attach(node, "shared", "x")), 'INVALID_ARGUMENT: invalid argument: "x" is not a valid IP address');
+  t.is(
+    await outcomeOf(attach(node, "shared", "x")),
+    'INVALID_ARGUMENT: invalid argument: "x" is not a valid IP address',
+  );
   t.is(
     await outcomeOf(call(other, detachNetwork, { attachmentId })),
     `PERMISSION_DENIED: attachment ${attachmentId} doesn't belong to this node`,

@@ -12,10 +12,10 @@ import {
 import { describeTuple, type Tuple } from "../../../native-bindings/conntrack/tuple.js";
 import { AF_INET, AF_INET6 } from "../../../native-bindings/libc.js";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
-import { parseAttributes, parseMessages } from "../../../native-bindings/netlink/message-reader.js";
-import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
+import { parseAttributes } from "../../../native-bindings/netlink/message-reader.js";
 import { forAll } from "../../for-all.js";
 import { parseMutants } from "../mutate.js";
+import { payloadOf } from "../payload-of.js";
 
 const u32 = fc.nat(0xffffffff);
 const port = fc.nat(0xffff);
@@ -55,14 +55,6 @@ const entryOf = (address: fc.Arbitrary<string>): fc.Arbitrary<ConntrackEntry> =>
     { requiredKeys: ["original", "reply", "status", "mark", "zone"] },
   );
 const entry = fc.oneof(entryOf(fc.ipV4()), entryOf(ipv6));
-
-function payloadOf(write: (writer: MessageWriter) => void): Buffer {
-  const writer = new MessageWriter();
-  writer.begin(ct.CT_NEW, 0);
-  write(writer);
-  writer.end();
-  return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
-}
 
 test("conntrack entries round-trip in both directions", (t) => {
   forAll([entry], { numRuns: 300 }, (value) => {

@@ -1,8 +1,7 @@
 import test from "ava";
 import type fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
-import { parseMessages } from "../../../native-bindings/netlink/message-reader.js";
-import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
+import type { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
 import { parseAddress, writeAddress, writeAddressDump } from "../../../native-bindings/route/address.js";
 import * as rt from "../../../native-bindings/route/constants.js";
 import { parseFdbEntry, writeFdbDump, writeFdbEntry } from "../../../native-bindings/route/fdb.js";
@@ -27,15 +26,8 @@ import {
 } from "../../../native-bindings/route/route.js";
 import { parseRule, writeRule, writeRuleDump } from "../../../native-bindings/route/rule.js";
 import { forAll } from "../../for-all.js";
+import { payloadOf } from "../payload-of.js";
 import * as random from "./arbitraries.js";
-
-function payloadOf(write: (writer: MessageWriter) => void): Buffer {
-  const writer = new MessageWriter();
-  writer.begin(1, 0);
-  write(writer);
-  writer.end();
-  return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
-}
 
 function roundTrip<T>(
   name: string,

@@ -3,7 +3,7 @@ import test from "ava";
 import fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { parseMessages } from "../../../native-bindings/netlink/message-reader.js";
-import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
+import type { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
 import { parseAddress, writeAddress } from "../../../native-bindings/route/address.js";
 import { parseFdbEntry, writeFdbEntry } from "../../../native-bindings/route/fdb.js";
 import { parseLink, writeLinkSpec } from "../../../native-bindings/route/link.js";
@@ -13,6 +13,7 @@ import { parseNeighbour, writeNeighbour } from "../../../native-bindings/route/n
 import { parseRoute, writeRoute } from "../../../native-bindings/route/route.js";
 import { parseRule, writeRule } from "../../../native-bindings/route/rule.js";
 import { parseMutants } from "../mutate.js";
+import { payloadOf } from "../payload-of.js";
 import * as random from "./arbitraries.js";
 
 const { cases } = JSON.parse(
@@ -25,13 +26,7 @@ const captured = cases
 
 /** Payloads of random objects, the same on every run. */
 function payloads<T>(values: fc.Arbitrary<T>, write: (writer: MessageWriter, value: T) => void): Buffer[] {
-  return fc.sample(values, { numRuns: 30, seed: 7 }).map((value) => {
-    const writer = new MessageWriter();
-    writer.begin(1, 0);
-    write(writer, value);
-    writer.end();
-    return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
-  });
+  return fc.sample(values, { numRuns: 30, seed: 7 }).map((value) => payloadOf((writer) => write(writer, value)));
 }
 
 const PARSERS: readonly (readonly [name: string, samples: readonly Buffer[], parse: (payload: Buffer) => unknown])[] = [

@@ -1,7 +1,18 @@
 /** A member whose disk lost entries that it had acknowledged. */
 import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
-import { accept, answer, entries, from, member, ofType, settle, settledLeader, ticks } from "./one-member.js";
+import {
+  accept,
+  answer,
+  entries,
+  from,
+  member,
+  ofType,
+  proposeAndSettle,
+  settle,
+  settledLeader,
+  ticks,
+} from "./one-member.js";
 
 const { MsgApp, MsgAppResp, MsgHeartbeat, MsgHeartbeatResp, MsgPreVote, MsgPreVoteResp, MsgVote, MsgVoteResp } =
   MessageType;
@@ -59,8 +70,7 @@ test("a member that has recovered its lost entries is a full member again", (t) 
 
 test("a leader probes a follower again that rejects entries it had acknowledged", (t) => {
   const one = settledLeader();
-  for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
-  settle(one);
+  proposeAndSettle(one, "x", "y");
   accept(one, "2", 3);
   settle(one);
   const follower = () => one.core.status().followers.find(({ id }) => id === "2");

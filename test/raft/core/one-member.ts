@@ -130,3 +130,9 @@ export function ofType(messages: readonly Message[], type: MessageType): readonl
 }
 
 export const logTerms = (one: MemoryMember): number[] => one.log.entries.map(({ Term }) => Term);
+
+/** Proposes an entry for each text, and persists them. */
+export function proposeAndSettle(one: MemoryMember, ...texts: readonly string[]): void {
+  for (const text of texts) one.core.propose(Buffer.from(text));
+  settle(one);
+}

@@ -21,6 +21,7 @@ import {
   logTerms,
   member,
   ofType,
+  proposeAndSettle,
   type Settled,
   settle,
   settledLeader,
@@ -137,8 +138,7 @@ test("7: a new member accepts a snapshot from before it was added", (t) => {
 
 test("7: an active follower that needs compacted entries is sent the newest snapshot's metadata once", (t) => {
   const one = settledLeader();
-  for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
-  settle(one);
+  proposeAndSettle(one, "x", "y");
   accept(one, "2", 3);
   settle(one);
   const metadata = one.compact(4);
@@ -154,8 +154,7 @@ test("7: an active follower that needs compacted entries is sent the newest snap
 
 test("7: a snapshot is not sent to an inactive follower", (t) => {
   const one = settledLeader({ config: { checkQuorum: true } });
-  for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
-  settle(one);
+  proposeAndSettle(one, "x", "y");
   accept(one, "2", 3);
   // The quorum check marks all followers as inactive until they respond again.
   ticks(one, 10);
@@ -173,8 +172,7 @@ test("7: the leader probes again once a snapshot is reported as delivered or fai
     [false, 2],
   ] as const) {
     const one = settledLeader();
-    for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
-    settle(one);
+    proposeAndSettle(one, "x", "y");
     accept(one, "2", 3);
     settle(one);
     one.compact(4);
@@ -246,8 +244,7 @@ test("6: a removed leader steps down once its removal is applied", (t) => {
 test("6: to remove a member may commit what the others have already", (t) => {
   const one = settledLeader({ peers: ["2", "3", "4"] });
   one.core.proposeMembershipChange(v1(ConfChangeRemoveNode, "4"));
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   accept(one, "3", 2);
   accept(one, "2", 3);
   // The change is on three of four members; x is on two, which is a majority once the change is applied.
@@ -327,8 +324,7 @@ test("thesis 4.3: the end of a joint configuration waits for a transfer that is 
 
 test("thesis 3.10: a leader takes no proposals, brings the target up to date, and lets it campaign", (t) => {
   const one = settledLeader();
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   t.true(one.core.transferLeadership("3"));
   t.true(one.core.transferLeadership("3"));
   t.deepEqual(one.core.propose(Buffer.from("y")), { accepted: false, reason: "transferring" });

@@ -11,6 +11,7 @@ import {
   logTerms,
   member,
   ofType,
+  proposeAndSettle,
   settle,
   settledLeader,
   ticks,
@@ -65,8 +66,7 @@ for (const [size, acceptors, committed] of COMMITS) {
   test(`5.3: an entry that ${acceptors.length} others of ${size} hold is ${committed ? "" : "not "}committed`, (t) => {
     const peers = Array.from({ length: size - 1 }, (_, at) => String(at + 2));
     const one = settledLeader({ peers });
-    one.core.propose(Buffer.from("x"));
-    settle(one);
+    proposeAndSettle(one, "x");
     for (const peer of acceptors) accept(one, peer, 2);
     t.is(one.core.commit, committed ? 2 : 1);
     t.deepEqual(
@@ -110,8 +110,7 @@ test("5.3: to commit an entry commits all before it, those of earlier leaders to
 
 test("5.3: followers are told what is committed, and apply it in order", (t) => {
   const one = settledLeader();
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   accept(one, "2", 2);
   // Both followers get the new commit index; 3 gets it after the entry that is still in flight.
   t.deepEqual(settle(one).messages.map(brief), [
@@ -225,8 +224,7 @@ test("5.3: after a rejected append the leader probes where the follower's log ma
 
 test("5.3: a stale rejection is ignored", (t) => {
   const one = settledLeader();
-  for (const data of ["x", "y"]) one.core.propose(Buffer.from(data));
-  settle(one);
+  proposeAndSettle(one, "x", "y");
   accept(one, "2", 3);
   settle(one);
   one.core.step(from("2", MsgAppResp, 1, { reject: true, index: 2, rejectHint: 0 }));
@@ -281,8 +279,7 @@ test("appends to a replicating follower are pipelined up to the in-flight limits
 
 test("a follower that cannot be reached is probed", (t) => {
   const one = settledLeader();
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   one.core.reportUnreachable("2");
   t.like(one.core.status().followers[1], { state: "probe", match: 1, next: 2 });
   // Reports about a non-member or the leader itself are ignored.
@@ -293,8 +290,7 @@ test("a follower that cannot be reached is probed", (t) => {
 
 test("a heartbeat commits no more than what the follower is known to have", (t) => {
   const one = settledLeader();
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   accept(one, "2", 2);
   settle(one);
   t.deepEqual(

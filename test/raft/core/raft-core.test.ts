@@ -4,7 +4,7 @@ import { ConfChangeType, type Message, MessageType } from "../../../src/api/gene
 import { NOBODY } from "../../../src/raft/core/member-id.js";
 import { RaftCore } from "../../../src/raft/core/raft-core.js";
 import { CONFIG, votersState } from "./memory-member.js";
-import { accept, answer, entries, from, member, settle, settledLeader, ticks } from "./one-member.js";
+import { accept, answer, entries, from, member, proposeAndSettle, settle, settledLeader, ticks } from "./one-member.js";
 
 const { MsgApp, MsgHeartbeat } = MessageType;
 
@@ -60,16 +60,14 @@ test("Readys are numbered from 1; what one hands out is never changed, and comes
 
 test("a change of only the commit index needs no sync", (t) => {
   const one = settledLeader();
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   accept(one, "2", 2);
   t.like(one.take(), { mustSync: false, hardState: { term: 1, vote: "1", commit: 2 }, entries: [] });
 });
 
 test("with lazyCommit the commit index is sent with the next entries, or on request", (t) => {
   const one = settledLeader({ config: { lazyCommit: true } });
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   accept(one, "2", 2);
   t.deepEqual(settle(one).messages, []);
   t.is(one.core.commit, 2);
@@ -152,8 +150,7 @@ test("an invalid configuration is rejected at the start", (t) => {
 
 test("the status describes the member and, on a leader, its followers", (t) => {
   const one = settledLeader({ peers: ["2"], learners: [] });
-  one.core.propose(Buffer.from("x"));
-  settle(one);
+  proposeAndSettle(one, "x");
   t.deepEqual(one.core.status(), {
     id: "1",
     hardState: { term: 1, vote: "1", commit: 1 },

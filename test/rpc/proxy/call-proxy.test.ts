@@ -16,6 +16,7 @@ import {
 import test from "ava";
 import { CallProxy, proxyMethods } from "../../../src/rpc/proxy/call-proxy.js";
 import { permissionDenied } from "../../../src/rpc/status-error.js";
+import { gate } from "../../gate.js";
 import { call } from "./call.js";
 import { listen, metadataOf, open, startBed, startForwarder, WORDS } from "./relay-bed.js";
 
@@ -47,15 +48,6 @@ function echo(name = "leader"): UntypedServiceImplementation {
       stream.on("end", () => stream.end(trailers));
     },
   };
-}
-
-/** @returns a promise and its resolve function */
-function gate(): [Promise<void>, () => void] {
-  let open: () => void = () => {};
-  const promise = new Promise<void>((resolve) => {
-    open = resolve;
-  });
-  return [promise, open];
 }
 
 const KINDS = [

@@ -6,6 +6,7 @@ import { CertificateRenewer } from "../../../src/security/node-certificate/certi
 import type { NodeCertificate } from "../../../src/security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { crossSign, makeRootCa } from "../../../src/security/pki/root-ca.js";
+import { gate } from "../../gate.js";
 import { ManualClock } from "../../manager/manual-clock.js";
 import { answerTo, DAY_MS, HOUR_MS, type Issue, issued, START_MS } from "./issued.js";
 
@@ -62,10 +63,8 @@ class Bed {
 
   /** Blocks the storing of roots. @returns the function that unblocks it */
   holdDisk(): () => void {
-    let write: () => void = () => undefined;
-    this.disk = new Promise((resolve) => {
-      write = resolve;
-    });
+    const [opened, write] = gate();
+    this.disk = opened;
     return write;
   }
 
@@ -118,8 +117,7 @@ test("an expired certificate is renewed at once", (t) => {
 });
 
 test("a suspended host notices a due renewal within an hour of resuming", (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   t.is(bed.clock.pending, 1);
   bed.clock.sleep(80 * DAY_MS);
   bed.clock.advance(HOUR_MS);
@@ -174,8 +172,7 @@ test("failures: 5 s, 10 s, 20 s … an hour, one attempt at a time, and the cert
 });
 
 test("concurrent demands for an immediate renewal share one request", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   const renewals = [bed.renewer.renewNow(), bed.renewer.renewNow(), bed.renewer.renewNow()];
   t.is(bed.asked.length, 1);
   await bed.grant();
@@ -200,8 +197,7 @@ test("demands for renewal after a failure are rate-limited", async (t) => {
 });
 
 test("an unanswered request times out and is aborted", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   const renewal = bed.renewer.renewNow();
   bed.clock.advance(119_999);
   t.false(bed.last.signal.aborted);
@@ -237,8 +233,7 @@ for (const [name, issue, rootCa, message] of WRONG) {
 }
 
 test("a certificate for another key is not stored", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   const renewal = bed.renewer.renewNow();
   bed.last.answer({
     certificate: answerTo(makeCsr().csrPem, { ca: root }),
@@ -249,8 +244,7 @@ test("a certificate for another key is not stored", async (t) => {
 });
 
 test("listeners are not notified of a certificate that could not be stored", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   bed.diskError = new Error("no space left on device");
   void bed.renewer.renewNow();
   await bed.grant();
@@ -263,8 +257,7 @@ test("listeners are not notified of a certificate that could not be stored", asy
 });
 
 test("in a root rotation both roots are trusted, the certificate is renewed, and then the old root is dropped", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   const both = root.certificatePem + next.certificatePem;
   await bed.renewer.trust(both);
   await bed.renewer.trust(both);
@@ -280,8 +273,7 @@ test("in a root rotation both roots are trusted, the certificate is renewed, and
 });
 
 test("roots that arrive during a request take precedence over those in the response", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   void bed.renewer.renewNow();
   const both = root.certificatePem + next.certificatePem;
   await bed.renewer.trust(both);
@@ -315,8 +307,7 @@ test("roots that could not be stored are not trusted, and can be offered again",
 });
 
 test("a certificate that is near its end when it comes, as its root is, is not renewed over and over", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   void bed.renewer.renewNow();
   await bed.grant({ validMs: 60_000 });
   t.is(bed.heard.length, 1);
@@ -327,8 +318,7 @@ test("a certificate that is near its end when it comes, as its root is, is not r
 });
 
 test("stopping aborts the request, cancels the timers and ignores late responses", async (t) => {
-  const bed = new Bed();
-  bed.renewer.start();
+  const bed = startedBed();
   const renewal = bed.renewer.renewNow();
   await bed.renewer.stop();
   t.true(bed.last.signal.aborted);
@@ -376,3 +366,9 @@ test("a removed listener is not called", async (t) => {
   t.is(heard.length, 0);
   t.is(bed.heard.length, 1);
 });
+
+function startedBed(): Bed {
+  const bed = new Bed();
+  bed.renewer.start();
+  return bed;
+}

@@ -14,6 +14,7 @@ import {
 import { join } from "node:path";
 import { nameNamespace, namespaceExists, namespaceInode, namespacePath } from "../../../../netns/namespace.js";
 import { sandboxNamespace } from "../../../../overlay/names.js";
+import { unlessMissing } from "../../../host/missing-file.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import { sharedResolvConf } from "../resolver-files.js";
 import type { ContainerPort, KernelPort } from "./kernel-port.js";
@@ -66,14 +67,5 @@ function editInPlace(path: string, edit: (text: string) => string): void {
     if (after !== before) ftruncateSync(fd, writeSync(fd, after, 0));
   } finally {
     closeSync(fd);
-  }
-}
-
-function unlessMissing<Result>(read: () => Result): Result | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
   }
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { inNamespace, openNamespace } from "../../../../netns/index.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
+import { readIfExists } from "../../../host/missing-file.js";
 import type { PublishedPort } from "../local-task.js";
 
 /**
@@ -78,12 +79,7 @@ function listeningPorts(protocol: "tcp" | "udp"): ReadonlySet<number> {
 
 /** Reads a table of sockets; a kernel without IPv6 has none for it. */
 function readTable(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
-    throw error;
-  }
+  return readIfExists(path) ?? "";
 }
 
 /**

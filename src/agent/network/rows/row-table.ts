@@ -3,6 +3,7 @@
  * may arrive out of order; of two with the same id, the one with the higher revision counts.
  */
 import { EndpointState, type RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../collections/get-or-add.js";
 import type { ClusterView, Endpoint, ServiceRow } from "../../cluster-view.js";
 
 export function serviceKey(row: { readonly serviceId: string; readonly networkId: string }): string {
@@ -143,11 +144,7 @@ class ChangeRecorder implements RowChange {
 }
 
 function put<T>(index: Map<string, Map<string, T>>, group: string, id: string, row: T): void {
-  let rows = index.get(group);
-  if (!rows) {
-    rows = new Map();
-    index.set(group, rows);
-  }
+  const rows = getOrAdd(index, group, () => new Map());
   rows.set(id, row);
 }
 

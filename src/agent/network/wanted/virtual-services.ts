@@ -2,6 +2,7 @@
 import type { Destination, VirtualService } from "../../../../ipvs/load-balancer.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../collections/get-or-add.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";
 import { addressNumber } from "../rules/mesh-return.js";
@@ -54,22 +55,12 @@ export class SharedDestinations {
   constructor(readonly rows: RowTable) {}
 
   of(key: string): readonly Destination[] {
-    let shared = this.#byKey.get(key);
-    if (!shared) {
-      shared = destinations(this.rows.endpointsOfService(key).values());
-      this.#byKey.set(key, shared);
-    }
-    return shared;
+    return getOrAdd(this.#byKey, key, () => destinations(this.rows.endpointsOfService(key).values()));
   }
 
   /** Returns the destinations of a service by their IPv6 addresses. */
   of6(key: string): readonly Destination[] {
-    let shared = this.#byKey6.get(key);
-    if (!shared) {
-      shared = destinations6(this.rows.endpointsOfService(key).values());
-      this.#byKey6.set(key, shared);
-    }
-    return shared;
+    return getOrAdd(this.#byKey6, key, () => destinations6(this.rows.endpointsOfService(key).values()));
   }
 
   forget(keys: Iterable<string>): void {

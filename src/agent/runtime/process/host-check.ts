@@ -1,7 +1,8 @@
 /** Checks before a task starts whether the host has what it needs, and reports in one line what is missing. */
-import { constants, readFileSync } from "node:fs";
+import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { resolve } from "node:path";
+import { readIfExists } from "../../../host/missing-file.js";
 import { type Account, findAccount, userNames } from "./accounts.js";
 import { DEFAULT_PATH } from "./environment.js";
 import { mountTarget, OWN_FILES } from "./mount-targets.js";
@@ -61,12 +62,7 @@ async function checkTarget(
 
 /** Reads a file of the host, or returns an empty text if it does not exist. The files are small and read often, so this is synchronous. */
 function readIfThere(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
-    throw error;
-  }
+  return readIfExists(path) ?? "";
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import { closeSync, constants, openSync, readSync } from "node:fs";
 import { Socket } from "node:net";
+import { unlessMissing } from "../../../host/missing-file.js";
 
 export class Lifeline {
   /** Resolves when nothing holds the write end any more. */
@@ -78,12 +79,7 @@ export class Lifeline {
 }
 
 function openUnlessGone(path: string): number | undefined {
-  try {
-    return openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return unlessMissing(() => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK));
 }
 
 /** Whether a FIFO has a writer: without one, reading returns the end of file, and with a silent one, EAGAIN. */

@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import { closeSync, constants, openSync, statSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { unlessMissing } from "../../../host/missing-file.js";
 import type { HealthTimes } from "../../health/health-spec.js";
 import type { CheckResult } from "../../health/health-text.js";
 import type { HealthCheck } from "../../health/health-watch.js";
@@ -53,12 +54,7 @@ export class ProcessHealth implements HealthCheck {
   }
 
   runsForMs(): number {
-    try {
-      return Math.max(0, Date.now() - statSync(this.#files.path("started")).mtimeMs);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return 0;
-      throw error;
-    }
+    return unlessMissing(() => Math.max(0, Date.now() - statSync(this.#files.path("started")).mtimeMs)) ?? 0;
   }
 
   async check(signal: AbortSignal): Promise<CheckResult> {

@@ -6,12 +6,13 @@
  * itself.
  */
 
-import { lstatSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { lstatSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { mkfifo } from "../../../../native-bindings/libc.js";
 import type { SystemCallError } from "../../../../native-bindings/system-call-error.js";
 import { bootTimeMs } from "../../../host/boot-time.js";
+import { readIfExists } from "../../../host/missing-file.js";
 import { TaskError } from "../contract.js";
 import type { ProcessIdentity } from "./process-identity.js";
 import { STOPPED } from "./task-unit.js";
@@ -143,12 +144,7 @@ export class TaskFiles {
   }
 
   #read(name: string): string | undefined {
-    try {
-      return readFileSync(this.path(name), "utf8");
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw error;
-    }
+    return readIfExists(this.path(name));
   }
 }
 

@@ -1,5 +1,6 @@
-import { readdirSync, readFileSync, type Stats, statSync } from "node:fs";
+import { readdirSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
+import { readIfExists } from "../../../host/missing-file.js";
 
 /** The result of checking the files of a folder: how many there are, and what is wrong with them, each in a few words. */
 export interface FileReport {
@@ -17,12 +18,7 @@ export function statOf(path: string): Stats | undefined {
 }
 
 export function textOf(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return readIfExists(path);
 }
 
 /** Describes the permissions of a file that others than its owner have; empty when there are none. */
