@@ -7,7 +7,6 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as pause } from "node:timers/promises";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { Operator } from "../scripts/fabric/operator.js";
@@ -17,6 +16,7 @@ import { TaskWatch } from "./containers/task-watch.js";
 import { updateUnderLoad } from "./containers/update-load.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
+import { when } from "./timing.js";
 
 const HOSTS = ["host1", "host2", "host3"];
 /** Each host has its own client, because a client that uses one source port for two nodes at once would distort the measurement. */
@@ -27,8 +27,6 @@ const ALL = ["start", "memory", "logs", "update"] as const;
 const TASKS = 100;
 const STARTS = 15;
 const LOG_LINES = 500_000;
-const LOOK_MS = 50;
-const PATIENCE_MS = 180_000;
 const replicas = (count: number) => ({ mode: { $case: "replicated", value: { replicas: count } } }) as const;
 
 const asked = process.argv.slice(2);
@@ -138,14 +136,4 @@ async function readLines(child: ChildProcess) {
   child.kill();
   await ended;
   return { lines, perSecond: lines / seconds };
-}
-
-/** Waits for a condition. @returns when it became true, in ms since the epoch */
-async function when(holds: () => Promise<boolean>): Promise<number> {
-  const end = Date.now() + PATIENCE_MS;
-  while (!(await holds())) {
-    if (Date.now() > end) throw new Error(`not within ${PATIENCE_MS / 1000} s`);
-    await pause(LOOK_MS);
-  }
-  return Date.now();
 }

@@ -9,14 +9,13 @@ import { Operator } from "../scripts/fabric/operator.js";
 import { TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, printFigures, spread } from "./table.js";
+import { when } from "./timing.js";
 
 const HOSTS = ["host1", "host2", "host3"];
 const TASKS = 100;
 const RUNS = 5;
 const KILLS = 3;
 const KILLED_TASKS = 30;
-const LOOK_MS = 50;
-const PATIENCE_MS = 120_000;
 /** The longest random delay before a node is killed. It exceeds one heartbeat period. */
 const MAX_PHASE_MS = 6000;
 const IDLE = { command: ["sleep", "infinity"], env: [] };
@@ -103,14 +102,4 @@ async function loseNode(cluster: Cluster, operator: Operator, what: string, besi
   }
   const name = `a node dies, ${KILLED_TASKS / HOSTS.length} of ${KILLED_TASKS} tasks with it → all run elsewhere`;
   figures.push({ what: `${name}, ${what}, s`, value: spread(took, 1), beside });
-}
-
-/** Waits for a condition. @returns when it became true, in ms since the epoch */
-async function when(holds: () => Promise<boolean>): Promise<number> {
-  const end = Date.now() + PATIENCE_MS;
-  while (!(await holds())) {
-    if (Date.now() > end) throw new Error(`not within ${PATIENCE_MS / 1000} s`);
-    await pause(LOOK_MS);
-  }
-  return Date.now();
 }

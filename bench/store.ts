@@ -9,6 +9,7 @@ import { MemoryProposer } from "../src/store/proposer.js";
 import { Store } from "../src/store/store.js";
 import { SampleCluster } from "./store/sample-tasks.js";
 import { type Figure, printFigures, spread } from "./table.js";
+import { cpuMs } from "./timing.js";
 
 const ROUNDS = 9;
 const TASKS = 10_000;
@@ -25,11 +26,11 @@ async function operations(): Promise<readonly Figure[]> {
   let store = new Store(new MemoryProposer(), systemClock);
   for (let round = 0; round < ROUNDS; round++) {
     store = new Store(new MemoryProposer(), systemClock);
-    const cpu = cpuUs();
+    const cpu = cpuMs();
     const start = performance.now();
     await store.batch(tasks, (tx, task) => tx.create("task", task));
     batches.push((TASKS * 1000) / (performance.now() - start));
-    batchCpu.push((TASKS * 1e6) / (cpuUs() - cpu));
+    batchCpu.push((TASKS * 1000) / (cpuMs() - cpu));
   }
   const byId = new Map(tasks.map((task) => [task.id, task]));
   const touch = (id: string) =>
@@ -79,12 +80,6 @@ async function operations(): Promise<readonly Figure[]> {
   return figures;
 }
 
-/** Returns the CPU time of all threads of this process, which excludes other load on the machine. */
-function cpuUs(): number {
-  const { user, system } = process.cpuUsage();
-  return user + system;
-}
-
 function figure(what: string, rounds: number, count: number, work: (i: number) => unknown, beside?: string): Figure {
   const times = Array.from({ length: rounds }, () => {
     const start = performance.now();
@@ -103,11 +98,11 @@ interface Times {
 async function asyncTimes(count: number, work: (i: number) => Promise<unknown>): Promise<Times> {
   const times: Times = { wallUs: [], cpuUs: [] };
   for (let round = 0; round < ROUNDS; round++) {
-    const cpu = cpuUs();
+    const cpu = cpuMs();
     const start = performance.now();
     for (let i = 0; i < count; i++) await work(i);
     times.wallUs.push(((performance.now() - start) * 1000) / count);
-    times.cpuUs.push((cpuUs() - cpu) / count);
+    times.cpuUs.push(((cpuMs() - cpu) * 1000) / count);
   }
   return times;
 }

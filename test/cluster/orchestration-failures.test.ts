@@ -9,6 +9,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { slowTest } from "../slow-test.js";
 import { slotOverlaps } from "./orchestration/lifecycle-events.js";
 import { TaskLifecycles, type TrackedTask } from "./orchestration/task-lifecycles.js";
 import { heartbeatSeconds } from "./with-cluster.js";
@@ -80,10 +81,9 @@ async function removed(service: Service, name: string): Promise<void> {
   );
 }
 
-test.serial(
+slowTest(
   "the tasks of a dead node are rescheduled once each, others are untouched, and none move back when it returns",
   async (t) => {
-    t.timeout(300_000);
     const web = await create("dies");
     const before = await untilRuns("dies", web);
     const died = before.filter(({ node }) => node === "host5");
@@ -118,10 +118,9 @@ function isOnItsWay(nodeId: string) {
     task.nodeId === nodeId && (task.status?.state ?? 0) <= TaskState.RUNNING;
 }
 
-test.serial(
+slowTest(
   "a partitioned node that was declared down stops its replaced tasks on return, leaving one process per slot",
   async (t) => {
-    t.timeout(300_000);
     const web = await create("cut");
     const before = await untilRuns("cut", web);
     const away = idsOf(before.filter(({ node }) => node === "host4"));
@@ -142,34 +141,29 @@ test.serial(
   },
 );
 
-test.serial(
-  "a node comes back with tasks that nobody could replace: it keeps them, and they never stopped",
-  async (t) => {
-    t.timeout(300_000);
-    const web = await create("kept", 2, ["node.hostname==host4"]);
-    const before = await untilRuns("kept", web, 2);
-    cluster.cut("host4");
-    await untilNode("host4", NodeState.DOWN);
-    await operator.until(
-      async () => (await operator.tasks(web.id)).some(({ status }) => /no suitable node/.test(status?.err ?? "")),
-      () => "replacements wait, and say for what",
-    );
-    cluster.heal("host4");
-    await untilNode("host4", NodeState.READY);
-    const after = await untilRuns("kept", web, 2);
-    t.deepEqual(
-      after.map(({ pid }) => pid),
-      before.map(({ pid }) => pid),
-    );
-    t.is(lives.begun("kept").length, 2);
-    await removed(web, "kept");
-  },
-);
+slowTest("a node comes back with tasks that nobody could replace: it keeps them, and they never stopped", async (t) => {
+  const web = await create("kept", 2, ["node.hostname==host4"]);
+  const before = await untilRuns("kept", web, 2);
+  cluster.cut("host4");
+  await untilNode("host4", NodeState.DOWN);
+  await operator.until(
+    async () => (await operator.tasks(web.id)).some(({ status }) => /no suitable node/.test(status?.err ?? "")),
+    () => "replacements wait, and say for what",
+  );
+  cluster.heal("host4");
+  await untilNode("host4", NodeState.READY);
+  const after = await untilRuns("kept", web, 2);
+  t.deepEqual(
+    after.map(({ pid }) => pid),
+    before.map(({ pid }) => pid),
+  );
+  t.is(lives.begun("kept").length, 2);
+  await removed(web, "kept");
+});
 
-test.serial(
+slowTest(
   "the leader's manager is killed in the middle of an update of real processes: each slot has one at any moment, and all are new",
   async (t) => {
-    t.timeout(300_000);
     const count = 50;
     const command = (release: string) => ({ command: lives.command(), env: lives.env("led", { release }) });
     const begunAnew = () => lives.begun("led").filter(({ release }) => release === "2").length;
@@ -200,10 +194,9 @@ test.serial(
   },
 );
 
-test.serial(
+slowTest(
   "when four of five agents become unreachable at once, only two have their tasks replaced, and the cluster recovers when they return",
   async (t) => {
-    t.timeout(300_000);
     const web = await create("silent");
     const before = await untilRuns("silent", web);
     const silent = HOSTS.slice(1);

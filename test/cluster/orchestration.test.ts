@@ -13,6 +13,7 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { slowTest } from "../slow-test.js";
 import { peakConcurrency, slotGaps, slotOverlaps } from "./orchestration/lifecycle-events.js";
 import { type TaskLifecycleOptions, TaskLifecycles } from "./orchestration/task-lifecycles.js";
 
@@ -80,8 +81,7 @@ async function removed(t: ExecutionContext, name: string, service: Service): Pro
   t.pass();
 }
 
-test.serial("scaling up and down leaves one process per slot, and does not touch the remaining ones", async (t) => {
-  t.timeout(300_000);
+slowTest("scaling up and down leaves one process per slot, and does not touch the remaining ones", async (t) => {
   const web = await create("scaled", { release: "1" }, replicas(5));
   await untilRuns("scaled", web, upTo(5), "1");
   const first = lives.running("scaled");
@@ -105,10 +105,9 @@ test.serial("scaling up and down leaves one process per slot, and does not touch
   await removed(t, "scaled", web);
 });
 
-test.serial(
+slowTest(
   "an update that stops first, and its rollback by hand: each slot gets the release, and none has two processes at any moment",
   async (t) => {
-    t.timeout(300_000);
     const update = { parallelism: 4, monitor: { seconds: 1 }, order: UpdateOrder.STOP_FIRST };
     const rollback = { ...update, parallelism: 0 };
     const web = await create("stopfirst", { release: "1", lingerSeconds: 0.3 }, { ...replicas(12), update, rollback });
@@ -126,8 +125,7 @@ test.serial(
   },
 );
 
-test.serial("an update that starts first: each slot has a process at every moment", async (t) => {
-  t.timeout(300_000);
+slowTest("an update that starts first: each slot has a process at every moment", async (t) => {
   const update = { parallelism: 4, monitor: { seconds: 1 }, order: UpdateOrder.START_FIRST };
   const web = await create("startfirst", { release: "1" }, { ...replicas(12), update });
   await untilRuns("startfirst", web, upTo(12), "1");
@@ -139,10 +137,9 @@ test.serial("an update that starts first: each slot has a process at every momen
   await removed(t, "startfirst", web);
 });
 
-test.serial(
+slowTest(
   "an update whose tasks fail is rolled back by itself: what ran before runs, and most of it never stopped",
   async (t) => {
-    t.timeout(300_000);
     const update = { parallelism: 2, monitor: { seconds: 2 }, failureAction: FailureAction.ROLLBACK };
     const restart = { condition: 2, delay: NOW };
     const web = await create(
@@ -165,10 +162,9 @@ test.serial(
   },
 );
 
-test.serial(
+slowTest(
   "an update whose tasks cannot start is paused, says which task failed, and goes on with the next change",
   async (t) => {
-    t.timeout(300_000);
     const update = { parallelism: 1, monitor: { seconds: 1 }, failureAction: FailureAction.PAUSE };
     const restart = { condition: 2, delay: NOW };
     const web = await create(
@@ -195,10 +191,9 @@ test.serial(
   },
 );
 
-test.serial(
+slowTest(
   "a drained node has no process left, and its tasks run elsewhere; when it is active again it gets new ones alone",
   async (t) => {
-    t.timeout(300_000);
     const web = await create("drained", { release: "1", lingerSeconds: 0.3 }, replicas(10));
     await untilRuns("drained", web, upTo(10), "1");
     const others = lives.running("drained").filter(({ node }) => node !== "host4");
@@ -230,33 +225,28 @@ test.serial(
   },
 );
 
-test.serial(
-  "a process that exits is restarted in its slot after the delay, and the others are untouched",
-  async (t) => {
-    t.timeout(300_000);
-    const restart = { condition: 2, delay: { seconds: 1 } };
-    const web = await create("killed", { release: "1" }, { ...replicas(3), task: { restart } });
-    await untilRuns("killed", web, upTo(3), "1");
-    const [victim, ...others] = lives.running("killed");
-    process.kill(victim!.pid, "SIGKILL");
-    lives.lost([victim!]);
-    await operator.until(
-      () => lives.running("killed").some(({ slot, taskId }) => slot === victim!.slot && taskId !== victim!.taskId),
-      () => "another runs in its slot",
-    );
-    await untilRuns("killed", web, upTo(3), "1");
-    const now = new Set(lives.running("killed").map(({ pid }) => pid));
-    t.true(others.every(({ pid }) => now.has(pid)));
-    const [, second] = lives.begun("killed").filter(({ slot }) => slot === String(victim!.slot));
-    const first = lives.begun("killed").find(({ taskId }) => taskId === victim!.taskId);
-    t.true(second!.beganAt - first!.beganAt >= 100, "a second at least lies between their beginnings");
-    t.deepEqual(slotOverlaps(lives.of("killed")), []);
-    await removed(t, "killed", web);
-  },
-);
+slowTest("a process that exits is restarted in its slot after the delay, and the others are untouched", async (t) => {
+  const restart = { condition: 2, delay: { seconds: 1 } };
+  const web = await create("killed", { release: "1" }, { ...replicas(3), task: { restart } });
+  await untilRuns("killed", web, upTo(3), "1");
+  const [victim, ...others] = lives.running("killed");
+  process.kill(victim!.pid, "SIGKILL");
+  lives.lost([victim!]);
+  await operator.until(
+    () => lives.running("killed").some(({ slot, taskId }) => slot === victim!.slot && taskId !== victim!.taskId),
+    () => "another runs in its slot",
+  );
+  await untilRuns("killed", web, upTo(3), "1");
+  const now = new Set(lives.running("killed").map(({ pid }) => pid));
+  t.true(others.every(({ pid }) => now.has(pid)));
+  const [, second] = lives.begun("killed").filter(({ slot }) => slot === String(victim!.slot));
+  const first = lives.begun("killed").find(({ taskId }) => taskId === victim!.taskId);
+  t.true(second!.beganAt - first!.beganAt >= 100, "a second at least lies between their beginnings");
+  t.deepEqual(slotOverlaps(lives.of("killed")), []);
+  await removed(t, "killed", web);
+});
 
-test.serial("a job completes each slot once within its concurrency limit, and can run again", async (t) => {
-  t.timeout(300_000);
+slowTest("a job completes each slot once within its concurrency limit, and can run again", async (t) => {
   const job = await create(
     "job",
     { release: "1", endAfterSeconds: 0.3 },

@@ -18,8 +18,9 @@ const known = new WeakMap<TaskSpec, readonly TaskDependency[]>();
 /** Returns what the task needs on its node now: nothing before it is assigned, after it has ended, or when it is to be stopped. */
 export function taskDependencies(task: Task): readonly TaskDependency[] {
   const state = stateOf(task);
-  if (!task.spec || state < TaskState.ASSIGNED || state > TaskState.RUNNING || !isWanted(task)) return NOTHING;
-  return getOrAdd(known, task.spec, () => specDependencies(task.spec));
+  const { spec } = task;
+  if (!spec || state < TaskState.ASSIGNED || state > TaskState.RUNNING || !isWanted(task)) return NOTHING;
+  return getOrAdd(known, spec, () => specDependencies(spec));
 }
 
 /**
