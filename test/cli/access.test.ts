@@ -5,8 +5,9 @@ import { FlagReader } from "../../src/cli/flag-reader.js";
 import { readStdioMode } from "../../src/cli/task/exec.js";
 import { usageColumns, usageView } from "../../src/cli/task/usage-view.js";
 import { HOST1, HOST2, id, processService, taskOf } from "./fixtures.js";
+import { output } from "./output.js";
 import { tsctl } from "./run.js";
-import { json, output, test } from "./shop.js";
+import { json, test } from "./shop.js";
 
 const api = processService("api", 1);
 const agent = processService("agent");

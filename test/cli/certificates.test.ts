@@ -18,9 +18,9 @@ import type { CertifiedKey } from "../../src/security/pki/private-key.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { CLUSTER, HOST1, HOST2, id, processService, taskOf } from "./fixtures.js";
 import { NodePeer } from "./node-peer.js";
+import { output } from "./output.js";
 import { Peer, Refusal } from "./peer.js";
 import { start, tsctl } from "./run.js";
-import { output } from "./shop.js";
 
 const test = anyTest as TestFn<{ peer: Peer; directory: string }>;
 const NOW = Date.now();

@@ -10,8 +10,9 @@ import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { documentedKeys } from "./documentation.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
+import { output } from "./output.js";
 import { tsctl } from "./run.js";
-import { json, output, test } from "./shop.js";
+import { json, test } from "./shop.js";
 
 const words = (line: string | undefined) => line?.trim().split(/ {2,}/);
 

@@ -5,9 +5,9 @@ import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ManagerState, RaftRole, ReplicationState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { formatUnlockKey } from "../../src/security/at-rest/unlock-key.js";
 import { CLUSTER, HOST1, HOST2 } from "./fixtures.js";
+import { output } from "./output.js";
 import { Peer, Refusal } from "./peer.js";
 import { start, tsctl } from "./run.js";
-import { output } from "./shop.js";
 
 const test = anyTest as TestFn<{ peer: Peer }>;
 const KEK = Buffer.alloc(32, 7);

@@ -2,8 +2,9 @@ import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IPAMConfig_AddressFamily as Family } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ItemState, NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { HOST1, id, SHOP } from "./fixtures.js";
+import { output } from "./output.js";
 import { tsctl } from "./run.js";
-import { output, test } from "./shop.js";
+import { test } from "./shop.js";
 
 test("network create", async (t) => {
   t.is(

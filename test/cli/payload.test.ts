@@ -7,9 +7,9 @@ import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/spe
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { documentedKeys } from "./documentation.js";
 import { id, processService } from "./fixtures.js";
+import { output } from "./output.js";
 import { Peer } from "./peer.js";
 import { start, tsctl } from "./run.js";
-import { output } from "./shop.js";
 
 const test = anyTest as TestFn<{ peer: Peer }>;
 

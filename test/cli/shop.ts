@@ -5,8 +5,8 @@ import { Config, Secret } from "../../src/api/generated/docker/swarmkit/v1/objec
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { CLUSTER, HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
+import { output } from "./output.js";
 import { Peer } from "./peer.js";
-import { tsctl } from "./run.js";
 
 export interface Context {
   peer: Peer;
@@ -33,13 +33,5 @@ test.beforeEach(async (t) => {
   t.context = { peer };
 });
 test.afterEach.always((t) => t.context.peer?.stop());
-
-/** Runs tsctl, asserts that it succeeds with nothing on standard error, and returns its output. */
-export async function output(t: ExecutionContext<{ peer: Peer }>, ...args: string[]): Promise<string> {
-  const { status, stdout, stderr } = await tsctl(t.context.peer, ...args);
-  t.is(stderr, "", args.join(" "));
-  t.is(status, 0, args.join(" "));
-  return stdout;
-}
 
 export const json = async (t: ExecutionContext<Context>, ...args: string[]) => JSON.parse(await output(t, ...args));

@@ -1,8 +1,9 @@
 /** Tests that a pre-start label without effect is shown. */
 import { PRE_START_LABEL } from "../../src/model/pre-start.js";
 import { processService } from "./fixtures.js";
+import { output } from "./output.js";
 import { tsctl } from "./run.js";
-import { output, test } from "./shop.js";
+import { test } from "./shop.js";
 
 test("service ls and inspect say why a stored pre-start label has no effect", async (t) => {
   const labelled = (name: string, text: string, change: object = {}) => {

@@ -19,10 +19,11 @@ import { openConnection } from "../../src/client/connection.js";
 import { assess } from "../../src/client/convergence/assess.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
+import { output } from "./output.js";
 import { Refusal } from "./peer.js";
 import { DB, MOVE, PIN, setPins, USE } from "./pinned-shop.js";
 import { start, tsctl } from "./run.js";
-import { type Context, json, output, test } from "./shop.js";
+import { type Context, json, test } from "./shop.js";
 
 const HOST3 = Node.fromPartial({ id: id("n3"), description: { hostname: "host3" }, status: { state: NodeState.DOWN } });
 

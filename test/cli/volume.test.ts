@@ -5,9 +5,10 @@ import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { HOST1, HOST2, id } from "./fixtures.js";
+import { output } from "./output.js";
 import { Refusal } from "./peer.js";
 import { tsctl } from "./run.js";
-import { type Context, json, output, test } from "./shop.js";
+import { type Context, json, test } from "./shop.js";
 
 const HOST3 = Node.fromPartial({
   id: id("n3"),
