@@ -103,7 +103,7 @@ for (const [title, cases] of Object.entries(FILLED)) {
 const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["{{.Nope}}", /^unknown field \.Nope: \. has \.Name, \.Endpoints, /],
   ["{{.Storage.Nope}}", /^unknown field \.Storage\.Nope: \.Storage has \.MetadataPath, \.TLSPath$/],
-  ["{{.Name.Foo}}", /^unknown field \.Name\.Foo: \.Name is a text$/],
+  ["{{.Name.Foo}}", /^unknown field \.Name\.Foo: \.Name is a string$/],
   ["{{.Storage.constructor}}", /^unknown field/],
   ["{{.Labels.nope}}", /^\.Labels has no key nope \(index \.Labels "nope" gives an empty value\)$/],
   ["{{foo}}", /^function foo not defined: use and, eq, /],
@@ -125,7 +125,7 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["{{upper}}", /^upper takes at least 1 argument, not 0$/],
   ['{{upper "a" "b"}}', /^upper takes at most 1 argument, not 2$/],
   ["{{upper 3}}", /^upper: expected a string, got a number$/],
-  ['{{eq 1 "1"}}', /^eq: a number cannot be compared with a text$/],
+  ['{{eq 1 "1"}}', /^eq: a number cannot be compared with a string$/],
   ['{{index (split "a,b" ",") 2}}', /index 2 out of range: the length is 2/],
   ['{{range "abc"}}{{end}}', /needs a list or a map/],
   ['{{template "nope"}}', /undefined template "nope"/],
