@@ -69,7 +69,7 @@ main() {
   check "every kernel test ran on some kernel" node build/test/kernel/final-check.js "$TSWARM_KERNEL_RECORDS"
   check "the sources are linted" node_modules/.bin/biome check --diagnostic-level=error .
   check "nothing is left on the machine" node build/test/leaks/leaks.js compare "$work/before"
-  [ -d ../shared/released ] || echo "  - the released state folder was not tested: ../shared/released is absent"
+  [ -d ../shared/released ] || echo "  - the released state directories were not tested: ../shared/released is absent"
   echo
   echo "$passed passed, $failed failed"
   [ "$failed" = 0 ]

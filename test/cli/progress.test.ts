@@ -100,7 +100,11 @@ const vain: readonly (readonly [string, readonly Task[], RegExp | undefined])[] 
     ],
     /^service web failed to start: task web\.1\S* ended \(exit status 1\) and is not restarted: its restart condition is none$/,
   ],
-  ["its program ends by itself", [ended({}, TaskState.COMPLETE)], /has completed and is not restarted.*mode replicated-job/],
+  [
+    "its program ends by itself",
+    [ended({}, TaskState.COMPLETE)],
+    /has completed and is not restarted.*mode replicated-job/,
+  ],
   ["refused once", [refused(1), taskOf(web, 1, TaskState.READY)], undefined],
   [
     "refused again and again",

@@ -1,42 +1,50 @@
-/** Starts a daemon on a state folder that the released version wrote. The archive also has what that version's tsctl printed. */
+/** Starts a daemon on the state directory that each release wrote. The archives also have what that release's tsctl printed. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import test from "ava";
+import test, { type ExecutionContext } from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { tsctlNow } from "../../scripts/fabric/tsctl.js";
 import { PROJECT } from "../sources.js";
-import { RELEASED } from "../systems/released.js";
 import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
 
 type Row = Readonly<Record<string, unknown>>;
 
-test(`a state folder of ${RELEASED} opens with all its objects, and its service answers again`, async (t) => {
+/** The keys of `node ls` that follow the running daemon and its engine. The certificate is renewed once it is old enough. */
+const CURRENT_NODE_KEYS = ["version", "engine", "engineProblem", "certificateExpires"];
+
+/** Starts the daemon, without an engine, and waits until both replicas of a process service run and its published port answers. */
+async function open(t: ExecutionContext, release: string, service: string, port: number) {
   t.timeout(300_000);
-  const { hosts, directory } = new DaemonHosts(t, "rel", 2, "nobody", DAEMON, "10.77.0");
+  const { hosts, directory } = new DaemonHosts(t, `r${release[0]}`, 2, "nobody", DAEMON, "10.77.0");
   const [node, client] = hosts as readonly [DaemonHost, DaemonHost];
   const unpacked = join(directory, "released");
   mkdirSync(unpacked);
-  execFileSync("tar", ["-xzf", join(PROJECT, "../shared/released", RELEASED, "state.tgz"), "-C", unpacked]);
+  execFileSync("tar", ["-xzf", join(PROJECT, "../shared/released", release, "state.tgz"), "-C", unpacked]);
   renameSync(join(unpacked, "h1/state"), node.stateDir);
-  const recorded = (name: string) => JSON.parse(readFileSync(join(unpacked, `${name}.json`), "utf8")) as Row[];
+  const recorded = (name: string, without: readonly string[] = []) =>
+    (JSON.parse(readFileSync(join(unpacked, `${name}.json`), "utf8")) as Row[]).map((row) =>
+      Object.fromEntries(Object.entries(row).filter(([key]) => !without.includes(key))),
+    );
   const tsctl = (...args: readonly string[]) => tsctlNow({ args: ["-s", node.control, ...args], env: {} }).stdout;
   const shown = (...args: readonly string[]) => JSON.parse(tsctl(...args, "--format", "json")) as Row[];
 
   await node.start("--engine-socket", "off");
-  const request = ["curl", "--silent", "--fail", "--max-time", "2", `http://${node.host.address}:8080`];
+  const request = ["curl", "--silent", "--max-time", "2", `http://${node.host.address}:${port}`];
   const [curl, ...args] = inNamespaceCommand(client.host.namespace, request);
   await until("the published port answers", () => spawnSync(curl!, args).status === 0, 200);
-  await until("both replicas run", () => shown("service", "ls").some(({ running }) => running === 2));
-
-  t.like(shown("service", "ls"), recorded("service-ls"));
-  t.like(shown("service", "inspect", "web"), recorded("web"));
-  // The certificate is renewed once it is old enough.
-  t.like(
-    shown("node", "ls"),
-    recorded("node-ls").map(({ certificateExpires: _, ...rest }) => rest),
+  await until("both replicas run", () =>
+    shown("service", "ls").some(({ name, running }) => name === service && running === 2),
   );
+  t.like(shown("service", "inspect", service), recorded(service));
+  t.like(shown("node", "ls"), recorded("node-ls", CURRENT_NODE_KEYS));
+  return { recorded, tsctl, shown };
+}
+
+test.serial("a state directory of ae3b577 opens with all its objects, and its service answers again", async (t) => {
+  const { recorded, tsctl, shown } = await open(t, "ae3b577", "web", 8080);
+  t.like(shown("service", "ls"), recorded("service-ls"));
   const overlays = shown("network", "ls").filter(({ driver }) => driver === "overlay");
   t.like(overlays, [
     { name: "ingress", subnets: ["10.0.0.0/24"] },
@@ -45,4 +53,12 @@ test(`a state folder of ${RELEASED} opens with all its objects, and its service 
   ]);
   t.is(tsctl("exec", "web.1", "--", "cat", "/run/secrets/db"), "pa55\r\nw0rd");
   t.regex(tsctl("config", "inspect", "app"), /^ {2}a=1$/m);
+});
+
+test.serial("a state directory of b1ce8b26 opens with all its objects, and its service answers again", async (t) => {
+  const { recorded, shown } = await open(t, "b1ce8b26", "api", 8081);
+  // Without an engine, the container services have no running tasks.
+  t.like(shown("service", "ls"), recorded("service-ls", ["running", "desired"]));
+  t.like(shown("service", "inspect", "shop_web"), recorded("shop_web"));
+  for (const kind of ["stack", "network", "secret", "config"]) t.like(shown(kind, "ls"), recorded(`${kind}-ls`), kind);
 });

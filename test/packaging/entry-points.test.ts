@@ -13,7 +13,7 @@ const SAID: Readonly<Record<string, string>> = {
 const { exports } = JSON.parse(sourceText("package.json")) as { readonly exports: Readonly<Record<string, string>> };
 
 test("each entry point has an example", (t) => {
-  const names = Object.keys(exports).filter((name) => name !== "./package.json" && !name.includes("*"));
+  const names = Object.keys(exports).filter((name) => name !== "./package.json" && !name.startsWith("./build/"));
   t.deepEqual(
     names.sort(),
     Object.keys(SAID)
