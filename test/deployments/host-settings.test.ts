@@ -78,6 +78,9 @@ test.serial("doctor reports a host that an earlier release left routing, and its
     writeFileSync(engine.configFile, JSON.stringify({ ...settings, "userns-remap": "daemon" }));
     await engine.restart();
     await engine.load(IMAGE);
+    await cluster.until("the node runs containers again", () =>
+      /docker \d/.test(cluster.outcome(["node", "ls"]).stdout),
+    );
     cluster.control(["secret", "create", "key", file("key", "hush")]);
     cluster.control(["config", "create", "conf", file("conf", "loud")]);
     const payloads = ["--secret", "source=key,uid=33,gid=44,mode=0400", "--config", "source=conf,target=/a/b/conf"];
@@ -117,7 +120,8 @@ test.serial("with --no-host-access the node stops, rejects and is spared tasks t
     await cluster.until(`${name} is stopped`, () => tasks().includes(`this node does not allow ${what}: `));
     t.is(cluster.runningTasks(name), 0);
   }
-  t.deepEqual(cluster.taskProcesses(HOST), []);
+  // A supervisor outlives its task by a moment.
+  await cluster.until("no process of a task is left", () => cluster.taskProcesses(HOST).length === 0);
   t.is(cluster.control(["service", "ps", "--quiet", "plain"]), plain);
   t.is(cluster.control(["exec", "plain", "--", "cat", "/www/index.html"]).trim(), "one");
 

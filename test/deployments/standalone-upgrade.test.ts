@@ -110,6 +110,6 @@ test.serial(
     t.regex(stderr, /the runtime tswarm is in use by container \w{12} and 4 more/);
     t.is(status, 1);
     await direct.docker("rm -f first second fourth db plain");
-    t.regex(execFileSync(process.execPath, removal, { encoding: "utf8" }), /the runtime tswarm was removed/);
+    t.regex(execFileSync(process.execPath, removal, { encoding: "utf8" }), /removed the runtime tswarm/);
   },
 );

@@ -15,7 +15,7 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: ["--network", `${network},alias=${tag}-alias`],
       compose: { networks: { [network]: { aliases: [`${tag}-alias`] } }, ...external },
       api: inTask({ Networks: [alias] }),
-      refused: !hasNames && /network (?:host|bridge) ha(?:s|ve) no (?:names|service discovery).* alias/,
+      refused: !hasNames && /network (?:host|bridge) ha(?:s|ve) no (?:DNS names|service discovery).* alias/,
       probe: [`nslookup -type=a ${tag}-alias.`, /Name:.*\nAddress: 10\./],
     },
     {
