@@ -39,7 +39,7 @@ try {
   printFigures([
     { what: "baseline: Node, an empty program, ms", value: spread(nothing, 0) },
     { what: "tsctl --help, ms", value: spread(help, 0) },
-    { what: "tsctl node ls, one node, ms", value: spread(one, 0), beside: "target ≤ 150" },
+    { what: "tsctl node ls, one node, ms", value: spread(one, 0), beside: "target ≤ 3 × the baseline" },
     { what: `tsctl node ls --format json, ${NODES} nodes, ms`, value: spread(hundred, 0) },
   ]);
 } finally {

@@ -5,6 +5,9 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 
+/** With a digest, as docker sends it. The leader would look up a bare tag for each service, which dockerd does not do. */
+const IMAGE = `bench:1@sha256:${"0".repeat(64)}`;
+
 export interface LoadOrder {
   readonly socketPath: string;
   readonly connections: number;
@@ -99,7 +102,7 @@ function requestOf(name: string): string {
     Name: name,
     Labels: {},
     TaskTemplate: {
-      ContainerSpec: { Image: "bench:1", Init: false, StopGracePeriod: 10e9, DNSConfig: {}, Isolation: "default" },
+      ContainerSpec: { Image: IMAGE, Init: false, StopGracePeriod: 10e9, DNSConfig: {}, Isolation: "default" },
       Resources: { Limits: {}, Reservations: {} },
       RestartPolicy: { Condition: "any", Delay: 5e9, MaxAttempts: 0 },
       Placement: {},

@@ -141,7 +141,7 @@ function packetFilterCheck(name: PacketFilterName, canProbe: boolean): Check {
     inNewNetworkNamespace(() => choosePacketFilter({ only: name }));
     return { ...check, state: "yes", reason: "all kinds of rules can be added and removed", remedy: "" };
   } catch (error) {
-    const reason = (error as Error).message.replace(/^no packet filter works here: /, "");
+    const reason = (error as Error).message.replace(/^no usable packet filter: /, "");
     return { ...check, state: "no", reason, remedy: `apt install ${name === "nftables" ? "nftables" : "iptables"}` };
   }
 }

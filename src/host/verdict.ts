@@ -39,7 +39,8 @@ export function assessHost(checks: readonly Check[]): Verdict {
   }
   const balancers = namesWith("load balancer", "yes");
   const filters = namesWith("packet filter", "yes").map((name) => name.replace(/^filter /, ""));
-  if (filters.length === 0) return { usable: false, text: "this host cannot be a node: no packet filter works here" };
+  if (filters.length === 0)
+    return { usable: false, text: "this host cannot be a node: it has no usable packet filter" };
   if (balancers.length === 0) {
     return {
       usable: false,

@@ -31,7 +31,7 @@ const rows: readonly (readonly [string, readonly Check[], boolean, RegExp])[] = 
   ["no VXLAN", without("vxlan"), false, /^this host cannot be a node: vxlan: vxlan refused$/],
   ["no namespace", without("netns"), false, /cannot be a node: netns: netns refused$/],
   ["no load balancer", without("nf_tables"), false, /neither IPVS nor nf_tables/],
-  ["no packet filter", without("filter nftables"), false, /no packet filter works here/],
+  ["no packet filter", without("filter nftables"), false, /it has no usable packet filter/],
   [
     "no cgroup memory",
     [...whole, check("cgroup memory", "limits", "no")],
