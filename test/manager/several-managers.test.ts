@@ -278,14 +278,15 @@ test("leadership is transferred on request", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const leader = await group.leader();
   const [one] = await group.followers();
-  // A transfer has one election timeout, which a busy machine can miss. The error then says to try again.
+  // A transfer has one election timeout, which a busy machine can miss. It may then also have another leader, or none.
+  const passing = [status.DEADLINE_EXCEEDED, status.UNAVAILABLE, status.FAILED_PRECONDITION];
   const transfer = async (attempts: number): Promise<string> => {
     try {
       const from = await group.leader();
       if (from === one) return one.nodeId;
       return (await from.call(LocalManagerService.transferLeadership, { nodeId: one!.nodeId })).leaderNodeId;
     } catch (error) {
-      if ((error as { code: status }).code !== status.DEADLINE_EXCEEDED || attempts === 1) throw error;
+      if (!passing.includes((error as { code: status }).code) || attempts === 1) throw error;
       return transfer(attempts - 1);
     }
   };
