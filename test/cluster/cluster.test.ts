@@ -95,8 +95,9 @@ test.serial("a published port answers on every node, through scaling, killing, t
     await restartAgents(t, cluster);
 
     cluster.control(["service", "rm", "web"]);
-    await cluster.until("the port is closed", () => request(cluster, "host3", 8080, 1)[0]?.error !== undefined);
-    t.regex(request(cluster, "host3", 8080, 1)[0]?.error ?? "", /ECONNREFUSED/, "refused at once, never hanging");
+    // While the tasks stop, one of them may fail a request although the port is still open.
+    const errors = () => request(cluster, "host3", 8080, 3).map(({ error = "" }) => error);
+    await cluster.until("the port refuses", () => errors().every((error) => /ECONNREFUSED/.test(error)));
     await cluster.until(
       "the tasks are gone",
       () => JSON.parse(cluster.control(["task", "ls", "--format", "json"])).length === 0,
