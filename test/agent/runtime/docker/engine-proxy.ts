@@ -19,6 +19,8 @@ const NO_TROUBLE: FaultInjector = () => undefined;
 export class EngineProxy {
   /** The requests received, in order. */
   readonly requests: string[] = [];
+  /** The requests whose client went away before the end of the answer. */
+  readonly abandoned: string[] = [];
   trouble = NO_TROUBLE;
   /** The API version that the proxy reports, such as "1.51", or undefined for the engine's own. */
   version: string | undefined;
@@ -59,7 +61,10 @@ export class EngineProxy {
         answer.on("error", () => response.destroy());
       });
       call.on("error", () => response.destroy());
-      response.on("close", () => call.destroy());
+      response.on("close", () => {
+        if (!response.writableEnded) this.abandoned.push(what);
+        call.destroy();
+      });
       incoming.pipe(call);
     });
     this.#server.on("connection", (socket: Socket) => {

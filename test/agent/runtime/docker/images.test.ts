@@ -2,7 +2,7 @@
 import { execFile, execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { EventEmitter, once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test, { type ExecutionContext } from "ava";
@@ -164,11 +164,12 @@ slowTest("tasks that want the same image share one pull, and it ends when none w
   await Promise.all([stalled, ...waits.map(({ isUnderWay }) => isUnderWay)]);
   for (const { over, done } of waits) {
     t.is(proxy.requests.filter((request) => request === "POST /images/create").length, 1);
+    t.deepEqual(proxy.abandoned, []);
     over.abort(reason);
     t.is(await done, reason);
   }
-  // The engine abandons the pull too.
-  await until("the engine cancels the pull", () => /context canceled/.test(readFileSync(bed.engine.logFile, "utf8")));
+  // Closing the request cancels the pull. The engine's log does not show it if the download of the image's configuration has stalled too.
+  await until("the request for the pull is closed", () => proxy.abandoned.includes("POST /images/create"));
   way.heal();
   const later = executor.controller(bed.task({ image }));
   await later.prepare(never, () => {});
