@@ -15,7 +15,15 @@ export interface Destination {
   readonly address: string;
   /** The backend's share of new connections, 0…65535. With 0 it drains: it keeps its connections and gets no new ones. */
   readonly weight: number;
+  /**
+   * Whether packets do not get to the backend at present; its weight is 0 then. It keeps its established connections, and one that it
+   * has not answered yet moves to another backend with the next packet.
+   */
+  readonly isUnreachable?: boolean;
 }
+
+/** How a backend is chosen for a new connection. */
+export type Algorithm = "round-robin" | "source-hash" | "least-connections";
 
 /**
  * A service with the backends that its connections are balanced over.
@@ -46,6 +54,8 @@ export interface VirtualService {
    * once.
    */
   readonly destinations: readonly Destination[];
+  /** Round robin when absent. */
+  readonly algorithm?: Algorithm;
 }
 
 export interface DestinationDrift {
