@@ -2,9 +2,14 @@
  * The node's view of the cluster's networks: endpoints and services as rows. The wanted kernel state and the DNS answers are pure
  * functions of it.
  */
-import type { Endpoint, RowUpdate, ServiceRow } from "../api/generated/tswarm/v1/link.js";
+import type { Endpoint as EndpointRow, RowUpdate, ServiceRow } from "../api/generated/tswarm/v1/link.js";
 
-export type { Endpoint, ServiceRow };
+export type { ServiceRow };
+
+export interface Endpoint extends EndpointRow {
+  /** Whether this node's probes do not get through the tunnel to the endpoint's node. It is never sent to another node. */
+  readonly isUnreachable?: boolean;
+}
 
 export interface ClusterView {
   /** The revision of the newest row. */
