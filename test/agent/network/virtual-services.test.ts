@@ -5,7 +5,13 @@ import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { SandboxServices } from "../../../src/agent/network/kernel/sandbox-services.js";
 import { type RowChange, RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { ServiceMarks } from "../../../src/agent/network/wanted/service-marks.js";
-import { key6Of, rowKeyOf, SharedDestinations } from "../../../src/agent/network/wanted/virtual-services.js";
+import {
+  destinations,
+  destinations6,
+  key6Of,
+  rowKeyOf,
+  SharedDestinations,
+} from "../../../src/agent/network/wanted/virtual-services.js";
 import { EndpointState, type RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
 import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "./rows.js";
@@ -113,6 +119,33 @@ test("the row of a balanced service is known by its id, of either family", (t) =
   t.is(rowKeyOf("s1/n1"), "s1/n1");
   t.is(rowKeyOf("s1/6"), "s1/6");
   t.is(rowKeyOf(""), "");
+});
+
+const CUT_OFF = { isUnreachable: true };
+const DRAINS = { state: EndpointState.ENDPOINT_DRAINING };
+const SERVES = { weight: 1 };
+const WAITS = { weight: 0 };
+const AVOIDED = { weight: 0, isUnreachable: true };
+
+for (const [title, backends, expected] of [
+  ["an unreachable backend gets no new connections", [{}, CUT_OFF], [SERVES, AVOIDED]],
+  ["a draining backend can be unreachable too", [{}, { ...DRAINS, ...CUT_OFF }, DRAINS], [SERVES, AVOIDED, WAITS]],
+  ["all backends stay in rotation when none is reachable", [CUT_OFF, CUT_OFF], [SERVES, SERVES]],
+  ["a draining backend is no alternative to an unreachable one", [DRAINS, CUT_OFF], [WAITS, SERVES]],
+  ["failing open does not bring a draining backend back", [{ ...DRAINS, ...CUT_OFF }, CUT_OFF], [WAITS, SERVES]],
+] as const) {
+  test(title, (t) => {
+    const endpoints = backends.map((over, index) => task(11 + index, over));
+    const at = (prefix: string) => expected.map((rest, index) => ({ address: `${prefix}${11 + index}`, ...rest }));
+    t.deepEqual(destinations(endpoints), at("10.0.1."));
+    t.deepEqual(destinations6(endpoints), at("fd00:1::"));
+  });
+}
+
+test("each address family fails open by itself", (t) => {
+  const endpoints = [task(11, { address6: "" }), task(12, CUT_OFF)];
+  t.deepEqual(destinations(endpoints)[1], { address: "10.0.1.12", ...AVOIDED });
+  t.deepEqual(destinations6(endpoints), [{ address: "fd00:1::12", ...SERVES }]);
 });
 
 const anyChange = fc.oneof(

@@ -5,12 +5,14 @@ import type { DestinationDrift } from "../../../../ipvs/load-balancer.js";
 import type { TrafficPath } from "../../../../netns/host-firewall/traffic-paths.js";
 import type { RuleDrift } from "../../../../netns/packet-filter/rules.js";
 import {
+  EndpointState,
   ItemState,
   type ObservedItem,
   type ObserveRequest,
   type ObserveResult,
 } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/network-encryption.js";
+import type { Endpoint } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import { WIREGUARD_ITEM } from "../encryption/tunnel-port.js";
@@ -141,7 +143,8 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
     place,
     key: `${name} 0x${drift.mark.toString(16)} ${drift.part}`,
     wanted: drift.wanted ?? "",
-    found: drift.found ?? "",
+    found:
+      drift.found ?? (endpoint && drift.state === "present" && drift.weight === 0 ? whyOutOfRotation(endpoint) : ""),
     state: ITEM_STATES[drift.state],
     networkId,
     serviceId,
@@ -149,6 +152,10 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
     weight: drift.weight ?? 0,
     connections: drift.connections ?? 0,
   });
+}
+
+function whyOutOfRotation({ state }: Endpoint): string {
+  return state === EndpointState.ENDPOINT_DRAINING ? "draining" : "unreachable";
 }
 
 /** The kinds of items that all networks with the same encryption share, each with that encryption. */

@@ -20,28 +20,31 @@ export function rowKeyOf(id: string): string {
   return id.endsWith(IPV6_SUFFIX) && id.split("/").length === 3 ? id.slice(0, -IPV6_SUFFIX.length) : id;
 }
 
-/** Returns the backends in the order of their addresses; a draining one has weight 0. */
+/** Returns the backends in the order of their addresses; one that drains or cannot be reached has weight 0. */
 export function destinations(endpoints: Iterable<Endpoint>): readonly Destination[] {
-  return [...endpoints]
-    .filter(isDestination)
-    .map((endpoint) => ({ address: endpoint.address, weight: weightOf(endpoint) }))
-    .sort((a, b) => addressNumber(a.address) - addressNumber(b.address));
+  const backends = [...endpoints].filter(isDestination);
+  return weighted(backends, "address").sort((a, b) => addressNumber(a.address) - addressNumber(b.address));
 }
 
 /** Returns the IPv6 backends in the order of their addresses; endpoints without an IPv6 address are left out. */
 export function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
-  return [...endpoints]
-    .filter((endpoint) => isDestination(endpoint) && isIpv6(endpoint.address6))
-    .map((endpoint) => ({ address: endpoint.address6, weight: weightOf(endpoint) }))
-    .sort((a, b) => (a.address < b.address ? -1 : 1));
+  const backends = [...endpoints].filter((endpoint) => isDestination(endpoint) && isIpv6(endpoint.address6));
+  return weighted(backends, "address6").sort((a, b) => (a.address < b.address ? -1 : 1));
 }
 
 function isDestination(endpoint: Endpoint): boolean {
   return endpoint.kind === EndpointKind.ENDPOINT_TASK && isBackend(endpoint);
 }
 
-function weightOf({ state }: Endpoint): number {
-  return state === EndpointState.ENDPOINT_DRAINING ? 0 : 1;
+/** Fails open: when no active backend seems reachable, the probes may be what is broken, so all stay in rotation. */
+function weighted(backends: readonly Endpoint[], family: "address" | "address6"): Destination[] {
+  const isActive = ({ state }: Endpoint): boolean => state === EndpointState.ENDPOINT_ACTIVE;
+  const hasAlternative = backends.some((backend) => isActive(backend) && !backend.isUnreachable);
+  return backends.map((backend) =>
+    hasAlternative && backend.isUnreachable
+      ? { address: backend[family], weight: 0, isUnreachable: true }
+      : { address: backend[family], weight: isActive(backend) ? 1 : 0 },
+  );
 }
 
 /**
