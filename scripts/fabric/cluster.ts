@@ -31,7 +31,7 @@ import {
 } from "./control-client.js";
 import type { EngineSettings } from "./engine.js";
 import { HostEngines } from "./host-engines.js";
-import { type FabricHost, HostFabric } from "./host-fabric.js";
+import { type Block, type FabricHost, HostFabric, type Undo } from "./host-fabric.js";
 import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
 import { NodeClient } from "./node-client.js";
 import { until } from "./poll.js";
@@ -225,7 +225,7 @@ export class Cluster {
     const stateDir = join(this.directory, name);
     mkdirSync(stateDir, { recursive: true });
     const logFile = join(this.directory, `${name}.log`);
-    this.#setUpEngine(host, stateDir);
+    this.engines.setUp(host, this.#programs(name).daemon, stateDir);
     const command = [
       ...[this.#programs(name).daemon, "-d", stateDir, "--hostname", name, "--listen-control-api", this.socketOf(name)],
       ...["--manager-user", this.#options.managerUser ?? MANAGER_USER],
@@ -239,20 +239,6 @@ export class Cluster {
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });
     this.#daemons.set(name, { host, stateDir, logFile, process: child });
-  }
-
-  /** Registers tswarm's OCI runtime with the engine, as the package does. */
-  #setUpEngine(host: FabricHost, stateDir: string): void {
-    const flags = this.engines.setupFlags(host.name);
-    if (!flags) return;
-    const [program, ...args] = this.engines.command(host, [
-      this.#programs(host.name).daemon,
-      "engine-setup",
-      "-d",
-      stateDir,
-      ...flags,
-    ]);
-    execFileSync(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
   }
 
   async #firstFlags(name: string): Promise<readonly string[]> {
@@ -334,8 +320,18 @@ export class Cluster {
   }
 
   /** Drops all packets from one host to another, but not those in the other direction. */
-  drop(from: string, to: string): void {
-    this.#fabric.drop(from, to);
+  drop(from: string, to: string): Undo {
+    return this.#fabric.drop(from, to);
+  }
+
+  /** Loses a share of all packets between hosts at random. @param share above 0, and at most 1 */
+  lose(share: number): Undo {
+    return this.#fabric.lose(share);
+  }
+
+  /** Closes a port in a host's firewall. */
+  block(name: string, block: Block): Undo {
+    return this.#fabric.block(name, block);
   }
 
   dropNothing(): void {

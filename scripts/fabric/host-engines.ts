@@ -1,4 +1,5 @@
 /** Manages the Docker Engines of a fabric's hosts, if they have any. */
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { Engine, type EngineSettings } from "./engine.js";
 import { type FabricHost, inNamespaceCommand } from "./host-fabric.js";
@@ -67,6 +68,14 @@ export class HostEngines {
   setupFlags(name: string): readonly string[] | undefined {
     const engine = this.#engines.get(name);
     return engine && ["--config-file", engine.configFile, "--pid-file", engine.pidFile];
+  }
+
+  /** Registers tswarm's OCI runtime with a host's engine, as the package does. @param daemon the path of tswarmd */
+  setUp(host: FabricHost, daemon: string, stateDir: string): void {
+    const flags = this.setupFlags(host.name);
+    if (!flags) return;
+    const [program, ...args] = this.command(host, [daemon, "engine-setup", "-d", stateDir, ...flags]);
+    execFileSync(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
   }
 
   /** Simulates a power failure of a host; {@link Engine.restart} starts its engine again. */

@@ -19,12 +19,28 @@ export interface FabricOptions {
   readonly subnet?: string;
 }
 
+/** What a host's firewall refuses. */
+export interface Block {
+  /** The destination port, for UDP and TCP alike. */
+  readonly port: number;
+  /** Default: both. */
+  readonly direction?: "in" | "out" | "both";
+  /** Answers with a reset or "port unreachable", in place of dropping silently. */
+  readonly reject?: boolean;
+}
+
+/** Ends a fault. */
+export type Undo = () => void;
+
+export const VXLAN_PORT = 4789;
+
 const FIRST_HOST = 11;
-const DROP_TABLE = "cut";
 
 export class HostFabric {
   readonly hosts: readonly FabricHost[];
   readonly #bridgeNamespace: string;
+  readonly #faults = new Set<Undo>();
+  #tables = 0;
 
   private constructor(options: FabricOptions) {
     const subnet = options.subnet ?? "192.168.99";
@@ -65,7 +81,7 @@ export class HostFabric {
     return host;
   }
 
-  /** Disconnects a host from the bridge. Its connections are not closed, as when a cable is pulled. */
+  /** Disconnects a host from the bridge, as when its cable is pulled: nothing more leaves it, and only its own link loses the carrier. */
   cut(name: string): void {
     ip(["-n", this.#bridgeNamespace], `link set h${this.#number(name)} down`);
   }
@@ -75,26 +91,53 @@ export class HostFabric {
   }
 
   /** Drops all packets from one host to another, but not those in the other direction. This needs nf_tables for bridges. */
-  drop(from: string, to: string): void {
-    const [source, target] = [this.host(from).address, this.host(to).address];
-    this.#inBridge(
-      ...["nft", `add table bridge ${DROP_TABLE}; add chain bridge ${DROP_TABLE} forward { type filter hook forward`],
-      ...[`priority 0; }; add rule bridge ${DROP_TABLE} forward ip saddr ${source} ip daddr ${target} drop`],
-    );
+  drop(from: string, to: string): Undo {
+    return this.#dropOnBridge(`ip saddr ${this.host(from).address} ip daddr ${this.host(to).address}`);
   }
 
-  /** Undoes every {@link drop}. */
+  /** Loses a share of all frames between hosts at random. This needs nf_tables for bridges. @param share above 0, and at most 1 */
+  lose(share: number): Undo {
+    return this.#dropOnBridge(`numgen random mod 10000 <= ${Math.ceil(share * 10_000) - 1}`);
+  }
+
+  /** Closes a port in a host's own firewall, so a program there that sends to it gets EPERM. It uses iptables, which every kernel of the tests has. */
+  block(name: string, { port, direction = "both", reject = false }: Block): Undo {
+    const chains = { in: ["INPUT -i"], out: ["OUTPUT -o"], both: ["INPUT -i", "OUTPUT -o"] }[direction];
+    const rules = chains.flatMap((chain) => [
+      `${chain} eth0 -p udp --dport ${port} -j ${reject ? "REJECT" : "DROP"}`,
+      `${chain} eth0 -p tcp --dport ${port} -j ${reject ? "REJECT --reject-with tcp-reset" : "DROP"}`,
+    ]);
+    const change = (verb: "-I" | "-D") => {
+      const script = ["*filter", ...rules.map((rule) => `${verb} ${rule}`), "COMMIT\n"].join("\n");
+      runIn(this.host(name).namespace, ["iptables-restore", "--wait", "--noflush"], script);
+    };
+    change("-I");
+    return this.#remember(() => change("-D"));
+  }
+
+  /** Undoes every {@link drop}, {@link lose} and {@link block}. */
   dropNothing(): void {
-    this.#inBridge("nft", `add table bridge ${DROP_TABLE}; delete table bridge ${DROP_TABLE}`);
+    for (const undo of this.#faults) undo();
   }
 
   #number(name: string): number {
     return this.hosts.indexOf(this.host(name));
   }
 
-  #inBridge(...command: string[]): void {
-    const [program, ...args] = inNamespaceCommand(this.#bridgeNamespace, command);
-    execFileSync(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
+  /** Each fault has a table of its own, so that it can be undone alone. */
+  #dropOnBridge(match: string): Undo {
+    const table = `table bridge fault${++this.#tables}`;
+    const nft = (script: string) => runIn(this.#bridgeNamespace, ["nft", script]);
+    nft(`${table} { chain forward { type filter hook forward priority 0; ${match} drop; }; }`);
+    return this.#remember(() => nft(`delete ${table}`));
+  }
+
+  #remember(end: () => void): Undo {
+    const undo = () => {
+      if (this.#faults.delete(undo)) end();
+    };
+    this.#faults.add(undo);
+    return undo;
   }
 
   /** Removes the namespaces together with their links. */
@@ -108,6 +151,11 @@ export class HostFabric {
 /** Returns the command line that runs a command in a network namespace, but in the caller's mount namespace. */
 export function inNamespaceCommand(namespace: string, command: readonly string[]): readonly string[] {
   return ["nsenter", `--net=/run/netns/${namespace}`, "--", ...command];
+}
+
+function runIn(namespace: string, command: readonly string[], input?: string): void {
+  const [program, ...args] = inNamespaceCommand(namespace, command);
+  execFileSync(program!, args, { input, stdio: ["pipe", "ignore", "pipe"] });
 }
 
 /** Runs several commands of ip(8) in one process, in their order. */

@@ -1,0 +1,36 @@
+// Sends HTTP requests at a fixed rate to each URL, each on a new connection, without waiting for earlier ones. Prints one JSON line for each
+// (LoadResult in steady-load.ts). After SIGTERM it starts no more, and exits when the last one has ended.
+// usage: steady-load.mjs PER_SECOND TIMEOUT_MS URL…
+import { connect } from "node:net";
+
+const [perSecond, timeoutMs] = process.argv.slice(2, 4).map(Number);
+const urls = process.argv.slice(4).map((text) => new URL(text));
+
+function request({ href, hostname, port, pathname }) {
+  const result = { url: href, started: Date.now() };
+  let text = "";
+  const socket = connect({ host: hostname, port: Number(port || 80) }, () => {
+    result.connected = Date.now();
+    socket.write(`GET ${pathname} HTTP/1.0\r\n\r\n`);
+  });
+  const timer = setTimeout(() => socket.destroy(new Error("no answer")), timeoutMs);
+  socket.on("data", (chunk) => {
+    text += chunk;
+  });
+  socket.on("error", ({ code, message }) => {
+    result.error = code ?? message;
+  });
+  socket.on("close", () => {
+    clearTimeout(timer);
+    const [, body] = /^HTTP\/1\.\d 200 .*?\r\n\r\n(.*)$/s.exec(text) ?? [];
+    if (result.error === undefined && body !== undefined) result.answer = body.trim();
+    else result.error ??= text.split("\r\n")[0] || "closed without an answer";
+    console.log(JSON.stringify({ ...result, ended: Date.now() }));
+  });
+}
+
+// A busy machine skips ticks, and gets no burst afterwards.
+const ticks = setInterval(() => urls.forEach(request), 1000 / perSecond);
+process.once("SIGTERM", () => clearInterval(ticks));
+// The reader of the output has exited.
+process.stdout.on("error", () => process.exit(0));
