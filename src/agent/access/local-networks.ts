@@ -17,6 +17,7 @@ import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.
 import type { ClusterView } from "../cluster-view.js";
 import { savedGatewayAddresses } from "../network/gateway-addresses.js";
 import { type LocalTask, protocolName } from "../network/local-task.js";
+import type { MembersView } from "../probe/members.js";
 
 export interface LocalNetworksOptions {
   readonly nodeId: string;
@@ -25,6 +26,8 @@ export interface LocalNetworksOptions {
   /** Returns the tasks that have a sandbox now. */
   readonly sandboxes: () => readonly LocalTask[];
   readonly view: () => ClusterView;
+  /** Returns what the node knows of the other nodes. */
+  readonly peers?: () => MembersView;
 }
 
 export class LocalNetworks {
@@ -38,6 +41,10 @@ export class LocalNetworks {
   /** Must be called when the cluster's view of this node changed, which includes the ingress network. */
   onNode({ attachments }: Node): void {
     this.#ingress = attachments.find(({ network }) => network?.spec?.ingress)?.network;
+  }
+
+  peers(): MembersView | undefined {
+    return this.#options.peers?.();
   }
 
   list(): readonly Network[] {

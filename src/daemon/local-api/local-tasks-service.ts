@@ -1,5 +1,6 @@
 /** Serves this node's tasks on the daemon's own socket. It uses the RPCs of a manager's control and log APIs, so the same clients work with both. */
 import type { LocalTasks } from "../../agent/access/local-tasks.js";
+import { membersResponse } from "../../agent/probe/members.js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { SubscribeLogsMessage, SubscribeLogsRequest } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import {
@@ -8,16 +9,17 @@ import {
   type NetworkMembersRequest,
   NetworkMembersResponse,
 } from "../../api/generated/tswarm/v1/local_networks.js";
+import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { LOG_SERVICES } from "../../api/log-codec.js";
 import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type ResponseStream, serverStream, unary } from "../../rpc/server-call.js";
-import { notFound } from "../../rpc/status-error.js";
+import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { LocalService } from "./local-server.js";
 
 type Tasks = () => LocalTasks | undefined;
 
-/** Returns the gRPC services that list this node's tasks and their networks, and stream their logs. @param tasks returns undefined while the node runs none */
+/** Returns the gRPC services that list this node's tasks, networks and peers, and stream logs. @param tasks returns undefined while the node runs none */
 export function localTasksServices(tasks: Tasks, log: Log): readonly LocalService[] {
   const list = () => tasks()?.list() ?? [];
   const control = {
@@ -43,7 +45,13 @@ export function localTasksServices(tasks: Tasks, log: Log): readonly LocalServic
       log,
     ),
   };
+  const view = unary(() => {
+    const peers = tasks()?.networks.peers();
+    if (!peers) throw failedPrecondition('this node is not active in a swarm: see "tsctl info"');
+    return membersResponse(peers);
+  }, log);
   return [
+    { definition: NodeMembersService, implementation: partialService(NodeMembersService, { view }, log) },
     { definition: LocalNetworksService, implementation: partialService(LocalNetworksService, networks, log) },
     { definition: ControlService, implementation: partialService(ControlService, control, log) },
     { definition: LOG_SERVICES.reader, implementation: partialService(LOG_SERVICES.reader, { subscribeLogs }, log) },

@@ -8,6 +8,7 @@ import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
+import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import type { Log } from "../../log/log.js";
@@ -36,6 +37,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   VolumeAccessService,
   ImageAccessService,
   NetworkProbeService,
+  NodeMembersService,
 ];
 
 export interface NodeCallsOptions {

@@ -27,7 +27,10 @@ export function readerControl(reads: UntypedServiceImplementation): UntypedServi
   };
 }
 
-/** The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are and where, and what an update would do. */
+/**
+ * The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are and where, what an update would do,
+ * and what a node knows of the others.
+ */
 const READS: ReadonlySet<string> = new Set([
   "usage",
   "processes",
@@ -36,6 +39,7 @@ const READS: ReadonlySet<string> = new Set([
   "listPins",
   "getMove",
   "checkService",
+  "view",
 ]);
 
 /**
