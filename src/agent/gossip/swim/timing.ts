@@ -1,0 +1,24 @@
+/** The periods of the protocol, which are memberlist's defaults for a LAN, and how they grow with the number of live members. */
+
+export const PROBE_INTERVAL_MS = 1000;
+/** How long a direct ping may take before other members are asked. */
+export const PROBE_TIMEOUT_MS = 500;
+export const INDIRECT_PROBES = 3;
+export const GOSSIP_INTERVAL_MS = 200;
+export const GOSSIP_FANOUT = 3;
+export const STREAM_TIMEOUT_MS = 10_000;
+const PUSH_PULL_INTERVAL_MS = 30_000;
+
+/** Returns how often each member sends a rumour. */
+export function retransmitLimit(groupSize: number): number {
+  return 4 * Math.ceil(Math.log10(groupSize + 1));
+}
+
+/** Returns the factor by which work that grows with the group is done less often: 1 up to 32 members, and one more for each doubling. */
+export function slowdown(groupSize: number): number {
+  return Math.max(1, Math.ceil(Math.log2(groupSize / 32)) + 1);
+}
+
+export function pushPullIntervalMs(groupSize: number): number {
+  return PUSH_PULL_INTERVAL_MS * slowdown(groupSize);
+}
