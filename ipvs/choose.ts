@@ -6,7 +6,14 @@ import { findIptables, type IptablesCommands, type IptablesFlavour } from "../ne
 import { kernelHasIpv6 } from "../netns/packet-filter/kernel-families.js";
 import { closePending } from "./deferred-close.js";
 import { FwmarkLoadBalancer } from "./fwmark/driver.js";
-import { type LoadBalancer, MARK_MIN, type VirtualService } from "./load-balancer.js";
+import { probeAlgorithms } from "./fwmark/schedulers.js";
+import {
+  type Algorithm,
+  type DriverFeatures,
+  type LoadBalancer,
+  MARK_MIN,
+  type VirtualService,
+} from "./load-balancer.js";
 import { NftablesLoadBalancer } from "./nftables/driver.js";
 
 export type LoadBalancerName = LoadBalancer["name"];
@@ -24,6 +31,8 @@ export type LoadBalancerChoice =
       readonly iptables?: IptablesFlavour;
       readonly refused: readonly RefusedDriver[];
       readonly balancesIpv6: boolean;
+      /** The algorithms that the driver has on this kernel. */
+      readonly algorithms: readonly Algorithm[];
       /** The reason why the driver does not balance IPv6, where it does not. */
       readonly ipv6Refusal?: string;
       /** Creates an instance of the driver. Every namespace needs its own. */
@@ -89,19 +98,24 @@ export function chooseLoadBalancer(
   const { only, first } = options;
   const order = first ? [first, ...PREFERENCE.filter((name) => name !== first)] : PREFERENCE;
   for (const name of only ? [only] : order) {
-    const choice = name === "ipvs" ? tryIpvs() : tryDriver((families) => new NftablesLoadBalancer(families));
+    const choice = name === "ipvs" ? tryIpvs() : tryNftables();
     if (typeof choice !== "string") return { name, refused, ...choice };
     refused.push({ name, reason: choice });
   }
   return { name: "none", refused };
 }
 
-type Families = Pick<LoadBalancer, "balancesIpv6">;
-
-interface UsableDriver extends Families {
+interface UsableDriver extends Required<DriverFeatures> {
   readonly create: () => LoadBalancer;
   readonly iptables?: IptablesFlavour;
   readonly ipv6Refusal?: string;
+}
+
+function tryNftables(): UsableDriver | string {
+  const make = (features: DriverFeatures) => new NftablesLoadBalancer(features);
+  const hashed = PROBE.map((service): VirtualService => ({ ...service, algorithm: "source-hash" }));
+  const hasHash = tryServices(make({ balancesIpv6: false }), hashed) === undefined;
+  return tryDriver(make, hasHash ? ["round-robin", "source-hash"] : ["round-robin"]);
 }
 
 /**
@@ -121,8 +135,15 @@ function tryIpvs(): UsableDriver | string {
 }
 
 function tryFlavour(commands: IptablesCommands): UsableDriver | string {
-  const working = tryDriver((families) => new FwmarkLoadBalancer(commands, families));
+  const working = tryDriver((features) => new FwmarkLoadBalancer(commands, features), ipvsAlgorithms());
   return typeof working === "string" ? working : { ...working, iptables: commands.flavour };
+}
+
+function ipvsAlgorithms(): readonly Algorithm[] {
+  return inNewNetworkNamespace(() => {
+    using socket = IpvsSocket.open();
+    return socket ? probeAlgorithms(socket) : [];
+  });
 }
 
 function hasIpvs(): boolean {
@@ -131,14 +152,17 @@ function hasIpvs(): boolean {
 }
 
 /** Tests a driver. It is usable when it balances IPv4; IPv6 is optional. */
-function tryDriver(make: (families: Families) => LoadBalancer): UsableDriver | string {
+function tryDriver(
+  make: (features: DriverFeatures) => LoadBalancer,
+  algorithms: readonly Algorithm[],
+): UsableDriver | string {
   const refusal = tryServices(make({ balancesIpv6: false }), PROBE);
   if (refusal !== undefined) return refusal;
   const ipv6Refusal = kernelHasIpv6()
     ? tryServices(make({ balancesIpv6: true }), PROBE_IPV6)
     : "this kernel has no IPv6";
-  const families = { balancesIpv6: ipv6Refusal === undefined };
-  return { ...families, create: () => make(families), ...(ipv6Refusal === undefined ? {} : { ipv6Refusal }) };
+  const features = { balancesIpv6: ipv6Refusal === undefined, algorithms };
+  return { ...features, create: () => make(features), ...(ipv6Refusal === undefined ? {} : { ipv6Refusal }) };
 }
 
 /**

@@ -9,6 +9,7 @@ export interface WantedServiceProblems {
   "bad-address": { readonly id: string; readonly field: string; readonly address: string };
   "other-family": { readonly id: string; readonly field: string; readonly address: string };
   "no-ipv6": { readonly id: string; readonly address: string };
+  "no-algorithm": { readonly id: string; readonly algorithm: string; readonly available: readonly string[] };
   "published-ipv6": { readonly id: string; readonly address: string };
   "bad-weight": { readonly id: string; readonly address: string; readonly weight: number };
   "bad-port": { readonly id: string; readonly port: string };

@@ -1,18 +1,22 @@
 /**
  * Decides which tracked connections must end when services change, and counts them. All functions are pure.
  *
- * A connection is translated once, with its first packet, and then keeps its destination whatever later rules say. So four kinds
+ * A connection is translated once, with its first packet, and then keeps its destination whatever later rules say. So five kinds
  * become stale:
  * - connections to a destination that was removed
  * - connections to a virtual address or published port that was removed
  * - connections that began while the service had no destination, which would bypass the rules as long as their sender continues
  *   (UDP)
  * - datagrams to a draining destination, whose sender may never stop
+ * - connections that an unreachable destination has not answered, whose client would repeat its SYN in vain
  *
  * After its entry is deleted, the next packet of a connection counts as new: UDP moves to another destination, and TCP reaches a
- * destination that does not know the connection and answers with a reset.
+ * destination that does not know the connection and answers with a reset. A repeated SYN opens its connection with
+ * another destination. That holds for IPVS too: it schedules a SYN anew when its destination has weight 0, but drops the packet
+ * if the old entry is still there (ip_vs_in_hook in net/netfilter/ipvs/ip_vs_core.c).
  */
 
+import { IPS_SEEN_REPLY } from "../native-bindings/conntrack/constants.js";
 import { hasActiveDestination, PROTOCOL_NUMBERS, portKey, portOfKey } from "./frontends.js";
 import type { VirtualService } from "./load-balancer.js";
 import { type ServiceChanges, sameFrontends } from "./service-changes.js";
@@ -28,6 +32,8 @@ export interface Flow {
   };
   /** The source of the answers, which is the destination after translation. */
   readonly reply: { readonly source: string };
+  /** IPS_* bits. Without them, a connection counts as answered. */
+  readonly status?: number;
 }
 
 /** The connections to one virtual address or published port that may continue. */
@@ -38,9 +44,11 @@ interface AllowedFlows {
    * another destination.
    */
   readonly drained: ReadonlySet<string>;
+  /** The drained destinations that are unreachable. They keep only the connections that they have answered. */
+  readonly unreachable: ReadonlySet<string>;
   /** Whether any destination takes new connections. If so, untranslated connections are left over from before. */
   readonly callable: boolean;
-  /** The destinations that were removed or have begun to drain; undefined when they are not known. */
+  /** The destinations that were removed, have begun to drain or have become unreachable; undefined when they are not known. */
   readonly lost?: readonly string[];
   /** Whether the service may just have begun to accept connections, so that untranslated conntrack entries may be left over. */
   readonly awoken: boolean;
@@ -77,7 +85,13 @@ export function isStale(flow: Flow, rules: FlowRules): boolean {
   }
   if (flow.reply.source === destination) return allowed?.callable ?? false;
   const { source } = flow.reply;
-  return !allowed?.destinations.has(source) || (protocol === PROTOCOL_NUMBERS.udp && allowed.drained.has(source));
+  if (!allowed?.destinations.has(source)) return true;
+  if (protocol === PROTOCOL_NUMBERS.udp) return allowed.drained.has(source);
+  return allowed.unreachable.has(source) && flow.status !== undefined && (flow.status & IPS_SEEN_REPLY) === 0;
+}
+
+function losesOnlyUdp({ drained, unreachable }: AllowedFlows, destination: string): boolean {
+  return drained.has(destination) && !unreachable.has(destination);
 }
 
 export function isEmpty({ virtual, published }: FlowRules): boolean {
@@ -96,7 +110,7 @@ export function flowQueries({ virtual, published }: FlowRules): FlowQuery[] {
     else {
       for (const source of allowed.lost) {
         // A busy destination has thousands of TCP connections, which all stay while it drains.
-        const protocol = allowed.drained.has(source) ? { protocol: PROTOCOL_NUMBERS.udp } : {};
+        const protocol = losesOnlyUdp(allowed, source) ? { protocol: PROTOCOL_NUMBERS.udp } : {};
         queries.push({ original: { ...original, ...protocol }, reply: { source } });
       }
       if (allowed.awoken) queries.push({ original, reply: { source: destination } });
@@ -107,7 +121,7 @@ export function flowQueries({ virtual, published }: FlowRules): FlowQuery[] {
     const original = { protocol, destinationPort };
     if (!allowed?.lost || allowed.awoken) queries.push({ original });
     else {
-      const lost = allowed.lost.filter((source) => protocol === PROTOCOL_NUMBERS.udp || !allowed.drained.has(source));
+      const lost = allowed.lost.filter((source) => protocol === PROTOCOL_NUMBERS.udp || !losesOnlyUdp(allowed, source));
       for (const source of lost) queries.push({ original, reply: { source } });
     }
   }
@@ -144,11 +158,7 @@ export function flowRulesOfChanges({ removed, added, changed }: ServiceChanges):
   for (const service of removed) rules.gone(service);
   for (const { before, after } of changed) {
     rules.gone(before);
-    const kept = new Set(after.destinations.map(({ address }) => address));
-    const drained = drainedOf(after);
-    const lost = before.destinations
-      .filter(({ address, weight }) => !kept.has(address) || (weight > 0 && drained.has(address)))
-      .map(({ address }) => address);
+    const lost = lostDestinations(before, after);
     const awoken = hasActiveDestination(after) && !hasActiveDestination(before);
     if (!sameFrontends(before, after)) rules.keep(after);
     else if (lost.length > 0 || awoken) rules.keep(after, lost, awoken);
@@ -193,6 +203,7 @@ class RuleBuilder implements FlowRules {
     const allowed: AllowedFlows = {
       destinations: new Set(service.destinations.map(({ address }) => address)),
       drained: drainedOf(service),
+      unreachable: unreachableOf(service),
       callable: hasActiveDestination(service),
       awoken,
       ...(lost ? { lost } : {}),
@@ -217,6 +228,25 @@ class RuleBuilder implements FlowRules {
 function drainedOf(service: VirtualService): ReadonlySet<string> {
   const draining = hasActiveDestination(service) ? service.destinations.filter(({ weight }) => weight === 0) : [];
   return new Set(draining.map(({ address }) => address));
+}
+
+/** The unreachable destinations, while others take new connections. Without another one, waiting is a client's best chance. */
+function unreachableOf(service: VirtualService): ReadonlySet<string> {
+  const cut = hasActiveDestination(service) ? service.destinations.filter(({ isUnreachable }) => isUnreachable) : [];
+  return new Set(cut.map(({ address }) => address));
+}
+
+/** The destinations that may keep fewer connections after a change than before it. */
+function lostDestinations(before: VirtualService, after: VirtualService): string[] {
+  const kept = new Set(after.destinations.map(({ address }) => address));
+  const begun = [drainedOf, unreachableOf].flatMap((of) => {
+    const old = of(before);
+    return [...of(after)].filter((address) => !old.has(address));
+  });
+  const weakened = new Set(begun);
+  return before.destinations
+    .map(({ address }) => address)
+    .filter((address) => !kept.has(address) || weakened.has(address));
 }
 
 /** Converts `tcp/80` to the form with the protocol's number, which tracked connections carry. */

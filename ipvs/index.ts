@@ -8,6 +8,8 @@ export {
 export { closePending } from "./deferred-close.js";
 export { LoadBalancerWriteError, WantedServiceError, type WantedServiceProblems } from "./errors.js";
 export {
+  ALGORITHMS,
+  type Algorithm,
   type ApplyResult,
   type Destination,
   type DestinationDrift,

@@ -13,7 +13,10 @@ export const MARK_MAX = 65535 * 256;
 export interface Destination {
   /** The backend's address, of the same address family as the service. */
   readonly address: string;
-  /** The backend's share of new connections, 0…65535. With 0 it drains: it keeps its connections and gets no new ones. */
+  /**
+   * The backend's share of new connections, 0…65535. With 0 it drains: it keeps its TCP connections and gets no new ones, and its
+   * UDP flows move to another backend, if there is one.
+   */
   readonly weight: number;
   /**
    * Whether packets do not get to the backend at present; its weight is 0 then. It keeps its established connections, and one that it
@@ -22,8 +25,13 @@ export interface Destination {
   readonly isUnreachable?: boolean;
 }
 
-/** How a backend is chosen for a new connection. */
+/**
+ * How a backend is chosen for a new connection. Source hash looks at the client's address alone, and moves few clients when
+ * backends come and go; namespaces with the same driver and backends agree on it.
+ */
 export type Algorithm = "round-robin" | "source-hash" | "least-connections";
+
+export const ALGORITHMS: readonly Algorithm[] = ["round-robin", "source-hash", "least-connections"];
 
 /**
  * A service with the backends that its connections are balanced over.
@@ -100,6 +108,8 @@ export interface LoadBalancer {
    * themselves.
    */
   readonly balancesIpv6: boolean;
+  /** The algorithms that the driver has on this kernel; only round robin when absent. A service with another one is rejected. */
+  readonly algorithms?: readonly Algorithm[];
   /**
    * Brings the namespace's services to exactly `wanted`. It writes what differs from the last apply; the first time, and after
    * {@link observe} found a drift, it writes what differs from the kernel's state.
@@ -110,4 +120,11 @@ export interface LoadBalancer {
   observe(wanted: readonly VirtualService[]): readonly DestinationDrift[];
   /** Removes everything that the driver ever wrote in this namespace, except for settings. */
   clear(): void;
+}
+
+/** What a kernel lets a driver do. */
+export type DriverFeatures = Pick<LoadBalancer, "balancesIpv6" | "algorithms">;
+
+export function algorithmOf({ algorithm }: VirtualService): Algorithm {
+  return algorithm ?? "round-robin";
 }

@@ -1,5 +1,5 @@
 /** Finds the differences between two lists of wanted services. */
-import type { VirtualService } from "./load-balancer.js";
+import { algorithmOf, type Destination, type VirtualService } from "./load-balancer.js";
 
 export interface ServiceChange {
   readonly before: VirtualService;
@@ -76,8 +76,13 @@ export function sameService(one: VirtualService, other: VirtualService): boolean
     one.mark === other.mark &&
     sameFrontends(one, other) &&
     one.virtual?.sourceAddress === other.virtual?.sourceAddress &&
-    sameList(one.destinations, other.destinations, (a, b) => a.address === b.address && a.weight === b.weight)
+    algorithmOf(one) === algorithmOf(other) &&
+    sameList(one.destinations, other.destinations, sameDestination)
   );
+}
+
+function sameDestination(one: Destination, other: Destination): boolean {
+  return one.address === other.address && one.weight === other.weight && !one.isUnreachable === !other.isUnreachable;
 }
 
 function sameList<T>(one: readonly T[], other: readonly T[], same: (a: T, b: T) => boolean): boolean {

@@ -2,6 +2,8 @@
  * Implements round robin as a row of slots: the counter of a service steps through the slots, and each new connection takes the
  * next one. A destination has slots in proportion to its weight. They are spread over the row, so that a destination with a large
  * weight gets no bursts.
+ *
+ * With source hash, the hash of the client's address selects the slot, and the row is the same in every namespace.
  */
 import type { Destination, VirtualService } from "./load-balancer.js";
 
@@ -11,23 +13,34 @@ import type { Destination, VirtualService } from "./load-balancer.js";
  */
 export const SLOTS_TARGET = 256;
 
+/** The lengths of a row of source hash. They are far apart, because most clients move when a row changes its length. */
+const HASHED_LENGTHS: readonly number[] = [SLOTS_TARGET, 2048, 16384];
+/** The fewest slots that such a row should have for each destination, so that chance leaves none without a share. */
+const HASHED_SHARE = 16;
+
+const FNV_BASIS = 0x811c9dc5;
+
 /**
  * Builds the row of slots of a service in one namespace. A destination with weight 0 has no slot.
  *
  * Every namespace starts at the beginning of its own row. The rows differ by namespace (by the address that clients there call
  * from), because otherwise the first connection out of each of a hundred sandboxes would go to the same destination.
  */
-export function slotsOf(service: VirtualService): string[] {
+export function slotsOf(service: VirtualService): readonly string[] {
+  if (service.algorithm === "source-hash") return hashedSlots(service.destinations);
   const ordered = inNamespaceOrder(service).filter(({ weight }) => weight > 0);
   if (ordered.length === 0) return [];
   if (ordered.every(({ weight }) => weight === ordered[0]!.weight)) return ordered.map(({ address }) => address);
   return spread(ordered, slotCounts(ordered.map(({ weight }) => weight)));
 }
 
-/** Sorts the destinations into this namespace's order, which does not depend on the order in which they are given. */
-export function inNamespaceOrder({ virtual, destinations }: VirtualService): readonly Destination[] {
+/**
+ * Sorts the destinations into this namespace's order, which does not depend on the order in which they are given. With source
+ * hash, all namespaces have the same.
+ */
+export function inNamespaceOrder({ virtual, destinations, algorithm }: VirtualService): readonly Destination[] {
   if (destinations.length < 2) return destinations;
-  const salt = hash(virtual?.sourceAddress ?? "", 0x811c9dc5);
+  const salt = hash(algorithm === "source-hash" ? "" : (virtual?.sourceAddress ?? ""), FNV_BASIS);
   return destinations
     .map((destination) => ({ destination, order: hash(destination.address, salt) }))
     .sort((a, b) => a.order - b.order || (a.destination.address < b.destination.address ? -1 : 1))
@@ -62,6 +75,41 @@ function spread(destinations: readonly Destination[], counts: readonly number[])
     credits[best]! -= length;
     return destinations[best]!.address;
   });
+}
+
+/** Rows of source hash, which are remembered because namespaces share their lists of destinations. */
+const hashedRows = new WeakMap<object, readonly string[]>();
+
+/**
+ * Fills a row by weighted rendezvous hashing: each destination draws a number for each slot, and the best draw takes it. So a
+ * destination that comes or goes moves only its own clients, unless the row changes its length. Destinations of weight 0 count
+ * for the length, so that draining never changes it.
+ */
+function hashedSlots(destinations: readonly Destination[]): readonly string[] {
+  const known = hashedRows.get(destinations);
+  if (known) return known;
+  const length = HASHED_LENGTHS.find((slots) => slots >= destinations.length * HASHED_SHARE) ?? HASHED_LENGTHS.at(-1)!;
+  const row: string[] = [];
+  const best = new Float64Array(length).fill(Number.NEGATIVE_INFINITY);
+  const active = destinations.filter(({ weight }) => weight > 0).sort((a, b) => (a.address < b.address ? -1 : 1));
+  for (const { address, weight } of active) {
+    const seed = hash(address, FNV_BASIS);
+    for (let index = 0; index < length; index++) {
+      const draw = Math.log((mix(mix(index) ^ seed) + 1) / 2 ** 32) / weight;
+      if (draw <= best[index]!) continue;
+      best[index] = draw;
+      row[index] = address;
+    }
+  }
+  hashedRows.set(destinations, row);
+  return row;
+}
+
+/** The finalizer of MurmurHash3, in which every bit of the input affects every bit of the result. */
+function mix(input: number): number {
+  let value = Math.imul(input ^ (input >>> 16), 0x85ebca6b);
+  value = Math.imul(value ^ (value >>> 13), 0xc2b2ae35);
+  return (value ^ (value >>> 16)) >>> 0;
 }
 
 function greatestCommonDivisor(a: number, b: number): number {

@@ -4,7 +4,7 @@ import { bytesToIp, ipToBytes } from "../native-bindings/address-text.js";
 import { WantedServiceError } from "./errors.js";
 import { type Family, familyOfAddress, familyOfService } from "./family.js";
 import { portKey } from "./frontends.js";
-import { type LoadBalancer, MARK_MAX, MARK_MIN, type VirtualService } from "./load-balancer.js";
+import { algorithmOf, type DriverFeatures, MARK_MAX, MARK_MIN, type VirtualService } from "./load-balancer.js";
 import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
 /** The most destinations of a service: the nf_tables driver numbers a service's slots with 14 bits. */
@@ -19,7 +19,7 @@ export const DESTINATIONS_MAX = 16384;
 export function validateChanges(
   { added, changed }: ServiceChanges,
   wanted: readonly VirtualService[],
-  driver: Pick<LoadBalancer, "balancesIpv6">,
+  driver: DriverFeatures,
 ): void {
   for (const service of added) validateService(service, driver);
   for (const { after } of changed) validateService(after, driver);
@@ -31,12 +31,15 @@ export function validateChanges(
  * Checks one service on its own.
  * @throws WantedServiceError for the first problem that is found
  */
-export function validateService(service: VirtualService, driver: Pick<LoadBalancer, "balancesIpv6">): void {
+export function validateService(service: VirtualService, driver: DriverFeatures): void {
   const { id, mark, virtual, published } = service;
   const family = familyOfService(service);
   if (!Number.isInteger(mark) || mark < MARK_MIN || mark > MARK_MAX) {
     throw new WantedServiceError("mark-out-of-range", { id, mark });
   }
+  const algorithm = algorithmOf(service);
+  const available = driver.algorithms ?? ["round-robin"];
+  if (!available.includes(algorithm)) throw new WantedServiceError("no-algorithm", { id, algorithm, available });
   if (virtual) {
     const { address } = virtual;
     for (const field of ["address", "sourceAddress"] as const) validateAddress(id, field, virtual[field], family);
@@ -85,9 +88,9 @@ function validateDestinations({ id, destinations }: VirtualService, family: Fami
     throw new WantedServiceError("too-many-destinations", { id, count: destinations.length, limit: DESTINATIONS_MAX });
   }
   const seen = new Set<string>();
-  for (const { address, weight } of destinations) {
+  for (const { address, weight, isUnreachable } of destinations) {
     validateAddress(id, "destination", address, family);
-    if (!Number.isInteger(weight) || weight < 0 || weight > 65535) {
+    if (!Number.isInteger(weight) || weight < 0 || weight > (isUnreachable ? 0 : 65535)) {
       throw new WantedServiceError("bad-weight", { id, address, weight });
     }
     if (seen.has(address)) throw new WantedServiceError("duplicate-destination", { id, address });

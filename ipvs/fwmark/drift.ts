@@ -57,7 +57,7 @@ export function fwmarkDrift(wanted: readonly VirtualService[], found: FwmarkObse
 function servicePart(wanted: IpvsServiceState, actual: IpvsServiceState | undefined): DriftPart {
   if (!actual) return { part: "service", state: "missing", wanted: wanted.scheduler };
   if (actual.scheduler === wanted.scheduler && actual.plain) return { part: "service", state: "present" };
-  const found = actual.plain ? actual.scheduler : `${actual.scheduler} with flags or persistence`;
+  const found = actual.plain ? actual.scheduler : `${actual.scheduler} with other flags or persistence`;
   return { part: "service", state: "different", wanted: wanted.scheduler, found };
 }
 

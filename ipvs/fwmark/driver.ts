@@ -11,7 +11,15 @@ import { LoadBalancerWriteError } from "../errors.js";
 import { type Family, familyOfAddress, hasIpv6 } from "../family.js";
 import { flowRulesOfChanges, flowRulesOfResync } from "../flows.js";
 import { KernelSockets } from "../kernel-sockets.js";
-import type { ApplyResult, DestinationDrift, LoadBalancer, VirtualService } from "../load-balancer.js";
+import {
+  ALGORITHMS,
+  type Algorithm,
+  type ApplyResult,
+  type DestinationDrift,
+  type DriverFeatures,
+  type LoadBalancer,
+  type VirtualService,
+} from "../load-balancer.js";
 import { hasChanges, type ServiceChanges, serviceChanges, sidesOf } from "../service-changes.js";
 import { differingSysctls, familySettings, type Sysctl, setSysctls } from "../sysctl.js";
 import { validateChanges } from "../validation.js";
@@ -49,11 +57,13 @@ interface ObservedState {
 export class FwmarkLoadBalancer implements LoadBalancer {
   readonly name = "ipvs";
   readonly balancesIpv6: boolean;
+  readonly algorithms: readonly Algorithm[];
   readonly #iptables: IptablesCommands;
   /** The services that the last apply wrote; undefined after a drift was found. */
   #known: readonly VirtualService[] | undefined;
 
-  constructor(iptables: IptablesCommands, { balancesIpv6 }: Pick<LoadBalancer, "balancesIpv6">) {
+  constructor(iptables: IptablesCommands, { balancesIpv6, algorithms = ALGORITHMS }: DriverFeatures) {
+    this.algorithms = algorithms;
     this.balancesIpv6 = balancesIpv6;
     this.#iptables = iptables;
   }

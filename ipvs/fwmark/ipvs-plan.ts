@@ -2,9 +2,9 @@
  * Plans how to get from one state of IPVS to another: what has to exist before marks lead to it, and what is removed afterwards.
  * All functions are pure.
  */
-import { markService } from "../../native-bindings/ipvs/objects.js";
 import type { IpvsOperation } from "../../native-bindings/ipvs/socket.js";
 import { type IpvsServiceState, type IpvsState, sameDestination } from "./ipvs-state.js";
+import { scheduledService } from "./schedulers.js";
 
 export interface IpvsPlan {
   /** New and changed services and destinations, to be written before any mark leads to them. */
@@ -22,7 +22,7 @@ export function planIpvs(actual: IpvsState, wanted: IpvsState): IpvsPlan {
   const remove: IpvsOperation[] = [];
   for (const [name, state] of wanted) {
     const before = actual.get(name);
-    const service = markService(state.key.mark, state.scheduler, state.key.family);
+    const service = scheduledService(state.key.mark, state.scheduler, state.key.family);
     if (!before) build.push({ kind: "add-service", service });
     else if (before.scheduler !== state.scheduler || !before.plain) build.push({ kind: "set-service", service });
     planDestinations(build, remove, before, state);

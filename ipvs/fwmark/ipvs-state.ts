@@ -7,20 +7,20 @@ import {
   formatAddressPort,
   type IpvsDestination,
   type IpvsServiceKey,
-  markService,
   masqueradedDestination,
 } from "../../native-bindings/ipvs/objects.js";
 import type { IpvsSocket } from "../../native-bindings/ipvs/socket.js";
 import { familyOfService } from "../family.js";
 import { MARK_MAX, MARK_MIN, type VirtualService } from "../load-balancer.js";
 import { inNamespaceOrder } from "../slots.js";
+import { scheduledService, schedulerOf } from "./schedulers.js";
 
 export type MarkKey = Extract<IpvsServiceKey, { readonly mark: number }>;
 
 export interface IpvsServiceState {
   readonly key: MarkKey;
   readonly scheduler: string;
-  /** Whether the service is free of flags and persistence that this driver never sets. */
+  /** Whether the service has the flags that this driver gives its scheduler, and no persistence. */
   readonly plain: boolean;
   /** Destinations by `address:port`. The port is 0 for a service that is selected by a firewall mark. */
   readonly destinations: ReadonlyMap<string, IpvsDestination>;
@@ -53,13 +53,6 @@ export function wantedIpvs(services: readonly VirtualService[]): IpvsState {
   );
 }
 
-/** Chooses the scheduler: plain round robin (rr) unless the weights differ. It skips destinations with weight 0. */
-function schedulerOf({ destinations }: VirtualService): string {
-  const weights = new Set(destinations.map(({ weight }) => weight));
-  weights.delete(0);
-  return weights.size > 1 ? "wrr" : "rr";
-}
-
 export function keyOf(service: VirtualService): MarkKey {
   return { family: familyOfService(service) === "ip6" ? "ipv6" : "ipv4", mark: service.mark };
 }
@@ -84,7 +77,7 @@ export function readIpvs(socket: IpvsSocket): KernelIpvs {
       destinations.set(name, destination);
       connections.set(name, activeConnections + inactiveConnections);
     }
-    const plain = flags === markService(key.mark, scheduler).flags && persistenceTimeoutS === 0;
+    const plain = flags === scheduledService(key.mark, scheduler).flags && persistenceTimeoutS === 0;
     services.set(describeServiceKey(key), { key, scheduler, plain, destinations, connections });
   }
   return { services, foreign };

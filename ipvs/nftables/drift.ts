@@ -11,7 +11,7 @@ import { slotsOf } from "../slots.js";
 import type { VirtualRoutes } from "../virtual-routes.js";
 import type { KernelTables } from "./family-tables.js";
 import type { KernelTable } from "./kernel-table.js";
-import type { TableState } from "./table-state.js";
+import type { ServiceState, TableState } from "./table-state.js";
 
 /** The state that was read from the kernel. */
 export interface Observation {
@@ -49,7 +49,7 @@ function familyDrift(wanted: readonly VirtualService[], found: FamilyObservation
     const slots = slotsOf(service);
     if (service.virtual) add(routePart(service.virtual, routes));
     add(markPart(service, table));
-    add(servicePart(service, slots.length, table));
+    add(servicePart(service, slots, table));
     for (const part of destinationParts(service, slots, found)) add(part);
   }
   const marks = new Set(wanted.map(({ mark }) => mark));
@@ -102,17 +102,23 @@ export function untouchedDrift(
   return drifts;
 }
 
-function servicePart({ mark }: VirtualService, slots: number, table: TableState): DriftPart {
+function servicePart({ mark, algorithm }: VirtualService, slots: readonly string[], table: TableState): DriftPart {
   const found = table.services.get(mark);
-  const wanted = slots > 0 ? `round robin over ${slots}` : "no chain";
-  if (slots === 0) {
-    if (!found) return { part: "service", state: "present" };
-    return { part: "service", state: "different", wanted, found: `round robin over ${found.modulus}` };
+  const isHashed = algorithm === "source-hash";
+  const wanted = slots.length > 0 ? describeRule({ modulus: slots.length, isHashed }) : "no chain";
+  if (slots.length === 0 && !found) return { part: "service", state: "present" };
+  if (!found || (slots.length > 0 && !found.chain)) return { part: "service", state: "missing", wanted };
+  const rule = describeRule(found);
+  if (rule !== wanted) return { part: "service", state: "different", wanted, found: rule };
+  // The place of a slot decides which clients it gets.
+  if (isHashed && slots.some((address, index) => found.slots[index] !== address)) {
+    return { part: "service", state: "different", wanted, found: `${rule}, with other backends in its slots` };
   }
-  if (!found?.chain) return { part: "service", state: "missing", wanted };
-  if (found.modulus === slots) return { part: "service", state: "present" };
-  const text = found.modulus > 0 ? `round robin over ${found.modulus}` : "another rule";
-  return { part: "service", state: "different", wanted, found: text };
+  return { part: "service", state: "present" };
+}
+
+function describeRule({ modulus, isHashed }: Pick<ServiceState, "modulus" | "isHashed">): string {
+  return modulus === 0 ? "another rule" : `${isHashed ? "source hash" : "round robin"} over ${modulus}`;
 }
 
 function destinationParts(service: VirtualService, slots: readonly string[], found: FamilyObservation): DriftPart[] {

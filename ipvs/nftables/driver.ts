@@ -6,7 +6,14 @@ import { LoadBalancerWriteError } from "../errors.js";
 import { familiesOf, hasIpv6 } from "../family.js";
 import { countFlows, flowRulesOfChanges, flowRulesOfResync } from "../flows.js";
 import { KernelSockets } from "../kernel-sockets.js";
-import type { ApplyResult, DestinationDrift, LoadBalancer, VirtualService } from "../load-balancer.js";
+import type {
+  Algorithm,
+  ApplyResult,
+  DestinationDrift,
+  DriverFeatures,
+  LoadBalancer,
+  VirtualService,
+} from "../load-balancer.js";
 import { hasChanges, type ServiceChanges, serviceChanges, sidesOf } from "../service-changes.js";
 import { differingSysctls, familySettings, setSysctls } from "../sysctl.js";
 import { validateChanges } from "../validation.js";
@@ -30,9 +37,11 @@ interface CachedState {
 export class NftablesLoadBalancer implements LoadBalancer {
   readonly name = "nftables";
   readonly balancesIpv6: boolean;
+  readonly algorithms: readonly Algorithm[];
   #known: CachedState | undefined;
 
-  constructor({ balancesIpv6 }: Pick<LoadBalancer, "balancesIpv6">) {
+  constructor({ balancesIpv6, algorithms = ["round-robin", "source-hash"] }: DriverFeatures) {
+    this.algorithms = algorithms;
     this.balancesIpv6 = balancesIpv6;
   }
 

@@ -96,13 +96,19 @@ function keys(elements: readonly SetElement[]): Set<string> {
  * Reads the rule of a service's chain. Unless the chain has exactly one rule, and it is ours, the modulus is 0, which no service
  * wants.
  */
-function readRule(layout: Layout, mark: number, rules: readonly Rule[]): { id: string; modulus: number } {
+function readRule(
+  layout: Layout,
+  mark: number,
+  rules: readonly Rule[],
+): Pick<ServiceState, "id" | "modulus" | "isHashed"> {
   const [rule] = rules;
   const id = decodeComment(rule?.userdata) ?? "";
-  const counter = rule?.expressions[0];
-  if (!rule || rules.length !== 1 || counter?.kind !== "numgen") return { id, modulus: 0 };
-  const { modulus } = counter;
-  return { id, modulus: sameExpressions(layout.serviceRule(mark, modulus), rule.expressions) ? modulus : 0 };
+  const selector = rule?.expressions.find((expression) => expression.kind === "numgen" || expression.kind === "hash");
+  if (!rule || rules.length !== 1 || !selector) return { id, modulus: 0 };
+  const { modulus } = selector;
+  const isHashed = selector.kind === "hash";
+  if (!sameExpressions(layout.serviceRule(mark, modulus, isHashed), rule.expressions)) return { id, modulus: 0 };
+  return { id, modulus, ...(isHashed ? { isHashed } : {}) };
 }
 
 function targetMark({ verdict }: SetElement): number {

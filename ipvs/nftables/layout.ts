@@ -9,6 +9,7 @@
  *   set refused-ports      { type inet_proto . inet_service }               published, but without backends
  *   map endpoints-0 … 63   { type mark : ipv4_addr }                        slot of a service : backend
  *   chain service-256      { dnat to numgen inc mod 3 offset 65536 map @endpoints-0 }
+ *   chain service-257      { dnat to jhash ip saddr mod 256 seed 0x74737761 offset 65536 map @endpoints-1 }
  *
  *   chain call   { type nat hook output priority dstnat;     meta l4proto != icmp ip daddr vmap @virtual-services }
  *   chain arrive { type nat hook prerouting priority dstnat; fib daddr type local meta l4proto . th dport vmap @published-services }
@@ -96,7 +97,8 @@ const HOST_ENDIAN_KEY = Uint8Array.of(0, 4, 1, 0, 0, 0);
 interface FamilyNumbers {
   readonly addressType: number;
   readonly addressBytes: number;
-  /** Offset of the destination address in the IP header. */
+  /** Offsets of the addresses in the IP header. */
+  readonly sourceOffset: number;
   readonly destinationOffset: number;
   readonly icmp: number;
   readonly portUnreachable: number;
@@ -106,6 +108,7 @@ const NUMBERS: Readonly<Record<Family, FamilyNumbers>> = {
   ip: {
     addressType: nft.KEY_TYPE_IPV4_ADDRESS,
     addressBytes: 4,
+    sourceOffset: 12,
     destinationOffset: 16,
     icmp: nft.IPPROTO_ICMP,
     portUnreachable: nft.ICMP_PORT_UNREACH,
@@ -113,6 +116,7 @@ const NUMBERS: Readonly<Record<Family, FamilyNumbers>> = {
   ip6: {
     addressType: nft.KEY_TYPE_IPV6_ADDRESS,
     addressBytes: 16,
+    sourceOffset: 8,
     destinationOffset: 24,
     icmp: nft.IPPROTO_ICMPV6,
     portUnreachable: nft.ICMPV6_PORT_UNREACH,
@@ -131,8 +135,9 @@ export interface Layout {
   /**
    * The only rule of a service's chain.
    * @param slots the number of slots, at least 1
+   * @param isHashed whether the client's address selects the slot, instead of a counter
    */
-  serviceRule(mark: number, slots: number): readonly Expression[];
+  serviceRule(mark: number, slots: number, isHashed?: boolean): readonly Expression[];
 }
 
 export interface StaticChain {
@@ -159,12 +164,30 @@ function makeLayout(family: Family): Layout {
       dataLength: addressBytes,
       userdata: HOST_ENDIAN_KEY,
     }),
-    serviceRule: (mark, slots) => [
-      { kind: "numgen", mode: "increment", modulus: slots, offset: firstSlotOf(mark), destination: first },
+    serviceRule: (mark, slots, isHashed = false) => [
+      ...(isHashed ? hashedSlot(NUMBERS[family], firstSlotOf(mark), slots) : [countedSlot(firstSlotOf(mark), slots)]),
       { kind: "lookup", set: shardName(shardOf(mark)), source: first, destination: first },
       { kind: "nat", type: "destination", family, address: first },
     ],
   };
+}
+
+function countedSlot(offset: number, modulus: number): Expression {
+  return { kind: "numgen", mode: "increment", modulus, offset, destination: first };
+}
+
+/** Any number would do, but it must never change: all nodes and releases have to send a client to the same backend. */
+const HASH_SEED = 0x74737761;
+
+function hashedSlot(
+  { sourceOffset, addressBytes: length }: FamilyNumbers,
+  offset: number,
+  modulus: number,
+): Expression[] {
+  return [
+    { kind: "payload", base: "network", offset: sourceOffset, length, destination: first },
+    { kind: "hash", source: first, destination: first, length, modulus, seed: HASH_SEED, offset },
+  ];
 }
 
 function addressSets(table: TableId, { addressType, addressBytes }: FamilyNumbers): Layout["plainSets"] {

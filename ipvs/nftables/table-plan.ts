@@ -24,7 +24,13 @@ export type TableOperation =
       readonly elements: readonly Element[];
     }
   | { readonly kind: "add-chain" | "empty-chain" | "delete-chain"; readonly mark: number }
-  | { readonly kind: "add-rule"; readonly mark: number; readonly id: string; readonly slots: number };
+  | {
+      readonly kind: "add-rule";
+      readonly mark: number;
+      readonly id: string;
+      readonly slots: number;
+      readonly isHashed?: boolean;
+    };
 
 /** The operations on the table of one address family. */
 export interface TableChange {
@@ -148,7 +154,7 @@ function diffSlots(
 }
 
 /**
- * Compares the chain of a service. When the number of slots changes, its rule is written anew, and its counter restarts at the
+ * Compares the chain of a service. When the algorithm or the number of slots changes, its rule is written anew, and its counter restarts at the
  * first slot.
  */
 function diffChain(
@@ -156,9 +162,9 @@ function diffChain(
   rules: TableOperation[],
   mark: number,
   before: ServiceState | undefined,
-  { id, modulus }: ServiceState,
+  { id, modulus, isHashed }: ServiceState,
 ): void {
-  if (!before?.chain) chains.push({ kind: "add-chain", mark });
-  else if (before.modulus !== modulus) chains.push({ kind: "empty-chain", mark });
-  if (!before?.chain || before.modulus !== modulus) rules.push({ kind: "add-rule", mark, id, slots: modulus });
+  if (before?.chain && before.modulus === modulus && !before.isHashed === !isHashed) return;
+  chains.push({ kind: before?.chain ? "empty-chain" : "add-chain", mark });
+  rules.push({ kind: "add-rule", mark, id, slots: modulus, ...(isHashed ? { isHashed } : {}) });
 }

@@ -14,6 +14,8 @@ export interface ServiceState {
   readonly chain: boolean;
   /** The number of slots that the rule counts over; 0 when there is no rule, or a rule that is not ours. */
   readonly modulus: number;
+  /** Whether the rule hashes the client's address instead of counting. */
+  readonly isHashed?: boolean;
   /** Addresses of the backends by slot. Only a damaged table has empty slots. */
   readonly slots: readonly (string | undefined)[];
 }
@@ -28,7 +30,8 @@ export function wantedTable(services: readonly VirtualService[]): TableState {
   for (const service of services) {
     const slots = slotsOf(service);
     const { id, mark } = service;
-    if (slots.length > 0) states.set(mark, { id, chain: true, modulus: slots.length, slots });
+    const hashed = service.algorithm === "source-hash" ? { isHashed: true } : {};
+    if (slots.length > 0) states.set(mark, { id, chain: true, modulus: slots.length, slots, ...hashed });
   }
   return { services: states, ...wantedFrontends(services) };
 }

@@ -57,7 +57,7 @@ function append(batch: NftBatch, layout: Layout, operation: TableOperation): voi
       batch.addRule({
         ...table,
         chain: chainName(operation.mark),
-        expressions: layout.serviceRule(operation.mark, operation.slots),
+        expressions: layout.serviceRule(operation.mark, operation.slots, operation.isHashed),
         userdata: comment(operation.id),
       });
       break;

@@ -40,6 +40,7 @@ export interface Field {
 }
 
 const NFT_BITWISE_MASK_XOR = 0;
+const NFT_HASH_JENKINS = 0;
 
 /**
  * The kinds of expressions whose fields map one to one to attributes; `verdict`, `immediate` and `unknown` have code of their
@@ -118,6 +119,15 @@ export const EXPRESSION_FIELDS: Readonly<Record<SchemaKind, readonly Field[]>> =
     required("modulus", 2, u32),
     required("mode", 3, choice(NUMGEN_MODES)),
     required("offset", 4, u32),
+  ],
+  hash: [
+    required("source", 1, u32),
+    required("destination", 2, u32),
+    required("length", 3, u32),
+    required("modulus", 4, u32),
+    optional("seed", 5, u32),
+    optional("offset", 6, u32),
+    optional("type", 7, { as: "constant", number: NFT_HASH_JENKINS }),
   ],
   xfrm: [
     required("destination", 1, u32),

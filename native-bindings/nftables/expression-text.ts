@@ -47,6 +47,8 @@ export function describeExpression(expression: Expression, nameSet: (name: strin
       return `xfrm ${expression.direction === 0 ? "in" : "out"} ${expression.index} ${expression.key} => reg ${expression.destination}`;
     case "numgen":
       return `numgen ${expression.mode} mod ${expression.modulus} + ${expression.offset} => reg ${expression.destination}`;
+    case "hash":
+      return `hash reg ${expression.source}${named(expression, ["length", "modulus", "seed", "offset"])} => reg ${expression.destination}`;
     case "counter":
     case "notrack":
       return expression.kind;

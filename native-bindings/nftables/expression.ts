@@ -152,6 +152,19 @@ export type Expression =
       readonly offset: number;
       readonly destination: number;
     }
+  /**
+   * Hashes `length` bytes from `source`: destination = offset + hash scaled to modulus, in the host's byte order. Without `seed`
+   * the kernel draws one. It does not report an offset of 0.
+   */
+  | {
+      readonly kind: "hash";
+      readonly source: number;
+      readonly destination: number;
+      readonly length: number;
+      readonly modulus: number;
+      readonly seed?: number;
+      readonly offset?: number;
+    }
   /** Exempts the packet from connection tracking; this works only before connection tracking. */
   | { readonly kind: "notrack" }
   | { readonly kind: "counter"; readonly packets?: bigint; readonly bytes?: bigint }

@@ -87,6 +87,7 @@ function evaluateExpression(
       registers.load(expression.destination, expression.value);
       return true;
     case "fib":
+    case "hash":
     case "numgen":
     case "xfrm":
       registers.load(expression.destination, undefined);

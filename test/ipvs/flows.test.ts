@@ -10,6 +10,7 @@ import {
 } from "../../ipvs/flows.js";
 import type { VirtualService } from "../../ipvs/load-balancer.js";
 import { serviceChanges } from "../../ipvs/service-changes.js";
+import { IPS_CONFIRMED, IPS_SEEN_REPLY } from "../../native-bindings/conntrack/constants.js";
 import { A, B, TCP80, web } from "./services.js";
 
 const VIP = "10.99.0.0";
@@ -140,6 +141,26 @@ test("a draining destination keeps its TCP connections, but not its UDP flows", 
     "nothing else is listed",
   );
   t.false(isStale(udp(A), flowRulesOfChanges(serviceChanges([web(300, { [A]: 1 })], [alone]))), "there is no other");
+});
+
+test("an unreachable destination loses the connections that it has not answered, while another one takes them", (t) => {
+  const [syn, established] = [
+    { ...flows["VIP→A"], status: IPS_CONFIRMED },
+    { ...flows["VIP→A"], status: IPS_SEEN_REPLY },
+  ];
+  const cut = { address: A, weight: 0, isUnreachable: true };
+  const [active, draining] = [web(300, { [A]: 1, [B]: 1 }), web(300, { [A]: 0, [B]: 1 })];
+  const unreachable = web(300, {}, { destinations: [cut, { address: B, weight: 1 }] });
+  const alone = web(300, {}, { destinations: [cut] });
+  const ended = (before: VirtualService, after: VirtualService) => {
+    const rules = flowRulesOfChanges(serviceChanges([before], [after]));
+    const isListed = flowQueries(rules).some((query) => matchesFlowQuery(syn, query));
+    return [syn, established].map((flow) => isListed && isStale(flow, rules));
+  };
+  for (const before of [active, draining, alone]) t.deepEqual(ended(before, unreachable), [true, false]);
+  t.deepEqual(ended(active, draining), [false, false], "the answer may be on its way");
+  t.deepEqual(ended(active, alone), [false, false]);
+  t.true(isStale(syn, flowRulesOfResync([unreachable], [], [])));
 });
 
 test("after a resync, flows to unwanted destinations are stale, also through frontends that only the kernel had", (t) => {

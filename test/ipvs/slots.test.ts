@@ -70,3 +70,23 @@ test("namespaces begin with different destinations", (t) => {
     t.true(share > 60 && share < 140, `${address} is first in ${share} of 300`);
   }
 });
+
+const hashed = (weights: Readonly<Record<string, number>>) => slotsOf(web(300, weights, { algorithm: "source-hash" }));
+
+test("source hash: a destination that goes moves only its own slots, and the order of the list does not matter", (t) => {
+  forAll([fc.uniqueArray(fc.ipV4(), { minLength: 2, maxLength: 16 })], { numRuns: 30 }, (addresses) => {
+    const row = (list: readonly string[]) => hashed(Object.fromEntries(list.map((address) => [address, 1])));
+    const [all, rest] = [row(addresses), row(addresses.slice(1))];
+    t.deepEqual(row(addresses.toReversed()), all);
+    return all.every((address, index) => address === addresses[0] || rest[index] === address);
+  });
+});
+
+test("source hash: slots follow the weights, and a long list leaves no destination out", (t) => {
+  const share = hashed({ [A]: 1, [B]: 3, [C]: 0 }).filter((address) => address !== B);
+  t.deepEqual(new Set(share), new Set([A]));
+  t.true(share.length > 48 && share.length < 80, `${share.length} of 256`);
+  const many = Object.fromEntries(Array.from({ length: 200 }, (_, index) => [`10.0.0.${index}`, 1]));
+  t.is(new Set(hashed(many)).size, 200);
+  t.deepEqual(hashed({ [A]: 0 }), []);
+});

@@ -76,8 +76,13 @@ export class Conversation {
     socket.on("close", () => socket.emit("text"));
   }
 
-  static async open(from: TestHost, address: string, port: number): Promise<Conversation> {
-    const source = { address: anyAddress(address), port: nextSourcePort() };
+  static async open(
+    from: TestHost,
+    address: string,
+    port: number,
+    sourceAddress = anyAddress(address),
+  ): Promise<Conversation> {
+    const source = { address: sourceAddress, port: nextSourcePort() };
     const socket = connectTcp(from.namespace, { address, port }, source);
     const conversation = new Conversation(socket);
     await within(once(socket, "connect"), `connection from ${from.name} to ${address}:${port}`, () => socket.destroy());

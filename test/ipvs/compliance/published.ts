@@ -108,10 +108,14 @@ export function publishedTests(declare: Declare, driver: DriverUnderTest): void 
     conversation.close();
   });
 
-  check("a draining backend keeps its connections", async (t, mesh) => {
+  check("a draining backend keeps its TCP connections, but not its UDP flows", async (t, mesh) => {
     mesh.apply(published([WEB[0]]));
     const conversation = await Conversation.open(mesh.client, INGRESS, 8080);
+    const udp = await UdpCaller.open(mesh.client, INGRESS, 5353);
+    t.is(await udp.outcome(), "web-1");
     mesh.apply(published({ [WEB[0]]: 0, [WEB[1]]: 1 }));
+    t.is(await udp.outcome(), "web-2");
+    udp.close();
     t.is(await conversation.say("still"), "web-1: still");
     t.deepEqual(await spread(mesh.client, INGRESS, 8080, 4), { "web-2": 4 });
     mesh.apply(published({ [WEB[0]]: 0 }));

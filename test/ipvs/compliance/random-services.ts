@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import type { VirtualService } from "../../../ipvs/load-balancer.js";
+import type { Algorithm, VirtualService } from "../../../ipvs/load-balancer.js";
 import type { FamilyFixture } from "./family-fixture.js";
 
 /** Generates lists of up to four services, using the fixtures in turn. Successive lists may reuse marks and ports. */
@@ -20,6 +20,7 @@ function oneService({ family, web, virtual }: FamilyFixture, index: number): fc.
     mark: fc.constantFrom(300 + index, 364 + index),
     virtual: isIpv4 ? fc.option(fc.constant(virtual(index)), { nil: undefined }) : fc.constant(virtual(index)),
     published: isIpv4 ? fc.subarray(ports) : fc.constant([]),
+    algorithm: fc.constantFrom<Algorithm>("round-robin", "round-robin", "round-robin", "source-hash"),
     destinations: fc.uniqueArray(fc.record({ address, weight: fc.constantFrom(0, 1, 1, 2) }), {
       maxLength: 4,
       selector: (destination) => destination.address,

@@ -1,6 +1,8 @@
 /** The compliance suite of the load-balancer interface, for any driver. */
 import type { kernelTest as KernelTest } from "../../kernel/kernel-test.js";
+import { algorithmTests } from "./algorithms.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
+import { failoverTests } from "./failover.js";
 import { familyTests } from "./families.js";
 import { FAMILY_FIXTURES } from "./family-fixture.js";
 import { publishedTests } from "./published.js";
@@ -18,6 +20,8 @@ export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnd
         run,
       );
     trafficTests(declare, driver, cast);
+    failoverTests(declare, driver, cast);
+    algorithmTests(declare, driver, cast);
     if (cast.family === "ip") publishedTests(declare, driver);
     stateTests(declare, driver, cast);
   }

@@ -7,7 +7,9 @@ import {
   addLink,
   addRoute,
   deleteLink,
+  deleteNeighbour,
   RouteSocket,
+  replaceNeighbour,
   setLink,
 } from "../../../native-bindings/route/index.js";
 import { createNamespace, inNamespace, type Namespace, removeNamespace, writeSysctl } from "../../../netns/index.js";
@@ -41,6 +43,20 @@ export class TestHost {
       using socket = RouteSocket.open();
       socket.execute(addRoute({ destination, linkIndex: socket.linkIndex("eth0") }));
     });
+  }
+
+  /**
+   * Loses every packet for an address without any error, as when its host has no power.
+   * @returns a function that ends the outage
+   */
+  cutOff(address: string): () => void {
+    const change = (operation: typeof replaceNeighbour) =>
+      this.inside(() => {
+        using socket = RouteSocket.open();
+        socket.execute(operation({ linkIndex: socket.linkIndex("eth0"), address, mac: "02:00:00:00:00:01" }));
+      });
+    change(replaceNeighbour);
+    return () => change(deleteNeighbour);
   }
 
   async serveTcp(port: number): Promise<this> {

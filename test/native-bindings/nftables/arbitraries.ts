@@ -109,6 +109,18 @@ const expression: fc.Arbitrary<Expression> = fc.oneof(
     offset: u32,
     destination: u32,
   }),
+  fc.record(
+    {
+      kind: fc.constant("hash" as const),
+      source: u32,
+      destination: u32,
+      length: u32,
+      modulus: u32,
+      seed: u32,
+      offset: u32,
+    },
+    { requiredKeys: ["kind", "source", "destination", "length", "modulus"] },
+  ),
   fc.record({
     kind: fc.constant("xfrm" as const),
     key: keys(XFRM_KEYS),

@@ -1,0 +1,80 @@
+/** Tests where connections go when a backend stops or cannot be reached. */
+import { readFileSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
+import { AF } from "../../../ipvs/family.js";
+import type { VirtualService } from "../../../ipvs/load-balancer.js";
+import { ConntrackSocket } from "../../../native-bindings/conntrack/index.js";
+import { Conversation, codeOf, outcome, UdpCaller, until } from "./clients.js";
+import type { Declare, DriverUnderTest } from "./driver.js";
+import type { FamilyFixture } from "./family-fixture.js";
+import { openTrafficBed } from "./traffic.js";
+
+export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: FamilyFixture): void {
+  const { service, WEB, VIP, family } = cast;
+  const draining = service({ [WEB[0]]: 0, [WEB[1]]: 1 });
+  const unreachable: VirtualService = {
+    ...draining,
+    destinations: draining.destinations.map((one) => ({ ...one, isUnreachable: one.weight === 0 })),
+  };
+
+  declare(
+    "an unreachable backend loses a connection with its next SYN, and established ones when removed",
+    async (t) => {
+      await using shop = await openTrafficBed(driver, cast);
+      const { client } = shop;
+      shop.apply(service([WEB[1]]));
+      t.is(await outcome(client, VIP, 80), "web-2");
+      shop.apply(service([WEB[0]]));
+      const [kept, lost] = [await Conversation.open(client, VIP, 80), await Conversation.open(client, VIP, 80)];
+
+      const reconnect = client.cutOff(WEB[0]);
+      const pending = outcome(client, VIP, 80);
+      await until("the SYN is tracked", async () => {
+        await setImmediate();
+        using connections = client.inside(() => ConntrackSocket.open());
+        return connections.entries({ family: AF[family] }).some(({ tcpState }) => tcpState === TCP_SYN_SENT);
+      });
+      shop.apply(draining);
+      shop.apply(unreachable);
+      const repeated = client.inside(repeatedSyns);
+      t.is(await pending, "web-2");
+      t.true(client.inside(repeatedSyns) - repeated <= 1, "no SYN is lost after the change");
+
+      reconnect();
+      t.is(await kept.say("back"), "web-1: back");
+      kept.close();
+      shop.apply(service([WEB[1]]));
+      t.true(["ECONNRESET", "EPIPE", "END"].includes(codeOf(await t.throwsAsync(lost.say("gone")))));
+    },
+  );
+
+  declare("a UDP socket keeps its backend until that drains or is unreachable, and then moves at once", async (t) => {
+    await using shop = await openTrafficBed(driver, cast);
+    for (const after of [draining, unreachable]) {
+      shop.apply(service([WEB[0]]));
+      const udp = await UdpCaller.open(shop.client, VIP, 80);
+      const conversation = await Conversation.open(shop.client, VIP, 80);
+      t.is(await udp.outcome(), "web-1");
+      shop.apply(service(WEB));
+      t.deepEqual([await udp.outcome(), await udp.outcome()], ["web-1", "web-1"]);
+      shop.apply(after);
+      t.is(await udp.outcome(), "web-2");
+      t.is(await conversation.say("still"), "web-1: still");
+      shop.apply(service({ [WEB[1]]: 0 }));
+      t.is(await udp.outcome(), "web-2", "there is no other backend");
+      shop.apply(service({ [WEB[1]]: 0, [WEB[2]]: 1 }));
+      t.is(await udp.outcome(), "web-3");
+      udp.close();
+      conversation.close();
+    }
+  });
+}
+
+/** TCP_CONNTRACK_SYN_SENT of include/uapi/linux/netfilter/nf_conntrack_tcp.h. */
+const TCP_SYN_SENT = 1;
+
+/** Counts the SYNs that the thread's namespace has sent again. */
+function repeatedSyns(): number {
+  const [names = "", values = ""] = readFileSync("/proc/thread-self/net/netstat", "utf8").split("\n");
+  return Number(values.split(" ")[names.split(" ").indexOf("TCPSynRetrans")]);
+}
