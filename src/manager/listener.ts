@@ -3,6 +3,7 @@ import { chmodSync, lstatSync, mkdirSync, unlinkSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { dirname } from "node:path";
 import type { Server, ServerCredentials } from "@grpc/grpc-js";
+import { acceptAnyAuthority } from "../rpc/any-authority.js";
 import { ManagerStartError } from "./manager-error.js";
 
 /** Only the owner and the group may connect, because access to the socket gives control of the cluster. */
@@ -26,6 +27,7 @@ export async function listenUnix(server: Server, path: string, credentials: Serv
   const umask = process.umask(PRIVATE_UMASK);
   try {
     await bind(server, `unix:${path}`, credentials);
+    acceptAnyAuthority(server);
     chmodSync(path, SOCKET_MODE);
   } catch (error) {
     const reason = await probe({ path });

@@ -40,14 +40,18 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
  */
 export const MANAGER_WINDOW_BYTES = 8 << 20;
 
+/** Returns the HTTP/2 servers of a server's ports and injectors. grpc-js does not offer them; a test notices when it keeps them elsewhere. */
+export function http2ServersOf(server: Server): readonly Http2Server[] {
+  const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> };
+  return [...(http2Servers?.keys() ?? [])];
+}
+
 /**
- * Widens the windows of a server's connections. grpc-js has an option for clients alone, so this accesses its HTTP/2 servers directly; a
- * test notices when grpc-js keeps them elsewhere.
+ * Widens the windows of a server's connections, for which grpc-js has an option on clients alone.
  * @param server the server, after its ports and injectors were created
  */
 export function widenWindows(server: Server, bytes: number): void {
-  const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> };
-  for (const one of http2Servers?.keys() ?? []) {
+  for (const one of http2ServersOf(server)) {
     one.on("session", (session: ServerHttp2Session) => {
       session.settings({ initialWindowSize: bytes });
       session.setLocalWindowSize(bytes);

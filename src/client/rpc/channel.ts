@@ -205,7 +205,8 @@ function tlsOptions({ roots, certificate, key }: TlsSettings): ConnectionOptions
   return {
     ALPNProtocols: ["h2"],
     minVersion: "TLSv1.2",
-    ...(roots === undefined ? {} : { servername: MANAGER_NAME }),
+    // On the control socket, the name spares the connection the filter for clients that send a path as their authority.
+    servername: MANAGER_NAME,
     // The list is empty and not absent, since reading the system's root certificates takes long.
     ca: roots === undefined ? [] : [roots],
     rejectUnauthorized: roots !== undefined,

@@ -118,7 +118,7 @@ export class NodeManager {
 
   /** Creates the manager's folders, and starts the service that the daemon offers to it. @throws Error with a message of one line */
   async prepare(): Promise<void> {
-    const { sockets, managerUser, issue, log } = this.#options;
+    const { state, sockets, managerUser, issue, log } = this.#options;
     for (const path of [MANAGER_PROGRAM, process.execPath]) {
       const closed = inaccessibleAncestor(path, managerUser);
       if (closed === undefined) continue;
@@ -127,6 +127,8 @@ export class NodeManager {
       );
     }
     const folder = dirname(sockets.control);
+    // A new state directory is closed to others, and may hold the socket, as with swarmd.
+    if (`${folder}/`.startsWith(`${state.path}/`)) allowTraversal(state.path, managerUser);
     // Only a folder of the manager's own is given to its user; any other folder keeps its owner.
     if (dirname(sockets.node) !== folder) ensureOwnedFolder(folder, managerUser, RUNTIME_MODE);
     else this.#controlSocket = linkedSocket(sockets.control, managerUser);

@@ -4,9 +4,9 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { randomName } from "../../client/random-name.js";
+import { restoreRuntime } from "../../model/process-container.js";
 import { containerOf } from "../../model/workload.js";
 import type { ApiCall } from "../route.js";
-import { restoreRuntime } from "./convert/process-container.js";
 import { taskOf } from "./convert/service.js";
 import { serviceSpec } from "./convert/service-spec.js";
 import { taskTemplate } from "./convert/task-template.js";

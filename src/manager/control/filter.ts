@@ -25,6 +25,16 @@ export function fitsFilters(filters: CommonFilters | undefined, object: Named): 
   );
 }
 
+/** The filters of secrets and configs. As in SwarmKit, names are an alternative to prefixes: swarmctl asks for an argument as both a name and an id. */
+export function fitsPayloadFilters(filters: CommonFilters | undefined, object: Named): boolean {
+  const hasPrefixes = filters && filters.idPrefixes.length + filters.namePrefixes.length > 0;
+  if (!hasPrefixes || filters.names.length === 0) return fitsFilters(filters, object);
+  return (
+    fitsFilters({ ...filters, names: [] }, object) ||
+    fitsFilters({ ...filters, idPrefixes: [], namePrefixes: [] }, object)
+  );
+}
+
 /** Returns true when `fits` holds for one of the values, or when there are no values. */
 export function anyOf<T>(values: readonly T[] | undefined, fits: (value: T) => boolean): boolean {
   return values === undefined || values.length === 0 || values.some(fits);

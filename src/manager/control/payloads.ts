@@ -9,7 +9,7 @@ import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
 import { specDependencies } from "../task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
-import { type CommonFilters, fitsFilters } from "./filter.js";
+import { type CommonFilters, fitsPayloadFilters } from "./filter.js";
 import { checkId } from "./validation/name.js";
 
 type Spec<K extends "secret" | "config"> = NonNullable<ObjectTypes[K]["spec"]>;
@@ -44,7 +44,7 @@ export class Payloads<K extends "secret" | "config"> {
   list(filters: CommonFilters | undefined): readonly ObjectTypes[K][] {
     const all = this.#context.store.view((read) => read.all(this.#kind.kind));
     return all.filter(({ id, spec }) =>
-      fitsFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }),
+      fitsPayloadFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }),
     );
   }
 

@@ -46,6 +46,7 @@ import { type LocalManagerHost, localManagerService } from "./local-manager-serv
 import { type Phase, refusalOf, refusing } from "./phase.js";
 import { readerCalls, readerControl, refusedToReaders } from "./reader-services.js";
 import type { ServedMember } from "./served-member.js";
+import { withSwarmctlCalls } from "./swarmctl-calls.js";
 
 export interface ServingManager extends LocalManagerHost {
   readonly phase: Phase;
@@ -92,7 +93,8 @@ export class Services {
     const manager = this.#manager;
     const waiting = (service: RawService) => this.#waiting(service, () => this.#start());
     this.#addNodeServices(server);
-    const control = waiting(this.#service(ControlService, (member) => controlHere(member), this.#own));
+    const plainControl = this.#service(ControlService, (member) => controlHere(member), this.#own);
+    const control = waiting(withSwarmctlCalls(plainControl, () => manager.member?.store, manager.log));
     add(server, control);
     const images = waiting(this.#service(ServiceImagesService, ({ serviceImages }) => serviceImages, this.#own));
     add(server, images);

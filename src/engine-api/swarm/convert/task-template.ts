@@ -9,12 +9,12 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
   RestartPolicy,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { shownContainer } from "../../../model/process-container.js";
 import { ApiError } from "../../route.js";
 import { always, asObject, type Codec, group, listOf, objectCodec, pathOf, unknownPart, valueAt } from "./codec.js";
 import { containerSpec } from "./container.js";
 import { driver } from "./mount.js";
 import { platform } from "./node.js";
-import { shownContainer } from "./process-container.js";
 import { resources } from "./resources.js";
 import { counter, enumCodec, int64, optionalDuration, text, textMap, uint64 } from "./values.js";
 

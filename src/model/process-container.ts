@@ -1,10 +1,10 @@
 /**
- * Shows processes as containers. Clients of the API know nothing else, and many fail on a service without a ContainerSpec: its image then says what
+ * Shows processes as containers. Clients of Docker's API and swarmctl know nothing else, and many fail on a service without a ContainerSpec: its image then says what
  * runs, and everything that a process shares with a container is in the usual field.
  */
-import { ContainerSpec, type TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
-import { processRuntime, readWorkload, runtimeName } from "../../../model/workload.js";
+import { ContainerSpec, type TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { ProcessSpec } from "../api/generated/tswarm/v1/process.js";
+import { processRuntime, readWorkload, runtimeName } from "./workload.js";
 
 type Shared = Omit<ContainerSpec, "image" | "args" | "dnsConfig">;
 
