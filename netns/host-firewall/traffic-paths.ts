@@ -36,9 +36,13 @@ export interface Obstacle {
 
 type Packet = Omit<ProbePacket, "hook">;
 
-interface ProbePath {
+interface ProbePath extends Way {
   readonly name: TrafficPathName;
   readonly describe: string;
+}
+
+/** Packets that have to pass one hook, and what a firewall has to allow for them. */
+interface Way {
   readonly hook: ProbePacket["hook"];
   readonly opening: AllowedTraffic;
   /**
@@ -80,9 +84,13 @@ function probePaths({ bridge, vxlanPort, managerPort, esp, wireguardPort }: Node
 }
 
 function portPath(name: TrafficPathName, describe: string, protocol: "tcp" | "udp", port: number): ProbePath {
+  return { name, describe, ...toPort(protocol, port) };
+}
+
+function toPort(protocol: "tcp" | "udp", port: number): Way {
   const packet = { protocol, destinationPort: port, state: "new", translated: false } as const;
   const packets = (inInterface: string) => [{ ...packet, inInterface }];
-  return { name, describe, hook: "input", opening: { protocol, port }, packets };
+  return { hook: "input", opening: { protocol, port }, packets };
 }
 
 function espPath(): ProbePath {
@@ -103,17 +111,33 @@ function espPath(): ProbePath {
 export function checkTrafficPaths(traffic: NodeTraffic): readonly TrafficPath[] {
   const outer = uplinks(traffic.bridge);
   const firewalls = { input: firewallsAt("input", traffic.bridge), forward: firewallsAt("forward", traffic.bridge) };
-  return probePaths(traffic).map(({ name, describe, hook, opening, packets }) => ({
+  return probePaths(traffic).map(({ name, describe, ...path }) => ({
     name,
     describe,
-    obstacles: firewalls[hook].flatMap((firewall) => {
-      const stops = outer.map((link) => firstBlockingRule(firewall, hook, packets(link)));
-      const [stop] = stops;
-      // When the firewall lets the packets pass on only some links, its owner has chosen those, so nothing is reported.
-      if (!stop || stops.includes(undefined)) return [];
-      return [{ found: describeBlockingRule(firewall, stop), remedy: remedy(opening, firewall, stop) }];
-    }),
+    obstacles: obstaclesOn(path, firewalls[path.hook], outer),
   }));
+}
+
+/**
+ * Finds what keeps other hosts from a port, in the network namespace that the calling thread is in.
+ * @throws PacketFilterError, NetlinkError
+ */
+export function checkPort(bridge: string, protocol: "tcp" | "udp", port: number): readonly Obstacle[] {
+  return obstaclesOn(toPort(protocol, port), firewallsAt("input", bridge), uplinks(bridge));
+}
+
+function obstaclesOn(
+  { hook, opening, packets }: Way,
+  firewalls: readonly ObservedFirewall[],
+  outer: readonly string[],
+): readonly Obstacle[] {
+  return firewalls.flatMap((firewall) => {
+    const stops = outer.map((link) => firstBlockingRule(firewall, hook, packets(link)));
+    const [stop] = stops;
+    // When the firewall lets the packets pass on only some links, its owner has chosen those, so nothing is reported.
+    if (!stop || stops.includes(undefined)) return [];
+    return [{ found: describeBlockingRule(firewall, stop), remedy: remedy(opening, firewall, stop) }];
+  });
 }
 
 /**

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Server, type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
+import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { LocalNodeService, LocalNodeState, NodeInfoResponse } from "../../src/api/generated/tswarm/v1/node.js";
 import { localSockets } from "../../src/model/local-sockets.js";
 import { Refusal, selfMadeCredentials } from "./peer.js";
@@ -32,10 +33,10 @@ export class NodePeer {
     const { control, node } = localSockets(beside ?? join(directory, "manager", "swarmd.sock"));
     const server = new Server();
     const peer = new NodePeer(directory, control, server);
-    server.addService(
-      LocalNodeService as never,
-      Object.fromEntries(Object.keys(LocalNodeService).map((name) => [name, peer.#handler(name)])) as never,
-    );
+    for (const service of [LocalNodeService, NodeMembersService]) {
+      const handlers = Object.keys(service).map((name) => [name, peer.#handler(name)]);
+      server.addService(service as never, Object.fromEntries(handlers) as never);
+    }
     await new Promise<void>((resolve, reject) => {
       server.bindAsync(`unix:${node}`, selfMadeCredentials(), (error) => (error ? reject(error) : resolve()));
     });

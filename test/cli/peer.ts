@@ -24,6 +24,7 @@ import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
 import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
+import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
@@ -92,6 +93,7 @@ export class Peer {
       ImageAccessService,
       VolumeAccessService,
       VolumePinsService,
+      NodeMembersService,
     ];
     for (const service of services) {
       const names = Object.keys(service);

@@ -1,12 +1,9 @@
 /** Tests `tsctl net check` on real hosts: it finds nothing on a working network, and otherwise the hop where packets are blocked. */
 import test from "ava";
 import * as ct from "../../native-bindings/conntrack/constants.js";
-import { writeConntrackEntry } from "../../native-bindings/conntrack/entry.js";
-import { NETLINK_NETFILTER, NLM_F_CREATE } from "../../native-bindings/netlink/constants.js";
-import { MessageWriter } from "../../native-bindings/netlink/message-writer.js";
-import { NetlinkSocket } from "../../native-bindings/netlink/socket.js";
-import { inNamespace, openNamespace } from "../../netns/index.js";
+import { openNamespace } from "../../netns/index.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { track } from "../agent/probe/probing.js";
 import { running, tasks, webServer, withCluster } from "./with-cluster.js";
 
 const SETTING = { hosts: ["host1", "host2", "host3"] };
@@ -108,18 +105,11 @@ function leadDatagrams(cluster: Cluster, host: string, port: number, backend: st
   using sandbox = openNamespace(`tsw-${cluster.nodeId(host).slice(0, 8)}-sbx-ingress`);
   const [client, asked, sourcePort] = ["192.0.2.1", "192.0.2.2", 4000];
   const [protocol, destinationPort] = [ct.IPPROTO_UDP, port];
-  inNamespace(sandbox, () => {
-    using netlink = NetlinkSocket.open(NETLINK_NETFILTER);
-    const writer = new MessageWriter().begin(ct.CT_NEW, NLM_F_CREATE);
-    writeConntrackEntry(writer, {
-      original: { source: client, destination: asked, protocol, sourcePort, destinationPort },
-      reply: { source: backend, destination: client, protocol, sourcePort: port, destinationPort: sourcePort },
-      status: ct.IPS_SEEN_REPLY | ct.IPS_ASSURED | ct.IPS_CONFIRMED,
-      ...{ timeoutSeconds: 300, mark: 0, zone: 0 },
-    });
-    writer.end();
-    for (const error of netlink.batch(writer, () => "track datagrams").values()) throw error;
-  });
+  track(
+    sandbox,
+    { source: client, destination: asked, protocol, sourcePort, destinationPort },
+    { source: backend, destination: client, protocol, sourcePort: port, destinationPort: sourcePort },
+  );
 }
 
 test("net check detects colliding connections from one source port, and UDP flows to a stopping task", async (t) => {

@@ -80,7 +80,13 @@ export async function halfClosedSeconds(namespace: number): Promise<number | und
     client.end();
     await closed;
     const { localPort: sourcePort = 0 } = client;
-    const original = { protocol: IPPROTO_TCP, sourcePort, destinationPort: port };
+    const original = {
+      protocol: IPPROTO_TCP,
+      source: LOOPBACK,
+      destination: LOOPBACK,
+      sourcePort,
+      destinationPort: port,
+    };
     for (;;) {
       const entry = entriesOf(namespace, original)[0];
       if (!entry || entry.tcpState === CLOSE_WAIT) return entry?.timeoutSeconds;
@@ -100,11 +106,24 @@ export function udpFlowDestinations(namespace: number, port: number): readonly s
   return [...new Set(entries.map(({ reply }) => reply.source))].sort();
 }
 
+/**
+ * Returns the addresses of the TCP clients with a source port. There are several under traffic: every client chooses its ports by itself.
+ * @param targetPort the port at which their connections ended; without it, the task's own connections count too
+ */
+export function clientAddresses(namespace: number, sourcePort: number, targetPort?: number): readonly string[] {
+  const entries = entriesOf(namespace, { protocol: IPPROTO_TCP, sourcePort });
+  const wanted = entries.filter(({ reply }) => targetPort === undefined || reply.sourcePort === targetPort);
+  return [...new Set(wanted.map(({ original }) => original.source))];
+}
+
 function entriesOf(namespace: number, original: Partial<Tuple>): readonly ConntrackEntry[] {
-  return inNamespace(namespace, () => {
+  const entries = inNamespace(namespace, () => {
     using socket = ConntrackSocket.open();
     return socket.entries({ original });
   });
+  // Kernels before 5.8 ignore the filter.
+  const fields = Object.keys(original) as (keyof Tuple)[];
+  return entries.filter((entry) => fields.every((field) => entry.original[field] === original[field]));
 }
 
 function balancesByIpvs(): boolean {

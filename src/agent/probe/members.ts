@@ -1,6 +1,10 @@
 /** Answers `tsctl net members` on a node: whom gossip takes for alive, and which tunnels answer. */
 import type { PathKind } from "../../api/generated/tswarm/v1/link.js";
-import { type MembersResponse, NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
+import {
+  type MembersRequest,
+  type MembersResponse,
+  NodeMembersService,
+} from "../../api/generated/tswarm/v1/members.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
 import type { GroupMember } from "../gossip/group.js";
 
@@ -9,7 +13,6 @@ export interface PathView {
   readonly kind: PathKind;
   /** A path is "recovering" when it answers again, but is held back because it flapped. */
   readonly state: "unknown" | "reachable" | "unreachable" | "recovering";
-  readonly roundTripMs?: number | undefined;
   /** How long ago the path entered its state. */
   readonly ageMs: number;
   /** The other node's tunnel address, which names it where no manager tells its hostname. */
@@ -29,10 +32,14 @@ const MAX_TEXT_LENGTH = 64;
 
 /** Implements tswarm.v1.NodeMembers for calls that a manager forwards. */
 export function membersAccess(view: () => MembersView): readonly CallHandler[] {
-  return [unaryHandler(NodeMembersService.view, async () => membersResponse(view()))];
+  return [unaryHandler(NodeMembersService.view, async (request) => membersResponse(view(), request))];
 }
 
-export function membersResponse({ problem = "", members, paths }: MembersView): MembersResponse {
+export function membersResponse(
+  { problem = "", members, paths }: MembersView,
+  request: MembersRequest,
+): MembersResponse {
+  if (request.problemOnly) return { problem, members: [], paths: [] };
   const whole = (ms: number) => Math.max(0, Math.round(ms));
   return {
     problem,
@@ -43,9 +50,8 @@ export function membersResponse({ problem = "", members, paths }: MembersView): 
       state,
       ageMs: whole(ageMs),
     })),
-    paths: paths.map(({ nodeId, kind, state, roundTripMs, ageMs, address = "" }) => ({
+    paths: paths.map(({ nodeId, kind, state, ageMs, address = "" }) => ({
       ...{ nodeId, kind, state, address },
-      ...(roundTripMs === undefined ? {} : { roundTripMs }),
       ageMs: whole(ageMs),
     })),
   };

@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { closeSync, openSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ConntrackSocket, RouteSocket } from "../../../native-bindings/index.js";
+import { RouteSocket } from "../../../native-bindings/index.js";
 import { echo } from "../../../netns/echo.js";
 import { connectTcp, inNamespace, openNamespace, openUdpSocket } from "../../../netns/index.js";
 import { ETHERNET_MTU } from "../../../overlay/mtu.js";
@@ -17,8 +17,9 @@ import {
 } from "../../api/generated/tswarm/v1/probe.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../access/call-handler.js";
-import { halfClosedSeconds, outlivesLateSegment, udpFlowDestinations } from "./conntrack-probes.js";
+import { clientAddresses, halfClosedSeconds, outlivesLateSegment, udpFlowDestinations } from "./conntrack-probes.js";
 import { resolveIn } from "./dns-probe.js";
+import { closingRules, type GossipPing, isAnswered } from "./gossip-probes.js";
 import { createOutsideHost } from "./outside-host.js";
 
 /** The limit on probes in one request, which bounds it to some three minutes if all of them time out. */
@@ -29,7 +30,8 @@ const TIMEOUT_MS = 3000;
 const REFUSAL_MS = 300;
 /** The number of concurrent probes, which lets their timeouts overlap while it bounds the open sockets. */
 const MAX_CONCURRENT_PROBES = 64;
-const IPPROTO_TCP = 6;
+/** The limit on reported clients with one source port. */
+const MAX_SOURCES = 16;
 /** The range of explicit source ports, which lies below Linux's default ephemeral range (from 32768) so that collisions are rare. */
 const FIRST_SOURCE_PORT = 20_000;
 const SOURCE_PORTS = 10_000;
@@ -38,11 +40,11 @@ const SOURCE_PORTS = 10_000;
 export const OUTSIDE_HOST = "stranger";
 
 /** Implements tswarm.v1.NetworkProbe on the node that sends the probes. */
-export function probeAccess(nodeId: string): readonly CallHandler[] {
+export function probeAccess(nodeId: string, ping: GossipPing = () => undefined): readonly CallHandler[] {
   return [
     unaryHandler(NetworkProbeService.run, async ({ probes }) => {
       if (probes.length > MAX_PROBES) throw invalidArgument(`too many probes: ${probes.length} (limit: ${MAX_PROBES})`);
-      return { results: await runProbes(probes, (sandboxId) => sandboxNamespace(nodeId, sandboxId)) };
+      return { results: await runProbes(probes, (sandboxId) => sandboxNamespace(nodeId, sandboxId), ping) };
     }),
   ];
 }
@@ -51,6 +53,7 @@ export function probeAccess(nodeId: string): readonly CallHandler[] {
 async function runProbes(
   probes: readonly Probe[],
   namespaceOf: (sandboxId: string) => string,
+  ping: GossipPing,
 ): Promise<readonly ProbeResult[]> {
   const namespaces = new Map<string, number | Error>();
   const closing: (() => void)[] = [];
@@ -61,7 +64,7 @@ async function runProbes(
     const work = async () => {
       for (let index = next++; index < probes.length; index = next++) {
         const probe = probes[index]!;
-        results[index] = await outcomeOf(probe, namespaces.get(probe.from)!);
+        results[index] = await outcomeOf(probe, namespaces.get(probe.from)!, ping);
       }
     };
     await Promise.all(Array.from({ length: MAX_CONCURRENT_PROBES }, work));
@@ -87,16 +90,17 @@ function open(from: string, namespaceOf: (sandboxId: string) => string, closing:
   }
 }
 
-async function outcomeOf(probe: Probe, namespace: number | Error): Promise<ProbeResult> {
+async function outcomeOf(probe: Probe, namespace: number | Error, ping: GossipPing): Promise<ProbeResult> {
   try {
     if (namespace instanceof Error) throw namespace;
-    return await SENDERS[probe.kind](namespace, probe);
+    if (!(probe.kind in SENDERS)) throw new Error("this node's tswarm is too old for this probe");
+    return await SENDERS[probe.kind](namespace, probe, ping);
   } catch (error) {
     return result(ProbeOutcome.PROBE_FAILED, { found: (error as Error).message });
   }
 }
 
-type Send = (namespace: number, probe: Probe) => Promise<ProbeResult>;
+type Send = (namespace: number, probe: Probe, ping: GossipPing) => Promise<ProbeResult>;
 
 const SENDERS: Readonly<Record<ProbeKind, Send>> = {
   [ProbeKind.PROBE_ECHO]: async (namespace, { address, bytes: asked }) => {
@@ -130,15 +134,11 @@ const SENDERS: Readonly<Record<ProbeKind, Send>> = {
     if (!addresses) return result(ProbeOutcome.PROBE_SILENT);
     return result(ProbeOutcome.PROBE_ANSWERED, { found: [...addresses].sort().join(" ") });
   },
-  [ProbeKind.PROBE_CLIENT]: async (namespace, { port }) => {
-    const entries = inNamespace(namespace, () => {
-      using socket = ConntrackSocket.open();
-      return socket.entries({ original: { protocol: IPPROTO_TCP, sourcePort: port } });
-    });
-    const [seen] = entries.map(({ original }) => original.source);
-    return seen === undefined
-      ? result(ProbeOutcome.PROBE_SILENT)
-      : result(ProbeOutcome.PROBE_ANSWERED, { found: seen });
+  [ProbeKind.PROBE_CLIENT]: async (namespace, { port, targetPort, otherAddress: expected }) => {
+    const all = clientAddresses(namespace, port, targetPort);
+    const seen = [...all.filter((one) => one === expected), ...all.filter((one) => one !== expected)];
+    if (seen.length === 0) return result(ProbeOutcome.PROBE_SILENT);
+    return result(ProbeOutcome.PROBE_ANSWERED, { found: seen[0]!, sources: seen.slice(0, MAX_SOURCES).join(" ") });
   },
   [ProbeKind.PROBE_LATE_SEGMENT]: async (namespace, to) => {
     let first = result(ProbeOutcome.PROBE_SILENT);
@@ -154,6 +154,17 @@ const SENDERS: Readonly<Record<ProbeKind, Send>> = {
   },
   [ProbeKind.PROBE_DATAGRAM_WAYS]: async (namespace, { port }) =>
     result(ProbeOutcome.PROBE_ANSWERED, { found: udpFlowDestinations(namespace, port).join(" ") }),
+  [ProbeKind.PROBE_GOSSIP]: async (namespace, to, ping) => {
+    const datagram = ping(to.name);
+    if (!datagram) throw new Error("this node has no gossip keys");
+    const isOpen = await isAnswered(namespace, to, datagram, TIMEOUT_MS);
+    return result(isOpen ? ProbeOutcome.PROBE_ANSWERED : ProbeOutcome.PROBE_SILENT);
+  },
+  [ProbeKind.PROBE_FIREWALL]: async (namespace, { name, port }) => {
+    if (name !== "tcp" && name !== "udp") throw new Error("the protocol must be tcp or udp");
+    const rules = inNamespace(namespace, () => closingRules(name, port));
+    return rules ? result(ProbeOutcome.PROBE_REFUSED, rules) : result(ProbeOutcome.PROBE_ANSWERED);
+  },
 };
 
 const ECHOES = {

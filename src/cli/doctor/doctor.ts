@@ -29,8 +29,10 @@ export const doctor: Action = async (invocation) => {
   const { info, daemon } = isPreflight ? NOT_INSTALLED : await inspectDaemon(invocation);
   const checks = (info && (await probeByDaemon(invocation))) ?? (await probe(invocation));
   const { usable, text } = assessHost(checks);
-  const { checkFirewall } = await import("./firewall.js");
+  const { checkFirewall, checkGossipFirewall } = await import("./firewall.js");
   const firewall = checkFirewall(info);
+  const { checkGossip } = await import("./gossip.js");
+  const gossip = await checkGossip(invocation, info, checkGossipFirewall());
   const containers = await inspectContainers(info);
   const security = isPreflight ? await preflight() : await inspectSecurity(invocation, info);
   const { checkVolumes } = await import("./volumes.js");
@@ -47,6 +49,7 @@ export const doctor: Action = async (invocation) => {
       usable,
       verdict: text,
       firewall,
+      gossip,
       containers,
       volumes,
       ...(isPreflight ? { installation: security } : { security, secure: failed.length === 0 }),
@@ -56,6 +59,7 @@ export const doctor: Action = async (invocation) => {
       { title: "HOST", findings: hostFindings(host, isPreflight ? undefined : daemon, info) },
       { title: "CONTAINERS", findings: containers.checks.map(containerFinding) },
       { title: "FIREWALL", findings: firewall },
+      { title: "GOSSIP", findings: gossip },
       { title: "VOLUMES", findings: volumes },
       { title: isPreflight ? "INSTALLATION" : "SECURITY", findings: security },
     ];

@@ -1,10 +1,16 @@
 /** Checks whether this host's firewalls let a node's packets pass, whichever program manages them. */
 
 import { configuredForwarding, isForwarding } from "../../../netns/host-firewall/forwarding-setting.js";
-import { checkTrafficPaths, findOpenRoute } from "../../../netns/host-firewall/traffic-paths.js";
+import {
+  checkPort,
+  checkTrafficPaths,
+  findOpenRoute,
+  type TrafficPath,
+} from "../../../netns/host-firewall/traffic-paths.js";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/data-path.js";
+import { GOSSIP_PORT } from "../../model/gossip-port.js";
 import { ENCRYPTIONS } from "../../model/network-encryption.js";
 import type { SecurityResult } from "./security/probe.js";
 
@@ -20,20 +26,40 @@ export function checkFirewall(info: NodeInfoResponse | undefined): readonly Secu
       ...encryptedTraffic(new Set(encryptions), vxlanPort),
       ...(managerPort === undefined ? {} : { managerPort }),
     });
-    const results = paths.map(
-      ({ name, describe, obstacles }): SecurityResult => ({
-        name,
-        describe,
-        state: obstacles.length === 0 ? "pass" : "warn",
-        reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `blocked by ${found}`).join("; "),
-        remedy: obstacles.map(({ remedy }) => remedy).join("; "),
-      }),
-    );
-    return [...results, checkForwarding()];
+    return [...paths.map(judgePath), checkForwarding()];
   } catch (error) {
     const reason = (error as Error).message;
     return [{ name: "all", describe: "the host's firewalls", state: "unknown", reason, remedy: "run tsctl as root" }];
   }
+}
+
+/** Checks the gossip port in the host's firewalls. @returns nothing where they cannot be read, which {@link checkFirewall} reports */
+export function checkGossipFirewall(): readonly SecurityResult[] {
+  try {
+    return (["tcp", "udp"] as const).map((protocol) =>
+      judgePath({
+        name: `gossip ${GOSSIP_PORT}/${protocol}`,
+        describe: "gossip from other nodes",
+        obstacles: checkPort(GATEWAY_BRIDGE, protocol, GOSSIP_PORT),
+      }),
+    );
+  } catch {
+    return [];
+  }
+}
+
+function judgePath({
+  name,
+  describe,
+  obstacles,
+}: Omit<TrafficPath, "name"> & { readonly name: string }): SecurityResult {
+  return {
+    name,
+    describe,
+    state: obstacles.length === 0 ? "pass" : "warn",
+    reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `blocked by ${found}`).join("; "),
+    remedy: obstacles.map(({ remedy }) => remedy).join("; "),
+  };
 }
 
 /**

@@ -17,6 +17,11 @@ export const NET_GROUP: GroupEntry = {
       load: async () => (await import("./check/check.js")).NET_CHECK_COMMAND,
     },
     {
+      usage: "members [node]",
+      summary: "Show each node's view of the others: gossip members and tunnels",
+      load: async () => (await import("./members/members.js")).NET_MEMBERS_COMMAND,
+    },
+    {
       usage: "inspect <network|service>",
       summary: "Show each node's kernel state for a network or service, and any drift",
       load: async () => (await import("./inspect.js")).NET_INSPECT_COMMAND,

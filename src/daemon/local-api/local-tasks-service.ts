@@ -9,7 +9,7 @@ import {
   type NetworkMembersRequest,
   NetworkMembersResponse,
 } from "../../api/generated/tswarm/v1/local_networks.js";
-import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
+import { type MembersRequest, NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { LOG_SERVICES } from "../../api/log-codec.js";
 import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
@@ -45,10 +45,10 @@ export function localTasksServices(tasks: Tasks, log: Log): readonly LocalServic
       log,
     ),
   };
-  const view = unary(() => {
+  const view = unary((request: MembersRequest) => {
     const peers = tasks()?.networks.peers();
     if (!peers) throw failedPrecondition('this node is not active in a swarm: see "tsctl info"');
-    return membersResponse(peers);
+    return membersResponse(peers, request);
   }, log);
   return [
     { definition: NodeMembersService, implementation: partialService(NodeMembersService, { view }, log) },

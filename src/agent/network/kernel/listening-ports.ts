@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { inNamespace, openNamespace } from "../../../../netns/index.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { readIfExists } from "../../../host/missing-file.js";
+import { GOSSIP_PORT } from "../../../model/gossip-port.js";
 import type { PublishedPort } from "../local-task.js";
 
 /**
@@ -60,12 +61,14 @@ export function hostListeningPorts(protocol: "tcp" | "udp" = "tcp"): ReadonlySet
 const LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range";
 
 /**
- * Returns the TCP and UDP ports that the host's programs listen on, without the ephemeral range, which clients use only briefly.
+ * Returns the TCP and UDP ports that the host's programs listen on, without the ephemeral range, which clients use only briefly. The gossip
+ * port is left out too: it is the agent's own, and no service can publish it.
  * @param vxlanPort the port of the kernel's own tunnels, which come and go with networks
  */
 export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "udp", readonly number[]>> {
   const firstLocal = Number.parseInt(readFileSync(LOCAL_PORTS, "utf8"), 10);
-  const below = (protocol: "tcp" | "udp") => [...listeningPorts(protocol)].filter((port) => port < firstLocal);
+  const below = (protocol: "tcp" | "udp") =>
+    [...listeningPorts(protocol)].filter((port) => port < firstLocal && port !== GOSSIP_PORT);
   return { tcp: below("tcp"), udp: below("udp").filter((port) => port !== vxlanPort) };
 }
 

@@ -14,9 +14,9 @@ export interface LocalProcess {
   readonly listeners: readonly string[];
 }
 
-/** The marks of listening sockets in /proc/net: __SO_ACCEPTCON of linux/net.h, and TCP_LISTEN of net/tcp_states.h. */
+/** The marks of listening sockets in /proc/net: __SO_ACCEPTCON of linux/net.h, and TCP_LISTEN and, for UDP, TCP_CLOSE of net/tcp_states.h. */
 const LISTENING_UNIX = 0x10000;
-const LISTENING_TCP = "0A";
+const LISTENING = { tcp: "0A", udp: "07" } as const;
 
 /** Finds the process that listens at a unix socket. @param procDir the folder where proc(5) is mounted, "/proc" */
 export function processAt(socketPath: string, procDir = "/proc"): LocalProcess | undefined {
@@ -37,6 +37,28 @@ export function processAt(socketPath: string, procDir = "/proc"): LocalProcess |
   return undefined;
 }
 
+/** A socket on which a port is open. */
+export interface PortHolder {
+  readonly protocol: "tcp" | "udp";
+  /** The process that has the socket; undefined when this user may not see it, or the kernel has it. */
+  readonly process: { readonly pid: number; readonly name: string } | undefined;
+}
+
+/** Finds the TCP and UDP sockets of this network namespace on which a port is open. */
+export function portHolders(port: number, procDir = "/proc"): readonly PortHolder[] {
+  const sockets = (["tcp", "udp"] as const).flatMap((protocol) =>
+    [protocol, `${protocol}6`]
+      .flatMap((table) => socketsIn(readText(join(procDir, "net", table)), LISTENING[protocol]))
+      .filter(({ address }) => address.endsWith(`:${port}`))
+      .map(({ inode }) => ({ protocol, inode })),
+  );
+  return sockets.map(({ protocol, inode }) => {
+    const pid = namesIn(procDir).find((name) => /^\d+$/.test(name) && socketsOf(join(procDir, name, "fd")).has(inode));
+    if (pid === undefined) return { protocol, process: undefined };
+    return { protocol, process: { pid: Number(pid), name: readText(join(procDir, pid, "comm")).trim() } };
+  });
+}
+
 /** Finds the inode of the socket that listens at a path, in the text of /proc/net/unix. */
 export function unixInode(table: string, path: string): string | undefined {
   for (const line of table.split("\n")) {
@@ -48,10 +70,14 @@ export function unixInode(table: string, path: string): string | undefined {
 
 /** Reads the listeners from the text of /proc/net/tcp or tcp6. */
 export function tcpListeners(table: string): { readonly address: string; readonly inode: string }[] {
+  return socketsIn(table, LISTENING.tcp);
+}
+
+function socketsIn(table: string, wantedState: string): { readonly address: string; readonly inode: string }[] {
   return table.split("\n").flatMap((line) => {
     const [, local = "", , state, , , , , , inode = ""] = line.trim().split(/\s+/);
     const [host = "", port = ""] = local.split(":");
-    if (state !== LISTENING_TCP) return [];
+    if (state !== wantedState) return [];
     return [{ address: `${addressOf(host)}:${Number.parseInt(port, 16)}`, inode }];
   });
 }

@@ -1,5 +1,6 @@
 /** Checks who on this host may open the sockets, and what is exposed to other hosts. */
 import { dirname } from "node:path";
+import { GOSSIP_PORT } from "../../../model/gossip-port.js";
 import { listed, octal, statOf } from "./files.js";
 import { fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
 
@@ -33,16 +34,19 @@ export const socketModes: SecurityProbe = {
 
 export const listeners: SecurityProbe = {
   name: "listen addresses",
-  describe: "only the manager's port is open to other hosts",
+  describe: "only the manager's port and the gossip port are open to other hosts",
   remedy: "start tswarmd and the manager without additional listeners, or block their ports in the host's firewall",
   probe: async ({ info, agent, manager }) => {
     if (!info || (!agent && !manager))
       return info ? unknown("cannot inspect the processes: run tsctl as root") : undefined;
-    const ofAgent = (agent?.listeners ?? []).filter(isExposed);
+    const exposed = (agent?.listeners ?? []).filter(isExposed);
+    const gossip = exposed.filter((address) => address.endsWith(`:${GOSSIP_PORT}`));
+    const ofAgent = exposed.filter((address) => !gossip.includes(address));
     const ofManager = (manager?.listeners ?? []).filter(isExposed);
     if (ofAgent.length > 0) return warn(`the agent listens at ${ofAgent.join(", ")}`);
     if (ofManager.length > 1) return warn(`the manager listens at ${ofManager.join(", ")}`);
-    return pass(ofManager.length === 0 ? "none" : `the manager's ${ofManager[0]}`);
+    const open = [...ofManager.map((one) => `the manager's ${one}`), ...gossip.map((one) => `gossip at ${one}`)];
+    return pass(open.join(", ") || "none");
   },
 };
 

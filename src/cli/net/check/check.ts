@@ -11,15 +11,17 @@ import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
 import { listClusters, listNetworks, listNodes, listServices, listTasks } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
-import { TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
+import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import type { CommandDefinition } from "../../command-maker.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
 import { renderSections } from "../../render/sections.js";
 import { type Column, renderTable } from "../../render/table.js";
-import { checkClientAddresses } from "./clients.js";
+import { askForViews } from "../members/views.js";
+import { checkClientAddresses, type SendProbes } from "./clients.js";
 import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
+import { checkGossip, renderGossipWarnings } from "./gossip.js";
 import { type ClusterFacts, type PlannedProbe, planProbes } from "./plan.js";
 
 /** The size of a packet that rules out MTU problems: every IPv4 host must accept 576 bytes (RFC 791). */
@@ -52,17 +54,26 @@ const checkNet: Action = async (invocation) => {
   if (plan.length === 0) throw new CommandError("nothing to check: the cluster has one node and no published ports");
   const { terminal, settings } = invocation;
   if (terminal.isScreen) terminal.writeError(`sending ${plan.length} probes …\n`);
-  const results = await send(connection, plan);
+  const sendAll: SendProbes = (probes) => send(connection, probes);
+  const agents = nodes.filter(({ description }) => isTswarmAgent(description));
+  // Both wait for lost packets, so they run together.
+  const [results, warnings] = await Promise.all([
+    sendAll(plan),
+    askForViews(connection, agents, true).then((views) => checkGossip(nodes, views, sendAll)),
+  ]);
   const first = plan.map((one, at) => ({ ...one, result: results[at]! }));
   const checked = await followUp(connection, facts, await retryDatagramProbes(connection, first));
-  const clients = await checkClientAddresses(facts, checked, (probes) => send(connection, probes));
+  const clients = await checkClientAddresses(facts, checked, sendAll);
   const allPassed = checked.every(probeSucceeded);
   const observations = allPassed ? [] : (await observe(connection)).nodes;
   const [cluster] = allPassed ? [] : await listClusters(connection);
   const lost = diagnose(checked, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT);
   const findings = [...lost, ...clients];
-  if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings });
-  else print(invocation, checked.length, lost, clients);
+  if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings, warnings });
+  else {
+    print(invocation, checked.length, lost, clients);
+    if (warnings.length > 0) terminal.writeError(`\n${renderGossipWarnings(warnings)}`);
+  }
   return findings.length === 0 ? ExitCode.success : ExitCode.failure;
 };
 

@@ -1,43 +1,92 @@
-/** Checks whether tasks see the client's address: the connections that the check made are looked up at the tasks where they ended. */
+/**
+ * Checks whether tasks see the client's address: the connections that the check made are looked up at the tasks where they ended.
+ *
+ * A translated connection keeps nothing but its ports, and a busy task has other clients with the same ones. Another address alone therefore proves
+ * nothing. It is reported only if no task has the client's own, for two connections in a row.
+ */
 import { ProbeOutcome as Outcome, ProbeKind, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { serviceName } from "../../../client/objects.js";
+import { bareAddress } from "../../../model/address.js";
 import { isRunning } from "../../task/running.js";
 import type { CompletedProbe, NetworkFinding } from "./diagnose.js";
-import type { ClusterFacts, PlannedProbe } from "./plan.js";
+import type { ClusterFacts, PlannedProbe, ProbeSubject } from "./plan.js";
 
-/** The limit on tasks that are asked for each port; it bounds the probes, at the risk of missing the connection in a larger service. */
+/** The limit on tasks that are asked first for each port; it bounds the probes, at the risk of missing the connection in a larger service. */
 const MAX_TASKS = 64;
+
+/** Sends probes, each from its own node. @returns the results in the order of the probes */
+export type SendProbes = (probes: readonly Pick<PlannedProbe, "nodeId" | "probe">[]) => Promise<readonly ProbeResult[]>;
+
+type PortProbe = CompletedProbe & { readonly subject: Extract<ProbeSubject, { readonly kind: "port" }> };
 
 /** Compares client addresses. @returns a finding for each published port whose task saw another address than the client's */
 export async function checkClientAddresses(
-  { services, tasks }: ClusterFacts,
+  facts: ClusterFacts,
   checked: readonly CompletedProbe[],
-  send: (probes: readonly Pick<PlannedProbe, "nodeId" | "probe">[]) => Promise<readonly ProbeResult[]>,
+  send: SendProbes,
 ): Promise<readonly NetworkFinding[]> {
-  const ids = new Map(services.map((service) => [serviceName(service), service.id]));
-  const firsts = new Map<string, CompletedProbe>();
-  for (const one of checked) {
-    const { subject, result, nodeId, toNodeId } = one;
-    if (subject.kind !== "port" || result.outcome !== Outcome.PROBE_ANSWERED || nodeId === toNodeId) continue;
-    if (!firsts.has(subject.port)) firsts.set(subject.port, one);
+  const firsts = new Map<string, PortProbe>();
+  for (const one of checked.filter(isDirectConnection)) {
+    const key = `${one.subject.service} ${one.subject.port}`;
+    if (!firsts.has(key)) firsts.set(key, one);
   }
-  const questions = [...firsts.values()].flatMap((one) => {
-    const serviceId = one.subject.kind === "port" ? ids.get(one.subject.service) : undefined;
-    const running = tasks.filter((task) => task.serviceId === serviceId && isRunning(task));
-    return running.slice(0, MAX_TASKS).map((task) => ({ one, task }));
+  const connections = [...firsts.values()];
+  const seen = await addressesInstead(facts, connections, MAX_TASKS, send);
+  const doubts = connections.flatMap((one, at) => (seen[at]!.length > 0 ? [{ one, addresses: seen[at]! }] : []));
+  const results = await send(doubts.map(({ one }) => one));
+  const repeated = doubts
+    .map((doubt, at) => ({ ...doubt, one: { ...doubt.one, result: results[at]! } }))
+    .filter(({ one }) => isDirectConnection(one));
+  const again = repeated.map(({ one }) => one);
+  const seenAgain = await addressesInstead(facts, again, Number.POSITIVE_INFINITY, send);
+  return repeated.flatMap(({ one: { from, to, subject, result }, addresses }, at) => {
+    const both = addresses.filter((address) => seenAgain[at]!.includes(address));
+    if (both.length === 0) return [];
+    const found = `the task sees ${both.join(" or ")}, not ${result.localAddress}`;
+    return [{ from, to, what: `client of port ${subject.port}`, found, remedy: "" }];
   });
-  const answers = await send(
-    questions.map(({ one, task }) => ({
-      nodeId: task.nodeId,
-      probe: { ...one.probe, kind: ProbeKind.PROBE_CLIENT, from: task.id, port: one.result.localPort },
-    })),
+}
+
+/** Whether a probe has connected to a port of another node. IPv6 clients do not count: a proxy makes another connection for them. */
+function isDirectConnection(one: CompletedProbe): one is PortProbe {
+  const { subject, result, nodeId, toNodeId, probe } = one;
+  const isAnswered = subject.kind === "port" && result.outcome === Outcome.PROBE_ANSWERED;
+  return isAnswered && nodeId !== toNodeId && !probe.address.includes(":");
+}
+
+/**
+ * Looks connections up at the tasks of their services.
+ * @returns for each the addresses that tasks have in place of the client's; none if a task has that one, or may have it
+ */
+async function addressesInstead(
+  { nodes, services, tasks }: ClusterFacts,
+  connections: readonly PortProbe[],
+  maxTasks: number,
+  send: SendProbes,
+): Promise<readonly (readonly string[])[]> {
+  const ids = new Map(services.map((service) => [serviceName(service), service.id]));
+  const questions = connections.map(({ subject, probe, result }) => {
+    const running = tasks.filter((task) => task.serviceId === ids.get(subject.service) && isRunning(task));
+    const question = {
+      ...probe,
+      kind: ProbeKind.PROBE_CLIENT,
+      port: result.localPort,
+      otherAddress: result.localAddress,
+      targetPort: subject.target,
+    };
+    return running.slice(0, maxTasks).map(({ id, nodeId }) => ({ nodeId, probe: { ...question, from: id } }));
+  });
+  const answers = [...(await send(questions.flat()))];
+  const mesh = new Set(
+    nodes.flatMap(({ attachments }) => attachments.flatMap(({ addresses }) => addresses.map(bareAddress))),
   );
-  return questions.flatMap(({ one }, at) => {
-    const { outcome, found } = answers[at]!;
-    if (outcome !== Outcome.PROBE_ANSWERED || found === one.result.localAddress) return [];
-    const what = one.subject.kind === "port" ? `client of port ${one.subject.port}` : "";
-    return [
-      { from: one.from, to: one.to, what, found: `the task sees ${found}, not ${one.result.localAddress}`, remedy: "" },
-    ];
+  return connections.map(({ result: { localAddress } }, at) => {
+    const own = answers.splice(0, questions[at]!.length);
+    const seen = own.filter(({ outcome }) => outcome === Outcome.PROBE_ANSWERED);
+    const addresses = new Set(seen.flatMap(({ sources, found }) => (sources ?? found).split(" ")));
+    if (addresses.has(localAddress) || own.some(({ outcome }) => outcome === Outcome.PROBE_FAILED)) return [];
+    // An older agent names any one client with that source port, so only the routing mesh's own addresses are evidence.
+    const isComplete = seen.every(({ sources }) => sources !== undefined);
+    return [...addresses].filter((address) => isComplete || mesh.has(address)).sort();
   });
 }

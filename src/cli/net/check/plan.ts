@@ -276,7 +276,7 @@ interface Endpoint {
 }
 
 /** Pairs each endpoint with its successors on a ring that is ordered by node name. */
-function ringPairs<T extends { readonly node: Node }>(ends: readonly T[]): readonly (readonly [T, T])[] {
+export function ringPairs<T extends { readonly node: Node }>(ends: readonly T[]): readonly (readonly [T, T])[] {
   const sorted = [...ends].sort((a, b) => (nodeName(a.node) < nodeName(b.node) ? -1 : 1));
   const steps = Array.from({ length: Math.min(PEERS, sorted.length - 1) }, (_, step) => step + 1);
   return sorted.flatMap((from, at) => steps.map((step) => [from, sorted[(at + step) % sorted.length]!] as const));

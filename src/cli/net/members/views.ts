@@ -1,0 +1,66 @@
+/** Asks nodes what they know of the others. */
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { type MembersResponse, NodeMembersService } from "../../../api/generated/tswarm/v1/members.js";
+import { type Connection, RpcError } from "../../../client/connection.js";
+import { byName } from "../../../client/objects.js";
+import { Status } from "../../../client/rpc/status.js";
+import { askEachNode } from "../../ask-each-node.js";
+
+/** A node's view, or why there is none. */
+export type NodeView = { readonly id: string; readonly hostname: string } & (
+  | { readonly status: "answered"; readonly view: MembersResponse }
+  | { readonly status: Absence; readonly reason: string }
+);
+
+export type Absence = "down" | "no answer" | "older agent" | "older manager";
+
+export type AnsweredView = Extract<NodeView, { readonly status: "answered" }>;
+
+export function hasAnswered(node: NodeView): node is AnsweredView {
+  return node.status === "answered";
+}
+
+export function isGossiping(node: NodeView): boolean {
+  return hasAnswered(node) && node.view.problem === "";
+}
+
+export function isUnimplemented(error: unknown): error is RpcError {
+  return error instanceof RpcError && error.code === Status.UNIMPLEMENTED;
+}
+
+/**
+ * Asks nodes through a manager.
+ * @param problemOnly leaves out their members and paths
+ * @returns their views by hostname
+ * @throws ClientError when the manager cannot be reached
+ */
+export async function askForViews(
+  connection: Connection,
+  nodes: readonly Node[],
+  problemOnly = false,
+): Promise<readonly NodeView[]> {
+  const replies = await askEachNode(nodes, async ({ id: nodeId }, name) => {
+    try {
+      const view = await connection.call(NodeMembersService.view, { nodeId, problemOnly });
+      return { status: "answered", view } as const;
+    } catch (error) {
+      if (!isUnimplemented(error)) throw error;
+      // A manager that knows the call says which node does not; the connection names a server that does not know it.
+      return error.message.startsWith("tswarmd at ")
+        ? ({
+            status: "older manager",
+            reason: "a manager runs an older tswarm that cannot ask nodes: upgrade it",
+          } as const)
+        : ({ status: "older agent", reason: `node ${name} runs an older tswarm without gossip: upgrade it` } as const);
+    }
+  });
+  const down = new Set(nodes.filter(({ status }) => status?.state === NodeState.DOWN).map(({ id }) => id));
+  return replies
+    .map((reply): NodeView => {
+      const { nodeId: id, node: hostname } = reply.location;
+      if ("answer" in reply) return { id, hostname, ...reply.answer };
+      return { id, hostname, status: down.has(id) ? "down" : "no answer", reason: reply.problem };
+    })
+    .sort((a, b) => byName(a.hostname, b.hostname) || byName(a.id, b.id));
+}

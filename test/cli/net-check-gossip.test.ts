@@ -1,0 +1,67 @@
+/** What `tsctl net check` says about the gossip port. */
+import test from "ava";
+import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { ProbeOutcome as Outcome, ProbeKind, ProbeResult } from "../../src/api/generated/tswarm/v1/probe.js";
+import { checkGossip, renderGossipWarnings } from "../../src/cli/net/check/gossip.js";
+import type { NodeView } from "../../src/cli/net/members/views.js";
+import { TUNNEL_ADDRESS_LABEL } from "../../src/model/labels/node-labels.js";
+
+const view = (id: string, problem = ""): NodeView => ({
+  ...{ id, hostname: id, status: "answered" },
+  view: { problem, members: [], paths: [] },
+});
+
+/**
+ * Checks a cluster whose addresses are its nodes' names.
+ * @param isClosed tells of a port, such as "h2 udp", that it does not answer
+ * @param rule what closes those ports on their hosts
+ */
+async function check(views: readonly NodeView[], isClosed: (port: string) => boolean, rule?: string) {
+  const nodes = views.map(({ id }) =>
+    Node.fromPartial({ id, description: { hostname: id, engine: { labels: { [TUNNEL_ADDRESS_LABEL]: id } } } }),
+  );
+  const warnings = await checkGossip(nodes, views, async (probes) =>
+    probes.map(({ probe: { kind, address, name } }) => {
+      if (kind === ProbeKind.PROBE_FIREWALL && rule) {
+        return ProbeResult.fromPartial({
+          outcome: Outcome.PROBE_REFUSED,
+          found: rule,
+          remedy: `ufw allow 7946/${name}`,
+        });
+      }
+      const port = `${address} ${kind === ProbeKind.PROBE_CONNECT ? "tcp" : "udp"}`;
+      const isLost = kind !== ProbeKind.PROBE_FIREWALL && isClosed(port);
+      return ProbeResult.fromPartial({ outcome: isLost ? Outcome.PROBE_SILENT : Outcome.PROBE_ANSWERED });
+    }),
+  );
+  return { warnings, text: renderGossipWarnings(warnings) };
+}
+
+test("a closed gossip port is reported by protocol, with the command that opens it", async (t) => {
+  const { warnings } = await check([view("h1"), view("h2"), view("h3")], (port) => port === "h2 udp", "rule 1");
+  t.deepEqual(warnings, [
+    { node: "h2", what: "7946/udp", from: ["h1", "h3"], found: "blocked by rule 1", remedy: "ufw allow 7946/udp" },
+  ]);
+});
+
+test("an older agent's gossip port is no alarm, and a node that cannot bind its own is one warning", async (t) => {
+  const older: NodeView = { id: "h3", hostname: "h3", status: "older agent", reason: "older" };
+  const { warnings } = await check([view("h1"), view("h2"), older, view("h4", "in use")], (port) => /h[34]/.test(port));
+  t.deepEqual(
+    warnings.map(({ node, what, found }) => [node, what, found]),
+    [["h4", "gossip", "in use"]],
+  );
+});
+
+test("one firewall between 200 nodes takes a few lines of 80 columns", async (t) => {
+  const views = Array.from({ length: 200 }, (_, at) => view(`h${at + 1}`));
+  const { warnings, text } = await check(views, () => true);
+  t.is(warnings.length, 400);
+  t.regex(text, /^WARNING: gossip port 7946\/tcp of h1, h2, h3 and 197 more cannot be reached/);
+  t.regex(
+    text,
+    /Fix: allow 7946\/udp in the firewalls and security groups between the hosts\nThe cluster works without/,
+  );
+  t.true(text.split("\n").length < 12);
+  t.notRegex(text, /^.{81}/m);
+});
