@@ -160,7 +160,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--manager-user <user>", `User to run the manager as (default: ${DEFAULT_MANAGER_USER}, if it exists)`)
     .option("--manager-unit <unit>", "Run the manager in this systemd unit instead of a child process")
     .addOption(
-      new Option("--load-balancer <driver>", "Load balancer for services")
+      new Option("--load-balancer <driver>", "Load balancer of this node; auto follows the cluster's choice")
         .choices(["auto", "ipvs", "nftables"])
         .default("auto"),
     )

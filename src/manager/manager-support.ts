@@ -1,6 +1,6 @@
 /**
  * Guards the features that a leader of an earlier release would ignore unsafely: it would start a second writer, start tasks during a move,
- * skip a migration, or give a container all rights on its engine.
+ * skip a migration, give a container all rights on its engine, or balance in another way than was chosen.
  */
 
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
@@ -8,6 +8,7 @@ import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
 import { type Feature, hasFeature } from "../model/labels/node-labels.js";
+import { ALGORITHM_LABEL, algorithmOf, driverChoiceOf } from "../model/load-balancing.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
@@ -52,7 +53,8 @@ export function checkPromotion(read: StoreReader, node: Node): void {
   const what =
     (knowsPins(node) ? undefined : useOfPins(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
-    (hasFeature(node.description, "task-sockets") ? undefined : useOfReadOnlySocket(read));
+    (hasFeature(node.description, "task-sockets") ? undefined : useOfReadOnlySocket(read)) ??
+    (hasFeature(node.description, "load-balancing") ? undefined : useOfLoadBalancing(read));
   if (what === undefined) return;
   throw failedPrecondition(
     `node ${hostnameOf(node)} runs an older tswarm, which would ignore ${what}: upgrade it first`,
@@ -74,6 +76,12 @@ function useOfSteps(read: StoreReader): string | undefined {
 function useOfReadOnlySocket(read: StoreReader): string | undefined {
   const service = read.all("service").find(({ spec }) => readsSocketOnly(spec));
   return service && `the label ${READ_ONLY_SOCKET_LABEL} of service ${serviceName(service)}`;
+}
+
+function useOfLoadBalancing(read: StoreReader): string | undefined {
+  if (driverChoiceOf(read.all("cluster")[0]?.spec) !== "auto") return "the cluster's choice of a load balancer";
+  const service = read.all("service").find(({ spec }) => algorithmOf(spec) !== "round-robin");
+  return service && `the label ${ALGORITHM_LABEL} of service ${serviceName(service)}`;
 }
 
 function readsSocketOnly(spec: ServiceSpec | undefined): boolean {

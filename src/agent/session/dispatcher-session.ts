@@ -39,6 +39,8 @@ export interface DispatcherSessionOptions {
   readonly onManagers?: (managers: readonly WeightedPeer[]) => void;
   readonly onNetworkKeys?: (keys: readonly EncryptionKey[]) => void;
   readonly onRootCa?: (certificates: Uint8Array) => void;
+  /** Called with the cluster's choice of a load balancer, whether it has changed or not. */
+  readonly onLoadBalancer?: ((choice: string) => void) | undefined;
   /** Called when the session is established and when it has ended. */
   readonly onRegistered?: (registered: boolean) => void;
   /** Called with the reason why a session ended or could not be established. */
@@ -180,6 +182,7 @@ export class DispatcherSession {
     this.#open = open;
     open.stream = transport.session(sessionId, description, {
       message: (message) => this.#step({ kind: "message", epoch, message }),
+      loadBalancer: this.#options.onLoadBalancer,
       end: (error) => this.#broken(epoch, error),
     });
   }

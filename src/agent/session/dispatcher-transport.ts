@@ -37,13 +37,18 @@ export interface StreamHandlers<T> {
   readonly end: (error: DispatcherError) => void;
 }
 
+export interface SessionHandlers extends StreamHandlers<SessionMessage> {
+  /** Called with the cluster's choice of a load balancer. SwarmKit's managers and earlier releases send none. */
+  readonly loadBalancer?: ((choice: string) => void) | undefined;
+}
+
 export interface DispatcherStream {
   cancel(): void;
 }
 
 /** The connection to one manager's dispatcher. Every failure is a {@link DispatcherError}. */
 export interface DispatcherTransport {
-  session(sessionId: string, description: NodeDescription, handlers: StreamHandlers<SessionMessage>): DispatcherStream;
+  session(sessionId: string, description: NodeDescription, handlers: SessionHandlers): DispatcherStream;
   assignments(sessionId: string, handlers: StreamHandlers<AssignmentsMessage>): DispatcherStream;
   /** Sends a heartbeat. @returns the period until the next one */
   heartbeat(sessionId: string, timeoutMs: number): Promise<{ readonly periodMs: number }>;

@@ -3,7 +3,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { type Client, type ClientDuplexStream, type ServiceError, status } from "@grpc/grpc-js";
-import type { AssignmentsMessage, SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
+import type { AssignmentsMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import { AssignmentsMessage_Type } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type NodeOrder, type NodeReport, NodeSessionService } from "../../api/generated/tswarm/v1/dispatcher.js";
@@ -14,6 +14,7 @@ import {
   dispatcherError,
   type RefusedStatus,
   type SessionFailure,
+  type SessionHandlers,
   type StreamHandlers,
 } from "./dispatcher-transport.js";
 import type { StatusBatch } from "./status-queue.js";
@@ -61,7 +62,7 @@ class StreamTransport implements DispatcherTransport {
     this.#onUnimplemented = onUnimplemented;
   }
 
-  session(sessionId: string, description: NodeDescription, handlers: StreamHandlers<SessionMessage>): DispatcherStream {
+  session(sessionId: string, description: NodeDescription, handlers: SessionHandlers): DispatcherStream {
     const { path, requestSerialize, responseDeserialize } = NodeSessionService.hold;
     const stream = this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     this.#stream = stream;
@@ -143,7 +144,8 @@ class StreamTransport implements DispatcherTransport {
     if (!this.#isClosed) this.#stream?.write({ report });
   }
 
-  #received({ order }: NodeOrder, session: StreamHandlers<SessionMessage>): void {
+  #received({ order, loadBalancer }: NodeOrder, session: SessionHandlers): void {
+    if (loadBalancer !== undefined) session.loadBalancer?.(loadBalancer);
     switch (order?.$case) {
       case "session":
         session.message(order.value);

@@ -14,20 +14,24 @@ import {
 import { oneOf } from "../values/amount.js";
 import { changeCluster } from "./change.js";
 import { hasAutolock } from "./list.js";
+import { requireNewManagers, waitForSwitch } from "./load-balancer.js";
 import { fetchUnlockKey, unlockAdvice } from "./unlock-key.js";
 
 /** Implements `tsctl update`. */
 export const updateCluster: Action = async (invocation) => {
   const settings = readSettings(invocation.flags);
   const connection = await invocation.connect();
+  const { loadBalancer } = settings;
+  if (loadBalancer && loadBalancer !== "auto") await requireNewManagers(connection, "--load-balancer");
   const { before, after } = await changeCluster(connection, (spec) => withSettings(spec, settings));
   if (invocation.settings.format === "json") {
     printChanged(invocation, [{ id: before.id, name: clusterName(before) }], "name");
-    return undefined;
+  } else {
+    invocation.terminal.write("Swarm updated.\n");
+    if (settings.autolock && !hasAutolock(before))
+      invocation.terminal.write(unlockAdvice(await fetchUnlockKey(connection, after.meta?.version?.index)));
   }
-  invocation.terminal.write("Swarm updated.\n");
-  if (settings.autolock && !hasAutolock(before))
-    invocation.terminal.write(unlockAdvice(await fetchUnlockKey(connection, after.meta?.version?.index)));
+  if (loadBalancer) await waitForSwitch(invocation, connection, loadBalancer);
   return undefined;
 };
 

@@ -1,5 +1,6 @@
 /** Derives what can be typed where from the command tree, for all shells alike. */
 import type { Argument, Command, Option } from "commander";
+import { ALGORITHMS, DRIVER_CHOICES } from "../../model/load-balancing.js";
 
 export const NAMED_KINDS = ["node", "service", "network", "volume", "task", "secret", "config", "stack"] as const;
 /** The kinds of objects whose names tsctl looks up while a person types. */
@@ -98,6 +99,8 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--mode": ["replicated", "global", "replicated-job", "global-job"],
   "--placement-strategy": ["spread", "binpack"],
   "--volume-scope": ["pinned", "per-node"],
+  "--load-balancer": DRIVER_CHOICES,
+  "--load-balancer-algorithm": ALGORITHMS,
   "--endpoint-mode": ["vip", "dnsrr"],
   "--restart-condition": ["none", "on-failure", "any"],
   "--update-order": ["start-first", "stop-first"],

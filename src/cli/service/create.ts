@@ -1,4 +1,5 @@
 import { writeNewService } from "../../client/image/service-writes.js";
+import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
@@ -19,6 +20,7 @@ export const createService: Action = async (invocation) => {
   const connection = await invocation.connect();
   const found = await findForDraft(invocation, connection, draft);
   const spec = completeDraft(draft, found);
+  await checkAlgorithmSupport(connection, spec);
   await warnOfVolumes(invocation, connection, { current: undefined, spec });
   const { service, report } = await writeNewService(connection, spec, { resolve: resolveFor(draft.image) });
   warnOfImages(invocation, report, found.image);

@@ -2,6 +2,7 @@ import { EndpointSpec_ResolutionMode as Mode } from "../../api/generated/docker/
 import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
+import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
@@ -61,6 +62,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Labels", labelLines(spec?.annotations?.labels)],
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
+    ["Algorithm", spec?.annotations?.labels[ALGORITHM_LABEL] ?? ""],
     ["Ports", servicePorts(service).map((port) => `${formatPort(port)} ${publishModeName(port.publishMode)}`)],
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],
     ["Runs", runtimeSections(spec?.task)],

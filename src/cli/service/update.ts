@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { changeService, rollBackService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import { findService, serviceName } from "../../client/objects.js";
+import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -34,8 +35,11 @@ export const updateService: Action = async (invocation) => {
     await rollBack(invocation, connection, service);
   } else {
     const found = await findForUpdate(invocation, connection, service, update);
-    if (service.spec)
-      await warnOfVolumes(invocation, connection, { current: service, spec: update.apply(service.spec, found) });
+    if (service.spec) {
+      const spec = update.apply(service.spec, found);
+      await checkAlgorithmSupport(connection, spec, service.spec);
+      await warnOfVolumes(invocation, connection, { current: service, spec });
+    }
     const change = (spec: ServiceSpec) => {
       after = update.apply(spec, found);
       return after;

@@ -1,12 +1,13 @@
 /** Reads the settings of a cluster that init and update share. */
 import type { Command } from "commander";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { CAConfig, type ExternalCA, RaftConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { Annotations, CAConfig, type ExternalCA, RaftConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
+import { DRIVER_CHOICES, DRIVER_LABEL, type DriverChoice } from "../../model/load-balancing.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import type { FlagReader } from "../flag-reader.js";
-import { parseWhole } from "../values/amount.js";
+import { oneOf, parseWhole } from "../values/amount.js";
 import { durationMs, parseDuration } from "../values/duration.js";
 import { parseExternalCa } from "./external-ca.js";
 
@@ -17,6 +18,7 @@ export interface ClusterSettings {
   readonly externalCas?: readonly ExternalCA[];
   readonly heartbeatPeriod?: Duration;
   readonly keepOldSnapshots?: number;
+  readonly loadBalancer?: DriverChoice;
   readonly snapshotInterval?: number;
   readonly logEntriesForSlowFollowers?: number;
   readonly taskHistoryLimit?: number;
@@ -62,6 +64,10 @@ export function addClusterSettingFlags(command: Command): void {
       repeated,
     )
     .option("--dispatcher-heartbeat <duration>", "Dispatcher heartbeat period")
+    .option(
+      "--load-balancer <driver>",
+      "Load balancer of all nodes (ipvs, nftables, auto); a node that changes it resets its connections to services",
+    )
     .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain")
     .option("--snapshot-interval <entries>", "Number of log entries between Raft snapshots")
     .option(
@@ -78,6 +84,7 @@ export function readClusterSettings(flags: FlagReader): ClusterSettings {
     externalCas: flags.valuesIfGiven("--external-ca", parseExternalCa),
     heartbeatPeriod: flags.value("--dispatcher-heartbeat", parseHeartbeat),
     keepOldSnapshots: flags.value("--max-snapshots", parseWhole),
+    loadBalancer: flags.value("--load-balancer", oneOf(...DRIVER_CHOICES)),
     snapshotInterval: flags.value("--snapshot-interval", (text, flag) => parseWhole(text, flag, 1)),
     logEntriesForSlowFollowers: flags.value("--log-entries-for-slow-followers", parseWhole),
     taskHistoryLimit: flags.value("--task-history-limit", parseHistoryLimit),
@@ -86,12 +93,13 @@ export function readClusterSettings(flags: FlagReader): ClusterSettings {
 
 /** Returns the specification with these settings. A setting without any value gets the one that new clusters have. */
 export function withSettings(spec: ClusterSpec, settings: ClusterSettings): ClusterSpec {
-  const { certExpiry, externalCas, heartbeatPeriod, taskHistoryLimit, autolock } = settings;
+  const { certExpiry, externalCas, heartbeatPeriod, taskHistoryLimit, autolock, loadBalancer } = settings;
   const { keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers } = settings;
   const raft = given({ keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers });
   const ca = given({ nodeCertExpiry: certExpiry, externalCas });
   return {
     ...spec,
+    ...(loadBalancer ? { annotations: withLabel(spec.annotations, DRIVER_LABEL, loadBalancer) } : {}),
     ...(autolock === undefined ? {} : { encryptionConfig: { autoLockManagers: autolock } }),
     ...(heartbeatPeriod ? { dispatcher: { heartbeatPeriod } } : {}),
     ...(taskHistoryLimit === undefined ? {} : { orchestration: { taskHistoryRetentionLimit: taskHistoryLimit } }),
@@ -100,12 +108,17 @@ export function withSettings(spec: ClusterSpec, settings: ClusterSettings): Clus
   };
 }
 
+function withLabel(annotations: Annotations | undefined, key: string, value: string): Annotations {
+  return Annotations.fromPartial({ ...annotations, labels: { ...annotations?.labels, [key]: value } });
+}
+
 const FIELDS: Readonly<Record<keyof ClusterSettings, string>> = {
   autolock: "encryptionConfig.autoLockManagers",
   certExpiry: "caConfig.nodeCertExpiry",
   externalCas: "caConfig.externalCas",
   heartbeatPeriod: "dispatcher.heartbeatPeriod",
   keepOldSnapshots: "raft.keepOldSnapshots",
+  loadBalancer: "annotations.labels",
   snapshotInterval: "raft.snapshotInterval",
   logEntriesForSlowFollowers: "raft.logEntriesForSlowFollowers",
   taskHistoryLimit: "orchestration.taskHistoryRetentionLimit",

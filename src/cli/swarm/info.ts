@@ -5,8 +5,10 @@ import { humanDuration } from "../../api/time.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { currentCluster, listNodes, readManagerStatus } from "../../client/objects.js";
+import { driverChoiceOf } from "../../model/load-balancing.js";
 import type { Struct } from "../../model/template/values.js";
 import { hasAutolock } from "../cluster/list.js";
+import { loadBalancerText } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -132,6 +134,7 @@ function clusterSections({ cluster, nodes }: ClusterFacts): Section[] {
     ["Default Address Pool", cluster.defaultAddressPool.join(" ")],
     ["SubnetSize", String(cluster.subnetSize)],
     ["Data Path Port", String(cluster.VXLANUDPPort)],
+    ["Load Balancer", loadBalancerText(nodes, driverChoiceOf(cluster.spec))],
     ["Orchestration", [["Task History Retention Limit", String(orchestration?.taskHistoryRetentionLimit ?? 0)]]],
     [
       "Raft",
@@ -169,6 +172,7 @@ function toJson({ cluster: facts, ...known }: Info): Record<string, unknown> {
       defaultAddressPool: cluster.defaultAddressPool,
       subnetSize: cluster.subnetSize,
       dataPathPort: cluster.VXLANUDPPort,
+      loadBalancer: driverChoiceOf(cluster.spec),
       taskHistoryLimit: orchestration?.taskHistoryRetentionLimit ?? 0,
       snapshotInterval: raft?.snapshotInterval ?? 0,
       maxSnapshots: raft?.keepOldSnapshots ?? 0,

@@ -52,6 +52,7 @@ export const INIT_COMMAND: CommandDefinition = {
         repeated,
       )
       .option("--default-addr-pool-mask-length <bits>", "Subnet mask length for the address pool (default: 24)")
+      .option("--load-balancer <driver>", "Load balancer of all nodes (ipvs, nftables, auto; default: auto)")
       .option("--autolock", "Require the unlock key when a manager restarts")
       .option("--availability <availability>", "Availability of the node (active, pause, drain; default: active)");
     addInitNodeSettingFlags(command);

@@ -8,6 +8,8 @@ import { describeNode } from "../../agent/session/node-description.js";
 import type { NodeDescription, NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NO_HOST_ACCESS } from "../../model/host-access.js";
 import {
+  ALGORITHMS_LABEL,
+  CLUSTER_CHOICE_LABEL,
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
   ENCRYPTION_PROBLEM_LABEL,
@@ -16,6 +18,7 @@ import {
   IPV6_LABEL,
   LISTENERS_LABEL,
   LOAD_BALANCER_LABEL,
+  LOAD_BALANCER_PROBLEM_LABEL,
   PACKET_FILTER_LABEL,
   ROUTES_LABEL,
   SSH_PORTS_LABEL,
@@ -40,6 +43,7 @@ export interface AgentFacts {
 
 export function describeAgent(agent: AgentFacts): NodeDescription {
   const { hostname, version, tunnelAddress, tlsInfo, facts, executors, listeners, diskPressure } = agent;
+  const { algorithms = [], clusterLoadBalancer = "auto", loadBalancerProblem } = facts;
   const ports = sshPorts();
   const runtimes = executors.map((executor) => ({ name: executor.runtime, ...executor.describe() }));
   return describeNode({
@@ -47,6 +51,9 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
     engineVersion: version,
     engineLabels: {
       [LOAD_BALANCER_LABEL]: facts.loadBalancer,
+      ...(algorithms.length === 0 ? {} : { [ALGORITHMS_LABEL]: algorithms.join() }),
+      ...(clusterLoadBalancer === "auto" ? {} : { [CLUSTER_CHOICE_LABEL]: clusterLoadBalancer }),
+      ...(loadBalancerProblem === undefined ? {} : { [LOAD_BALANCER_PROBLEM_LABEL]: loadBalancerProblem }),
       [PACKET_FILTER_LABEL]: facts.packetFilter,
       [FEATURES_LABEL]: FEATURES.join(),
       [IPV6_LABEL]: ipv6Support(facts),

@@ -7,6 +7,7 @@ import type { NodeSpec_Availability as Availability } from "../../api/generated/
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import type { Log } from "../../log/log.js";
+import { type DriverChoice, parseDriverChoice } from "../../model/load-balancing.js";
 import { callUnary, openChannel } from "../../rpc/client-call.js";
 import { resourceExhausted, StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
@@ -35,6 +36,8 @@ export interface JoinOutcome {
   readonly role: NodeRole;
   readonly certificate: NodeCertificate;
   readonly managers: readonly KnownManager[];
+  /** The cluster's choice of a load balancer; absent when the manager names none. */
+  readonly loadBalancer?: DriverChoice | undefined;
 }
 
 /** The timeout of one call: half of the retry period, so that an unresponsive manager leaves time for another attempt. */
@@ -114,7 +117,7 @@ async function join(
   { csrPem, keyPem }: Request,
   { token, availability }: JoinOptions,
 ): Promise<JoinOutcome> {
-  const { nodeId, role, certificate, rootCa, managers } = await callUnary(
+  const { nodeId, role, certificate, rootCa, managers, loadBalancer } = await callUnary(
     client,
     NodeIdentityService.join,
     { token, csr: Buffer.from(csrPem), availability },
@@ -126,6 +129,7 @@ async function join(
     role,
     certificate: acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.WORKER }, nowMs: Date.now() }),
     managers: managers.flatMap(({ peer }) => (peer ? [{ nodeId: peer.nodeId, address: peer.addr }] : [])),
+    loadBalancer: parseDriverChoice(loadBalancer),
   };
 }
 

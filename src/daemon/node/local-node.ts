@@ -40,6 +40,7 @@ import { randomId } from "../state/state-directory.js";
 import { applySettings, checkFixedSettings } from "./forced-settings.js";
 import { leaveCluster, removeClusterState } from "./leave.js";
 import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
+import { checkedDriverChoice, driverSettings } from "./load-balancer.js";
 import { ClusterNode } from "./node.js";
 import { forceNewCluster, planStart, type ResumePlan } from "./start-plan.js";
 
@@ -140,8 +141,9 @@ export class LocalNode implements LocalNodeHost {
   }
 
   async #init(request: InitClusterRequest): Promise<InitClusterResponse> {
+    if (this.#node && !request.forceNewCluster) throw failedPrecondition(ALREADY_MEMBER);
+    const loadBalancer = await checkedDriverChoice(request, this.#context.flags.loadBalancer);
     if (request.forceNewCluster) return this.#forceNewCluster(request);
-    if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
     checkAddressPools(request.defaultAddrPool, request.defaultAddrPoolMaskLength);
     checkDataPathPort(request.dataPathPort);
     const addresses = addressesToInit(this.#requestedAddresses(request), hostInterfaces());
@@ -157,6 +159,7 @@ export class LocalNode implements LocalNodeHost {
         ...settings,
         ...addressSettings(addresses),
         ...withoutAbsent<NodeSettings>({ dataPathPort }),
+        ...driverSettings(loadBalancer),
       }),
       (node) =>
         node.beginCluster({
@@ -205,7 +208,7 @@ export class LocalNode implements LocalNodeHost {
     };
     this.#isPending = true;
     try {
-      const { nodeId, role, certificate, managers } = await joinCluster({
+      const { nodeId, role, certificate, managers, loadBalancer } = await joinCluster({
         token: request.joinToken.trim(),
         addresses: addresses as readonly string[],
         availability: request.availability,
@@ -214,9 +217,8 @@ export class LocalNode implements LocalNodeHost {
       });
       const known = { joinAddresses: addresses as readonly string[], managers };
       const roleName = role === NodeRole.MANAGER ? "manager" : "worker";
-      await this.#enterCluster({ ...newMembership(nodeId, roleName, settings), ...known }, (node) =>
-        node.enter(certificate),
-      );
+      const membership = newMembership(nodeId, roleName, { ...settings, ...driverSettings(loadBalancer) });
+      await this.#enterCluster({ ...membership, ...known }, (node) => node.enter(certificate));
       return { nodeId, role };
     } finally {
       this.#isPending = false;

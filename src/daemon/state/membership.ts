@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { DriverChoice } from "../../model/load-balancing.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import type { AddressInterfaces } from "../addresses/choose.js";
 
@@ -38,6 +39,8 @@ export interface NodeSettings {
   readonly interfaces?: AddressInterfaces;
   /** The UDP port of the overlays, which is the same in the whole cluster. */
   readonly dataPathPort?: number;
+  /** The cluster's choice of a load balancer, as the node has last heard it; auto when absent. */
+  readonly clusterLoadBalancer?: DriverChoice;
 }
 
 const NODE_ID = /^[0-9a-z]{25}$/;

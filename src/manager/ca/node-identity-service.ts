@@ -9,6 +9,7 @@ import {
   type RenewCertificateResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
 import type { Log } from "../../log/log.js";
+import { driverChoiceOf } from "../../model/load-balancing.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
@@ -75,6 +76,7 @@ export class NodeIdentityRpcs {
       certificate: Buffer.from(chainPem),
       rootCa: Buffer.from(rootsPem),
       managers: [...store.view(managers)],
+      loadBalancer: store.view((read) => driverChoiceOf(read.all("cluster")[0]?.spec)),
     };
   }
 

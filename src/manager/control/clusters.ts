@@ -21,6 +21,7 @@ import { desiredRoot } from "../ca/rotation/desired-root.js";
 import { checkClusterSpec } from "./cluster-spec.js";
 import { atVersion, type ControlContext, control, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
+import { checkDriverChoice } from "./validation/load-balancing.js";
 import { checkId } from "./validation/name.js";
 
 export function clusterMethods(context: ControlContext): Methods {
@@ -59,6 +60,7 @@ async function updateCluster(
   const before = store.view((read) => read.get("cluster", clusterId));
   if (!before) throw notFound(`cluster ${clusterId} not found`);
   checkClusterSpec(spec, before.spec);
+  store.view((read) => checkDriverChoice(read, spec, before.spec, context.nodeId));
   if (rotation?.managerUnlockKey && !spec.encryptionConfig?.autoLockManagers) {
     throw failedPrecondition("there is no unlock key to rotate: autolock is off");
   }

@@ -45,6 +45,7 @@ import { refreshed, rolledBack, updated } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
 import { checkPortConflicts, checkRemoteLogin } from "./validation/endpoint-spec.js";
 import { checkFilesExist } from "./validation/file-references.js";
+import { checkAlgorithm } from "./validation/load-balancing.js";
 import { checkId } from "./validation/name.js";
 import { checkNodeLocalUse } from "./validation/network-use.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
@@ -92,6 +93,7 @@ export async function createService(
   checkServiceSpec(asked, context.clusterPorts);
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
   store.view((read) => checkReadOnlySocket(read, "", asked, context.nodeId));
+  store.view((read) => checkAlgorithm(read, "", asked, context.nodeId));
   await context.checkVolumes?.("", asked);
   const { records, report } = await resolveImages(context, { written: asked, stored: undefined, options });
   const id = newObjectId(random);
@@ -135,6 +137,7 @@ export async function updateService(
     checkServiceSpec(written, context.clusterPorts, stored?.spec);
     store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
     store.view((read) => checkReadOnlySocket(read, serviceId, written, context.nodeId));
+    store.view((read) => checkAlgorithm(read, serviceId, written, context.nodeId));
     await context.checkVolumes?.(serviceId, written);
     // A write with another version fails below.
     if (stored && stored.meta?.version?.index === serviceVersion?.index) {

@@ -101,6 +101,7 @@ export class AgentSession {
     if (!node || (isSameNode && this.#sentUpdates === updates.bytes)) return;
     this.#sentNode = node;
     this.#sentUpdates = updates.bytes;
-    outlet.send(writer.session(session.id, node, updates.bytes, outlet.wrapping));
+    const message = writer.session(session.id, node, updates.bytes, outlet.wrapping);
+    outlet.send(outlet.wrapping === "order" ? Buffer.concat([message, updates.orderFields]) : message);
   }
 }

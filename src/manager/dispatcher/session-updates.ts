@@ -1,8 +1,10 @@
-/** Encodes the part of the session message that is the same for all nodes: the cluster's managers, its trusted roots and its network keys. */
+/** Encodes the part of the session message that is the same for all nodes: the cluster's managers, its trusted roots, its network keys and its load balancer. */
 import { isDeepStrictEqual } from "node:util";
 import { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type EncryptionKey, NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeOrder } from "../../api/generated/tswarm/v1/dispatcher.js";
+import { type DriverChoice, driverChoiceOf } from "../../model/load-balancing.js";
 import type { StoreReader } from "../../store/tables.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { SharedUpdates } from "./assignment-writer.js";
@@ -15,6 +17,7 @@ export class SessionUpdates {
   /** All roots that a node must trust, as PEM. */
   #roots = "";
   #keys: readonly EncryptionKey[] = [];
+  #loadBalancer: DriverChoice = "auto";
   #bytes: SharedUpdates = Buffer.alloc(0);
 
   constructor(self: () => WeightedPeer) {
@@ -26,6 +29,11 @@ export class SessionUpdates {
     return this.#bytes;
   }
 
+  /** The field that follows the session message in a tswarm.v1.NodeOrder. {@link bytes} is replaced when it changes. */
+  get orderFields(): Uint8Array {
+    return NodeOrder.encode({ order: undefined, loadBalancer: this.#loadBalancer }).finish();
+  }
+
   /** Reads the store again. @returns whether something has changed */
   refresh(read: StoreReader): boolean {
     const [cluster] = read.all("cluster");
@@ -33,8 +41,10 @@ export class SessionUpdates {
     const managers = listed.length > 0 ? listed : [this.#self()];
     const roots = cluster?.rootCa ? trustedRoots(cluster.rootCa) : "";
     const keys = cluster?.networkBootstrapKeys ?? [];
-    if (samePeers(managers, this.#managers) && roots === this.#roots && isDeepStrictEqual(keys, this.#keys))
-      return false;
+    const loadBalancer = driverChoiceOf(cluster?.spec);
+    const isSameTrust = roots === this.#roots && isDeepStrictEqual(keys, this.#keys);
+    if (samePeers(managers, this.#managers) && isSameTrust && loadBalancer === this.#loadBalancer) return false;
+    this.#loadBalancer = loadBalancer;
     this.#managers = managers;
     this.#roots = roots;
     this.#keys = keys;

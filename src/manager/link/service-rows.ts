@@ -8,6 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type ServicePort, ServiceResolution, type ServiceRow } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
+import { algorithmOf } from "../../model/load-balancing.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, drainTimeoutMs, publishesStartingTasks } from "../../model/service-traffic.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
@@ -17,6 +18,7 @@ export function serviceRows(service: Service, ingressId: string | undefined): re
   const isVirtual = (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const { four, six } = virtualAddresses(service);
   const timeoutMs = drainTimeoutMs(service.spec);
+  const algorithm = algorithmOf(service.spec);
   return taskNetworkIds(service, ingressId).flatMap((networkId) => {
     const virtualAddress = isVirtual ? four.get(networkId) : "";
     if (virtualAddress === undefined) return [];
@@ -32,6 +34,7 @@ export function serviceRows(service: Service, ingressId: string | undefined): re
         virtualAddress6: isVirtual ? (six.get(networkId) ?? "") : "",
         ...(publishesStartingTasks(service.spec) && { publishesStartingTasks: true }),
         ...(timeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS && { drainTimeoutMs: timeoutMs }),
+        ...(isVirtual && algorithm !== "round-robin" && { algorithm }),
       },
     ];
   });

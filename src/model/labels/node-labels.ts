@@ -3,6 +3,12 @@ import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/typ
 
 /** The driver that balances load: ipvs, nftables or none. Every tswarm agent reports it. */
 export const LOAD_BALANCER_LABEL = "tswarm.load-balancer";
+/** The algorithms of that driver, separated by commas. Agents that only have round robin do not report it. */
+export const ALGORITHMS_LABEL = "tswarm.load-balancer.algorithms";
+/** The cluster's choice of a driver that the node has acted on; absent for auto. */
+export const CLUSTER_CHOICE_LABEL = "tswarm.load-balancer.cluster";
+/** Why the node does not use the driver that the cluster has chosen; absent where it does. */
+export const LOAD_BALANCER_PROBLEM_LABEL = "tswarm.load-balancer.problem";
 /** The back-end that writes the packet filter's rules. */
 export const PACKET_FILTER_LABEL = "tswarm.packet-filter";
 /** How the node supports IPv6: balanced, unbalanced or none. Agents from before there was IPv6 do not report it. */
@@ -40,6 +46,7 @@ export const FEATURES = [
   "image-look-up",
   "image-access",
   "task-sockets",
+  "load-balancing",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -27,6 +27,11 @@ const generic = (resource: object): PartialServiceSpec =>
 
 const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text: string])[] = [
   ["too many completions", job(1_000_001), "Total completed jobs must be at most 1000000"],
+  [
+    "an unknown algorithm",
+    label("tswarm.load-balancer.algorithm", "lc"),
+    'label tswarm.load-balancer.algorithm: "lc" is not round-robin, source-hash or least-connections',
+  ],
   ["too many at once", job(1, 1_000_001), "Maximum concurrent jobs must be at most 1000000"],
   ["a job with updates", { ...job(1), update: { parallelism: 1 } }, "Jobs may not have an update config"],
   ["a global job with updates", { ...GLOBAL_JOB, update: {} }, "Jobs may not have an update config"],

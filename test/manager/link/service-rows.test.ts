@@ -47,6 +47,22 @@ test("a network without an address of IPv4 yet has no row yet", (t) => {
   );
 });
 
+test("a row names the algorithm, unless it is round robin or unknown", (t) => {
+  const algorithm = (text: string) => {
+    const spec = {
+      annotations: { labels: { "tswarm.load-balancer.algorithm": text } },
+      task: { networks: [{ target: "four" }] },
+    };
+    return serviceRows(Service.fromPartial({ spec, endpoint: { virtualIps: VIRTUAL_IPS } }), undefined)[0]!.algorithm;
+  };
+  t.deepEqual(["source-hash", "least-connections", "round-robin", "random"].map(algorithm), [
+    "source-hash",
+    "least-connections",
+    undefined,
+    undefined,
+  ]);
+});
+
 test("a row carries the labels for starting and stopping tasks", (t) => {
   const settings = (labels: Record<string, string>) => {
     const spec = { annotations: { labels }, task: { networks: [{ target: "four" }] } };

@@ -1,5 +1,6 @@
 /** The main thread's client of the data plane: it sends changes, and each promise resolves when the kernel has them. */
 
+import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import type { ObserveRequest, ObserveResult } from "../../../api/generated/tswarm/v1/link.js";
 import { bundlePath } from "../../../host/installation.js";
@@ -10,7 +11,9 @@ import type {
   DataPlaneFacts,
   DataPlaneOptions,
   DataPlaneProblem,
+  DriverTrial,
   FromDataPlane,
+  LoadBalancerSetting,
   ToDataPlane,
 } from "./data-plane-protocol.js";
 
@@ -19,10 +22,21 @@ interface Waiter<T> {
   readonly reject: (error: Error) => void;
 }
 
+/** Tries a load balancer in a temporary namespace, as a data plane would. @returns why it does not work on this host; undefined when it does */
+export async function tryLoadBalancer(driver: DriverTrial["driver"]): Promise<string | undefined> {
+  const workerData: DriverTrial = { driver };
+  const worker = new Worker(bundlePath("data-plane"), { workerData, trackUnmanagedFds: false });
+  const [message] = (await once(worker, "message").finally(() => worker.terminate())) as [FromDataPlane];
+  if (message.kind === "failed") throw new Error(message.error);
+  return message.kind === "tried" ? message.refusal : undefined;
+}
+
 export class DataPlaneClient {
   readonly #worker: Worker;
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
+  /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
+  readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
   readonly #log: Log;
   #sequence = 0;
   #done = 0;
@@ -81,6 +95,13 @@ export class DataPlaneClient {
     if (this.#networkKey !== 0) listener(this.#networkKey);
   }
 
+  /** Moves all sandboxes to the driver that the cluster has chosen. @returns the facts afterwards; undefined when the data plane has ended */
+  followLoadBalancer(choice: LoadBalancerSetting): Promise<DataPlaneFacts | undefined> {
+    if (this.#closed) return Promise.resolve(undefined);
+    this.#worker.postMessage({ kind: "load-balancer", choice } satisfies ToDataPlane);
+    return new Promise((resolve) => this.#switches.push(resolve));
+  }
+
   observe(request: ObserveRequest): Promise<ObserveResult> {
     const sequence = ++this.#sequence;
     return this.#ask(this.#observations, sequence, { kind: "observe", sequence, request });
@@ -114,6 +135,9 @@ export class DataPlaneClient {
       case "ready":
         this.#ready?.resolve(message.facts);
         return;
+      case "switched":
+        this.#switches.shift()?.(message.facts);
+        return;
       case "failed":
         this.#fail(new Error(message.error));
         return;
@@ -141,6 +165,7 @@ export class DataPlaneClient {
   }
 
   #fail(error: Error): void {
+    for (const resolve of this.#switches.splice(0)) resolve(undefined);
     if (this.#closed) return;
     this.#closed = error;
     for (const waiter of [...this.#changes.values(), ...this.#observations.values()]) waiter.reject(error);

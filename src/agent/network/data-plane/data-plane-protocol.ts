@@ -1,4 +1,6 @@
 /** The messages between the agent's main thread and its data-plane Worker. All of them can be cloned. */
+
+import type { Algorithm } from "../../../../ipvs/load-balancer.js";
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/network-encryption.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
@@ -18,12 +20,19 @@ export interface DataPlaneOptions {
   /** The MTU of the link that carries VXLAN, in bytes. */
   readonly underlayMtu: number;
   readonly bridgeName: string;
+  /** The node's own choice; with auto the cluster's applies. */
   readonly loadBalancer: LoadBalancerSetting;
+  readonly clusterLoadBalancer?: LoadBalancerSetting | undefined;
   readonly packetFilter: PacketFilterSetting;
   /** The interval between two resyncs of the whole kernel state, in milliseconds. */
   readonly lookIntervalMs: number;
   /** Whether the Worker sends debug lines. */
   readonly isDebug?: boolean;
+}
+
+/** What a Worker gets in place of its options when it shall only try a driver. It answers with `tried`, and changes nothing. */
+export interface DriverTrial {
+  readonly driver: "ipvs" | "nftables";
 }
 
 export interface IngressFacts {
@@ -65,19 +74,30 @@ export type DataPlaneChange =
 export type ToDataPlane =
   | { readonly kind: "change"; readonly sequence: number; readonly change: DataPlaneChange }
   | { readonly kind: "observe"; readonly sequence: number; readonly request: ObserveRequest }
+  | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
   | { readonly kind: "teardown"; readonly sequence: number };
 
-export interface DataPlaneFacts {
+/** The facts that change when the node takes another choice of the cluster. */
+export interface BalancerFacts {
   readonly loadBalancer: "ipvs" | "nftables" | "none";
   /** The reasons why the other drivers were not chosen, one line each. */
   readonly loadBalancerReasons: readonly string[];
+  /** Whether the load balancer supports virtual IPv6 addresses. Without them, names resolve to the tasks themselves. */
+  readonly balancesIpv6: boolean;
+  /** The algorithms of the load balancer; only round robin when absent. */
+  readonly algorithms?: readonly Algorithm[];
+  /** The cluster's choice that the node has acted on; auto when absent. */
+  readonly clusterLoadBalancer?: LoadBalancerSetting;
+  /** Why the node does not use the driver that the cluster has chosen; absent where it does. */
+  readonly loadBalancerProblem?: string;
+}
+
+export interface DataPlaneFacts extends BalancerFacts {
   readonly packetFilter: "nftables" | "iptables-nft" | "iptables-legacy" | "none";
   readonly packetFilterReasons: readonly string[];
   readonly gatewaySubnet: string;
   /** Whether the kernel supports IPv6. */
   readonly hasIpv6: boolean;
-  /** Whether the load balancer supports virtual IPv6 addresses. Without them, names resolve to the tasks themselves. */
-  readonly balancesIpv6: boolean;
   /** The MTU of the link that carries VXLAN, in bytes. */
   readonly underlayMtu: number;
   /** The kinds of encryption that the node supports for its networks. */
@@ -90,6 +110,10 @@ export interface DataPlaneFacts {
 
 export type FromDataPlane =
   | { readonly kind: "ready"; readonly facts: DataPlaneFacts }
+  /** The oldest `load-balancer` that was not answered yet has taken effect. */
+  | { readonly kind: "switched"; readonly facts: DataPlaneFacts }
+  /** The reason why the driver of a {@link DriverTrial} does not work; undefined when it does. */
+  | { readonly kind: "tried"; readonly refusal: string | undefined }
   | { readonly kind: "failed"; readonly error: string }
   /** Every change up to `sequence` is in the kernel; `problems` lists what the kernel refused. */
   | { readonly kind: "done"; readonly sequence: number; readonly problems: readonly DataPlaneProblem[] }

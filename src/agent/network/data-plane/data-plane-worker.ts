@@ -7,14 +7,22 @@
 import { setPriority } from "node:os";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
+import { chooseLoadBalancer } from "../../../../ipvs/choose.js";
 import { enterHostMountNamespace, isUnitProcess } from "../../daemon-unit.js";
 import { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../gateway-addresses.js";
 import { observeNode } from "../inspect/observation.js";
 import { containerPort } from "../kernel/container-port.js";
 import { chooseBridgeSubnet, openKernel } from "../kernel/kernel.js";
+import { missingAlgorithms } from "../wanted/algorithms.js";
 import { DataPlane } from "./data-plane.js";
-import type { DataPlaneOptions, DataPlaneProblem, FromDataPlane, ToDataPlane } from "./data-plane-protocol.js";
+import type {
+  DataPlaneOptions,
+  DataPlaneProblem,
+  DriverTrial,
+  FromDataPlane,
+  ToDataPlane,
+} from "./data-plane-protocol.js";
 import { threadCpuMs } from "./thread-cpu.js";
 
 /** The retry interval for changes that the kernel rejected: soon enough for a transient error, without spinning on a permanent one. */
@@ -47,6 +55,7 @@ const NICE = 5;
 
 const port = parentPort!;
 const options = workerData as DataPlaneOptions;
+const trial = workerData as Partial<DriverTrial>;
 const post = (message: FromDataPlane) => port.postMessage(message);
 const debug = options.isDebug ? (line: string) => post({ kind: "debug", line }) : undefined;
 
@@ -54,8 +63,13 @@ function start(): void {
   // On Linux a process id of 0 means the calling thread.
   setPriority(0, NICE);
   if (isUnitProcess()) enterHostMountNamespace();
+  if (trial.driver) {
+    post({ kind: "tried", refusal: chooseLoadBalancer({ only: trial.driver }).refused[0]?.reason });
+    return;
+  }
   const own = openKernel(options, debug);
-  const kernel = { ...own, containers: containerPort(options, own) };
+  // Not a copy, because the facts change with the load balancer.
+  const kernel = Object.assign(own, { containers: containerPort(options, own) });
   const addresses = new GatewayAddresses(gatewayAddressesFile(options.stateDir), () =>
     chooseBridgeSubnet(options.bridgeName),
   );
@@ -72,6 +86,8 @@ function start(): void {
   let retryScheduled = false;
   let announcedKey = 0;
   let encryptionProblems = "";
+  let missingLines: ReadonlySet<string> = new Set();
+  const facts = () => ({ ...kernel.facts, gatewaySubnet: addresses.subnet });
   const shortestCheckMs = Math.min(ENCRYPTION_CHECK_MS, options.lookIntervalMs);
 
   const report = (problems: readonly DataPlaneProblem[]) => {
@@ -85,6 +101,12 @@ function start(): void {
     post({ kind: "network-key", lamportTime });
   };
 
+  const reportAlgorithms = () => {
+    const lines = missingAlgorithms(plane.wanted.rows.services.values(), kernel.facts).map(({ text }) => text);
+    for (const line of lines) if (!missingLines.has(line)) post({ kind: "log", line });
+    missingLines = new Set(lines);
+  };
+
   const flush = () => {
     scheduled = false;
     const sequence = newest;
@@ -92,6 +114,7 @@ function start(): void {
     announceKey();
     lastFlush = performance.now();
     post({ kind: "done", sequence, problems });
+    reportAlgorithms();
     if (problems.length > 0) scheduleRetry();
   };
 
@@ -169,11 +192,19 @@ function start(): void {
           result: observeNode(plane, kernel, message.request, options),
         });
         return;
+      case "load-balancer":
+        // Sandboxes that are about to go are cleared by the driver that has written to them.
+        flush();
+        report(plane.followLoadBalancer(message.choice));
+        post({ kind: "switched", facts: facts() });
+        reportAlgorithms();
+        if (plane.isDirty) scheduleRetry();
+        return;
       case "teardown":
         post({ kind: "done", sequence: message.sequence, problems: plane.teardown() });
     }
   });
-  post({ kind: "ready", facts: { ...kernel.facts, gatewaySubnet: addresses.subnet } });
+  post({ kind: "ready", facts: facts() });
   setTimeout(resyncWhenIdle, options.lookIntervalMs);
   setTimeout(checkEncryption, shortestCheckMs);
 }

@@ -22,7 +22,13 @@ import { INGRESS_SANDBOX, ingressAttachment } from "../wanted/node-wanted.js";
 import { ServiceMarks } from "../wanted/service-marks.js";
 import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
 import { WantedState } from "../wanted/wanted-state.js";
-import type { ContainerChange, DataPlaneChange, DataPlaneOptions, DataPlaneProblem } from "./data-plane-protocol.js";
+import type {
+  ContainerChange,
+  DataPlaneChange,
+  DataPlaneOptions,
+  DataPlaneProblem,
+  LoadBalancerSetting,
+} from "./data-plane-protocol.js";
 import { DirtyState } from "./dirty-state.js";
 
 export class DataPlane {
@@ -134,8 +140,31 @@ export class DataPlane {
   /** Resyncs the packet-filter rules and load-balancer services of one sandbox. */
   resyncSandbox(sandboxId: string): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
+    // The services of a sandbox that has just changed are not computed until the next flush, which also repairs it.
+    if (this.#dirty.sandboxIds.has(sandboxId)) return [];
     const sandbox = this.#sandboxes.get(sandboxId);
     return sandbox ? this.#attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
+  }
+
+  /**
+   * Takes another choice of the cluster, and moves the sandboxes to the new driver one after the other. The drivers share the routes of
+   * virtual addresses, so the old one has to go first, and its connections with it.
+   */
+  followLoadBalancer(choice: LoadBalancerSetting): readonly DataPlaneProblem[] {
+    if (this.#phase === "down") return [];
+    const kernel = this.#kernel;
+    kernel.followLoadBalancer?.(choice);
+    return [...this.#sandboxes].flatMap(([sandboxId, { balancer: old }]) => {
+      if (old?.name === kernel.facts.loadBalancer) return [];
+      const sandbox = this.#makeSandbox(sandboxId, kernel.loadBalancer(sandboxId));
+      sandbox.rebuild();
+      this.#sandboxes.set(sandboxId, sandbox);
+      const problems = [() => old?.clear(), () => sandbox.apply()].flatMap((step) =>
+        this.#attempt(sandboxId, () => kernel.inside({ sandboxId }, step)),
+      );
+      if (problems.length > 0) this.#dirty.sandboxIds.add(sandboxId);
+      return problems;
+    });
   }
 
   /** Repairs what keeps encrypted networks encrypted and connected: the part of a resync that cannot wait. */
@@ -203,9 +232,10 @@ export class DataPlane {
     this.#sandboxes.set(sandboxId, this.#makeSandbox(sandboxId));
   }
 
-  #makeSandbox(sandboxId: string): SandboxServices {
-    const known = this.#sandboxes.get(sandboxId);
-    const balancer = known?.balancer ?? this.#kernel.loadBalancer(sandboxId);
+  #makeSandbox(
+    sandboxId: string,
+    balancer = this.balancer(sandboxId) ?? this.#kernel.loadBalancer(sandboxId),
+  ): SandboxServices {
     const sources = new Map<string, string>();
     const sources6 = new Map<string, string>();
     for (const { networkId, addressPrefix, addressPrefix6 } of this.wanted.tasks.get(sandboxId)?.attachments ?? []) {

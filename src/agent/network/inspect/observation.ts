@@ -18,6 +18,7 @@ import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import { WIREGUARD_ITEM } from "../encryption/tunnel-port.js";
 import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
 import { encryptionsOf } from "../network-facts.js";
+import { type MissingAlgorithm, missingAlgorithms } from "../wanted/algorithms.js";
 import { INGRESS_SANDBOX } from "../wanted/node-wanted.js";
 import { rowKeyOf } from "../wanted/virtual-services.js";
 import { ITEM_STATES, observedItem } from "./observed-item.js";
@@ -49,6 +50,9 @@ export function observeNode(
   for (const sandboxId of plane.sandboxIds()) {
     items.push(...observed(kernel, { sandboxId }, () => sandboxItems(plane, kernel, sandboxId)));
   }
+  const { rows } = plane.wanted;
+  const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
+  items.push(...missingAlgorithms(services.values(), kernel.facts).map(algorithmItem));
   return {
     requestId: request.requestId,
     error: "",
@@ -151,6 +155,17 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
     endpointId: endpoint?.id ?? "",
     weight: drift.weight ?? 0,
     connections: drift.connections ?? 0,
+  });
+}
+
+function algorithmItem({ serviceId, name, algorithm, text }: MissingAlgorithm): ObservedItem {
+  const item = { kind: "load-balancer", place: "host", key: `${name} algorithm`, serviceId };
+  return observedItem({
+    ...item,
+    wanted: algorithm,
+    found: "round-robin",
+    remedy: text,
+    state: ItemState.ITEM_DIFFERENT,
   });
 }
 

@@ -6,7 +6,12 @@ import type { PacketFilter, RuleDrift } from "../../../../netns/packet-filter/ru
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/network-encryption.js";
-import type { DataPlaneFacts, DataPlaneProblem, NameFiles } from "../data-plane/data-plane-protocol.js";
+import type {
+  DataPlaneFacts,
+  DataPlaneProblem,
+  LoadBalancerSetting,
+  NameFiles,
+} from "../data-plane/data-plane-protocol.js";
 import type { TunnelNeeds } from "../encryption/tunnel-wanted.js";
 
 /** The part of the node's links that a pass reconciles. */
@@ -126,6 +131,8 @@ export interface KernelPort {
   readonly ipsec: IpsecPort;
   /** Returns a driver for one sandbox; undefined where no driver works. */
   loadBalancer(sandboxId: string): LoadBalancer | undefined;
+  /** Takes another choice of the cluster, which may change {@link facts} and what {@link loadBalancer} returns. */
+  followLoadBalancer?(choice: LoadBalancerSetting): void;
   /** Runs `work` with the thread inside the namespace. @throws when there is no such namespace */
   inside<T>(place: TargetNamespace, work: () => T): T;
   /** Ends the UDP flows to these ports in the thread's namespace, so that a stale flow does not keep its old path. */

@@ -3,7 +3,6 @@ import { accessSync, constants } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
 import { guardDrift, IpsecTunnels, markFrames } from "../../../../ipsec/index.js";
-import { chooseLoadBalancer } from "../../../../ipvs/choose.js";
 import { ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
 import { DockerUserRules } from "../../../../netns/host-firewall/docker-user.js";
 import { ForwardingGuard, GUARD_NAMES } from "../../../../netns/host-firewall/forwarding-guard.js";
@@ -31,41 +30,39 @@ import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underl
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import { encryptedTraffic } from "../../../model/data-path.js";
-import type { DataPlaneFacts, DataPlaneOptions, DataPlaneProblem } from "../data-plane/data-plane-protocol.js";
+import type {
+  BalancerFacts,
+  DataPlaneFacts,
+  DataPlaneOptions,
+  DataPlaneProblem,
+} from "../data-plane/data-plane-protocol.js";
 import { encryptionSupport } from "../encryption/encryption-support.js";
 import { openTunnelPort } from "../encryption/tunnel-port.js";
 import { BRIDGE_SUBNETS, freeSubnet } from "../gateway-addresses.js";
 import { ITEM_STATES, observedItem } from "../inspect/observed-item.js";
-import { balancerInUse, clearOtherBalancer } from "./balancer-in-use.js";
 import type { HostFirewallPort, IpsecPort, KernelPort, OverlayPort, OverlayScope } from "./kernel-port.js";
+import { NodeBalancer } from "./node-balancer.js";
 
 const IPPROTO_UDP = 17;
 
 /** Probes the kernel and opens it. The thread must be in the host's namespace. @throws Error when the kernel cannot carry a node */
 export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"]): KernelPort {
   const filter = pickPacketFilter(options);
-  const balancer = chooseLoadBalancer(
-    options.loadBalancer === "auto" ? balancerInUse(options.nodeId) : { only: options.loadBalancer },
-  );
-  if (options.loadBalancer !== "auto" && balancer.name !== "none") clearOtherBalancer(options.nodeId, balancer.name);
-  const facts: Omit<DataPlaneFacts, "gatewaySubnet"> = {
-    loadBalancer: balancer.name,
-    loadBalancerReasons: [
-      ...balancer.refused.map(({ name, reason }) => `${name}: ${reason}`),
-      ...(balancer.name !== "none" && balancer.ipv6Refusal
-        ? [`${balancer.name} for IPv6: ${balancer.ipv6Refusal}`]
-        : []),
-    ],
+  const balancer = new NodeBalancer(options);
+  const facts: Omit<DataPlaneFacts, "gatewaySubnet" | keyof BalancerFacts> = {
     packetFilter: filter.choice?.filter.name ?? "none",
     packetFilterReasons: filter.reasons,
     hasIpv6: kernelHasIpv6(),
-    balancesIpv6: balancer.name !== "none" && balancer.balancesIpv6,
     underlayMtu: options.underlayMtu,
     ...encryptionSupport(options.tunnelAddress),
   };
   const tunnel = facts.encryption.includes("wireguard") ? openTunnelPort(options) : undefined;
+  const allFacts = () => ({ ...facts, ...balancer.facts, ...(tunnel && { wireguardKey: tunnel.publicKey }) });
+  let current = allFacts();
   return {
-    facts: { ...facts, ...(tunnel && { wireguardKey: tunnel.publicKey }) },
+    get facts() {
+      return current;
+    },
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
     debug,
     overlay: overlayPort(options, debug),
@@ -73,7 +70,11 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     ...(filter.choice ? { packetFilter: filter.choice.filter } : {}),
     hostFirewall: hostFirewallPort(options, filter.choice?.filter.name),
     ipsec: ipsecPort(options),
-    loadBalancer: () => (balancer.name === "none" ? undefined : balancer.create()),
+    loadBalancer: () => balancer.create(),
+    followLoadBalancer: (choice) => {
+      balancer.follow(choice);
+      current = allFacts();
+    },
     inside: (place, work) => {
       if (place === "host") return work();
       using namespace = openNamespace(sandboxNamespace(options.nodeId, place.sandboxId));

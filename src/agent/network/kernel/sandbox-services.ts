@@ -2,6 +2,7 @@
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
+import { withAlgorithm } from "../wanted/algorithms.js";
 import type { ServiceMarks } from "../wanted/service-marks.js";
 import {
   clientService,
@@ -31,8 +32,10 @@ export class SandboxServices {
   constructor(options: SandboxServicesOptions) {
     this.#options = options;
     this.#services = new NamespaceServices(
-      (row) => this.#make(row),
-      options.sources6.size === 0 ? undefined : (row) => this.#make6(row),
+      (row) => withAlgorithm(this.#make(row), row, options.balancer?.algorithms),
+      options.sources6.size === 0
+        ? undefined
+        : (row) => withAlgorithm(this.#make6(row), row, options.balancer?.algorithms),
     );
   }
 

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { PLATFORMS_LABEL } from "../../../model/labels/spec-labels.js";
+import { ALGORITHM_LABEL, ALGORITHMS } from "../../../model/load-balancing.js";
 import { PRE_START_LABEL, writePreStart } from "../../../model/pre-start.js";
 import {
   DNS_STARTING_TASKS_LABEL,
@@ -62,9 +63,13 @@ export function addPreStartFlag(command: Command): void {
   );
 }
 
-/** Adds the flags that say how traffic reaches tasks while they start and stop. */
+/** Adds the flags that say how traffic reaches tasks, also while they start and stop. */
 export function addTrafficFlags(command: Command): void {
   command
+    .option(
+      "--load-balancer-algorithm <name>",
+      "How a task is chosen for a connection (round-robin, source-hash, or least-connections with IPVS; default: round-robin)",
+    )
     .option(
       "--drain-timeout <duration>",
       "Time for a stopping task's connections to finish while another task serves (default: 15s)",
@@ -82,6 +87,7 @@ export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) =>
     [VOLUME_SCOPE_LABEL]: flags.value("--volume-scope", oneOf(PINNED, PER_NODE)),
     [AT_MOST_ONE_LABEL]: flags.switched("--at-most-one")?.toString(),
     [PRE_START_LABEL]: readSteps(flags),
+    [ALGORITHM_LABEL]: flags.value("--load-balancer-algorithm", oneOf(...ALGORITHMS)),
     [DRAIN_TIMEOUT_LABEL]: flags.value("--drain-timeout", checkedDrainTimeout),
     [DNS_STARTING_TASKS_LABEL]: flags.switched("--dns-starting-tasks")?.toString(),
     [PLATFORMS_LABEL]: platforms === "any" ? "" : platforms?.map(platformText).join(","),

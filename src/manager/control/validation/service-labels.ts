@@ -1,5 +1,6 @@
 /** Services use these labels for settings that SwarmKit has no field for. A bad value is refused, not silently ignored. */
 
+import { ALGORITHM_LABEL, parseAlgorithm } from "../../../model/load-balancing.js";
 import {
   DNS_STARTING_TASKS_LABEL,
   DRAIN_TIMEOUT_FORM,
@@ -27,6 +28,11 @@ const RULES: readonly Rule[] = [
   { label: REBALANCE_LABEL, isGood: (text) => text === "auto" || text === "off", expected: "auto or off" },
   { label: DRAIN_TIMEOUT_LABEL, isGood: (text) => parseDrainTimeout(text) !== undefined, expected: DRAIN_TIMEOUT_FORM },
   { label: DNS_STARTING_TASKS_LABEL, isGood: (text) => text === "true" || text === "false", expected: "true or false" },
+  {
+    label: ALGORITHM_LABEL,
+    isGood: (text) => parseAlgorithm(text) !== undefined,
+    expected: "round-robin, source-hash or least-connections",
+  },
 ];
 
 /**

@@ -1,12 +1,16 @@
 /** Refuses settings that a specification can hold, but that no node would apply. Earlier releases stored them, so only new ones are refused. */
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  EndpointSpec_ResolutionMode as Mode,
+  type ServiceSpec,
+} from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   Mount_Type as MountType,
   PortConfig_PublishMode as PublishMode,
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { socketProblems } from "../../../model/docker-socket.js";
+import { algorithmOf } from "../../../model/load-balancing.js";
 import { predefinedNetwork } from "../../../model/node-local-networks.js";
 import { containerOf } from "../../../model/workload.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
@@ -27,7 +31,7 @@ export function checkEffect(spec: ServiceSpec, stored: Service | undefined, read
 }
 
 function problemsOf(spec: ServiceSpec, read: StoreReader): readonly string[] {
-  return [...ofNetworks(spec, read), ...ofTask(spec), ...socketProblems(spec)];
+  return [...ofNetworks(spec, read), ...ofAlgorithm(spec), ...ofTask(spec), ...socketProblems(spec)];
 }
 
 function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: StoreReader): Iterable<string> {
@@ -61,6 +65,12 @@ function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: Sto
       yield `EndpointSpec: port ${targetPort} cannot be published in host mode: all networks of the service are internal: add one that is not, or use ingress mode`;
     }
   }
+}
+
+function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
+  const algorithm = algorithmOf(spec);
+  if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
+  yield `EndpointSpec: the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task: use vip, or round-robin`;
 }
 
 function* ofTask({ task }: ServiceSpec): Iterable<string> {

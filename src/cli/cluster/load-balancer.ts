@@ -1,0 +1,114 @@
+/** Waits until the nodes have taken the cluster's choice of a load balancer, and says which of them do not use it. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Connection } from "../../client/connection.js";
+import { listNodes, nodeName } from "../../client/objects.js";
+import { poll } from "../../client/poll.js";
+import {
+  CLUSTER_CHOICE_LABEL,
+  hasFeature,
+  LOAD_BALANCER_LABEL,
+  LOAD_BALANCER_PROBLEM_LABEL,
+} from "../../model/labels/node-labels.js";
+import { algorithmOf, type DriverChoice, namesByText } from "../../model/load-balancing.js";
+import { CommandError } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+
+type Remark = readonly [name: string, text: string];
+
+/** How far the nodes have followed a choice. A node that uses the chosen driver is in none of the lists. */
+export interface SwitchProgress {
+  /** The nodes that have not reported on the choice yet. */
+  readonly pending: readonly Remark[];
+  /** The nodes that are down; they follow when they are back. */
+  readonly absent: readonly Remark[];
+  /** The nodes that stay with another driver, each with the reason. */
+  readonly differing: readonly Remark[];
+}
+
+export function assessSwitch(nodes: readonly Node[], choice: DriverChoice): SwitchProgress {
+  const progress = { pending: [] as Remark[], absent: [] as Remark[], differing: [] as Remark[] };
+  for (const node of nodes) {
+    const name = nodeName(node) || node.id;
+    const labels = node.description?.engine?.labels ?? {};
+    const driver = labels[LOAD_BALANCER_LABEL];
+    // A node without the label has never registered, or is Docker's.
+    if (driver === undefined) continue;
+    const isOlder = !hasFeature(node.description, "load-balancing");
+    const hasHeard = isOlder || (labels[CLUSTER_CHOICE_LABEL] ?? "auto") === choice;
+    const isAsChosen = choice === "auto" ? hasHeard : driver === choice;
+    if (isAsChosen) continue;
+    const reason = isOlder ? "its tswarm is older" : (labels[LOAD_BALANCER_PROBLEM_LABEL] ?? "no reason given");
+    if (node.status?.state === NodeState.DOWN) progress.absent.push([name, "down"]);
+    else if (hasHeard) progress.differing.push([name, `${driver}: ${reason}`]);
+    else progress.pending.push([name, "no answer yet"]);
+  }
+  return progress;
+}
+
+/** Lists nodes with what is said about them: "h1, h2 (down), h3 (no answer yet)". */
+function remarksText(remarks: readonly Remark[]): string {
+  return visible([...namesByText(remarks)].map(([text, names]) => `${names} (${text})`).join(", "));
+}
+
+/** Names the cluster's choice, and the nodes that do not use it. */
+export function loadBalancerText(nodes: readonly Node[], choice: DriverChoice): string {
+  const { pending, absent, differing } = assessSwitch(nodes, choice);
+  const others = [...differing, ...pending, ...absent];
+  return others.length === 0 ? choice : `${choice}, but not on ${remarksText(others)}`;
+}
+
+/**
+ * Refuses a setting while there are older managers. A leader of this release does so itself, but an older one would store it without any effect.
+ * @throws CommandError
+ */
+export async function requireNewManagers(connection: Connection, what: string): Promise<void> {
+  const older = (await listNodes(connection)).filter(
+    ({ role, description }) => role === NodeRole.MANAGER && description && !hasFeature(description, "load-balancing"),
+  );
+  if (older.length === 0) return;
+  const names = visible(older.map(nodeName).sort().join(", "));
+  throw new CommandError(`${what} needs this release of tswarm on all managers: upgrade ${names} first`);
+}
+
+/** Refuses a change of a service's algorithm in the same way. @throws CommandError */
+export async function checkAlgorithmSupport(
+  connection: Connection,
+  spec: ServiceSpec,
+  before?: ServiceSpec,
+): Promise<void> {
+  const algorithm = algorithmOf(spec);
+  if (algorithm === "round-robin" || algorithm === algorithmOf(before)) return;
+  await requireNewManagers(connection, `the algorithm ${algorithm}`);
+}
+
+/** Waits until all nodes that are not down have reported on the choice. @throws CommandError when one of them does not use it */
+export async function waitForSwitch(
+  invocation: Invocation,
+  connection: Connection,
+  choice: DriverChoice,
+): Promise<void> {
+  const { terminal, settings } = invocation;
+  const waitTimeoutMs = settings.longTimeoutMs;
+  let progress = assessSwitch([], choice);
+  let isAnnounced = false;
+  await poll({ now: () => terminal.now(), signal: new AbortController().signal, waitTimeoutMs }, async () => {
+    progress = assessSwitch(await listNodes(connection), choice);
+    if (progress.pending.length > 0 && !isAnnounced) {
+      terminal.writeError("waiting for the nodes; one that changes its driver resets its connections\n");
+      isAnnounced = true;
+    }
+    return progress.pending.length === 0 || undefined;
+  });
+  const { pending, absent, differing } = progress;
+  if (absent.length > 0)
+    terminal.writeError(`not waiting for ${remarksText(absent)}: a node follows when it is back\n`);
+  if (pending.length + differing.length === 0) return;
+  const remedy =
+    differing.length > 0 ? "correct that and restart tswarmd there, or choose another" : 'see "tsctl info" later';
+  throw new CommandError(
+    `the cluster's load balancer is now ${choice}, but not on ${remarksText([...differing, ...pending])}: ${remedy}`,
+  );
+}

@@ -1,0 +1,155 @@
+/** The cluster's choice of a load balancer and the algorithms of services, on whole clusters. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ExecutionContext } from "ava";
+import { sandboxOfTask } from "../../scripts/demo/task-process.js";
+import { Cluster } from "../../scripts/fabric/cluster.js";
+import { answersAt, answersTo, running, withCluster } from "../cluster/with-cluster.js";
+import { kernelTest } from "../kernel/kernel-test.js";
+import { missingProbe } from "../kernel/probes.js";
+import { inTaskOf, virtualIp } from "./request-load.js";
+
+const BUSYBOX = join(import.meta.dirname, "../../busybox/bin/busybox");
+const SETTING = { hosts: ["host1", "host2"], clients: ["client"], timeoutMs: 240_000 };
+const PATIENT = ["--timeout", "4m"];
+/** Answers each request with the name of its task. A shell starts much sooner than Node.js on an emulated processor. */
+const SERVER = `mkdir -p "$DIR" && echo "$NAME" >"$DIR/index.html" && exec ${BUSYBOX} httpd -f -p 80 -h "$DIR"`;
+
+function deploy(cluster: Cluster, ...flags: readonly string[]): void {
+  cluster.control(["network", "create", "shop"]);
+  const create = ["service", "create", "--quiet", "--update-monitor", "100ms", "--network", "shop", "--name"];
+  const environment = ["--env", "NAME={{.Task.Slot}}", "--env", `DIR=${cluster.directory}/www/{{.Task.ID}}`];
+  const web = ["web", "--replicas", "2", "--publish", "8080:80", ...environment, ...flags];
+  cluster.control([...create, ...web, "--", "sh", "-c", SERVER]);
+  cluster.control([...create, "probe", "--", "sleep", "infinity"]);
+}
+
+function driversOf(cluster: Cluster, hosts: readonly string[] = SETTING.hosts): readonly string[] {
+  const format = '{{index .Description.Engine.Labels "tswarm.load-balancer"}}';
+  return cluster
+    .control(["node", "inspect", "--format", format, ...hosts])
+    .trim()
+    .split("\n");
+}
+
+/** Waits until so many tasks answer one client, at the published port of each host and at the virtual IP. */
+async function untilAnsweredBy(cluster: Cluster, count: number): Promise<void> {
+  const { host, within } = inTaskOf(cluster, "probe");
+  const url = `http://${virtualIp(cluster, "web")}/`;
+  await cluster.until(`${count} tasks answer`, () =>
+    [
+      ...cluster.hosts.map(({ address }) => answersAt(cluster, address)),
+      answersTo(cluster, url, { host, command: within }),
+    ].every((answers) => answers.length === count && answers.every((answer) => /^[12]$/.test(answer))),
+  );
+}
+
+function logOf(cluster: Cluster, host: string): string {
+  return readFileSync(join(cluster.directory, `${host}.log`), "utf8");
+}
+
+function refusal(t: ExecutionContext, cluster: Cluster, args: readonly string[], text: RegExp): void {
+  const { status, stderr } = cluster.outcome([...PATIENT, ...args]);
+  t.is(status, 1, stderr);
+  t.regex(stderr, text);
+}
+
+const algorithm = (name: string) => ["service", "update", "--detach", "--load-balancer-algorithm", name, "web"];
+
+kernelTest.serial(
+  "a service changes its algorithm without restarting a task, and a node keeps a driver that it cannot change",
+  { needs: ["nftables", "vxlan"], long: true },
+  async (t) => {
+    await withCluster(t, "la", SETTING, async (cluster) => {
+      deploy(cluster, "--load-balancer-algorithm", "source-hash");
+      const tasks = running(cluster, "web");
+      await untilAnsweredBy(cluster, 1);
+      t.regex(cluster.control(["service", "inspect", "web"]), /Algorithm: +source-hash/);
+      cluster.control(algorithm("round-robin"));
+      await untilAnsweredBy(cluster, 2);
+      refusal(t, cluster, algorithm("least-connections"), /not available on host1, host2 \(load balancer nftables\)/);
+
+      await cluster.stopDaemon("host2");
+      await cluster.startDaemon("host2", "--load-balancer", "nftables");
+      const others = missingProbe(["ipvs"]) ? String.raw`host1 \(nftables: the kernel has no IPVS .*\), ` : "";
+      const exceptions = new RegExp(String.raw`ipvs, but not on ${others}host2 \(nftables: tswarmd runs with --load-`);
+      refusal(t, cluster, ["update", "--load-balancer", "ipvs"], exceptions);
+      t.regex(cluster.control(["info"]), exceptions);
+      t.regex(logOf(cluster, "host2"), /this node uses the load balancer nftables, not the cluster's ipvs/);
+      await untilAnsweredBy(cluster, 2);
+
+      cluster.control([...PATIENT, "update", "--load-balancer", "nftables"]);
+      t.regex(cluster.control(["cluster", "inspect"]), /Load balancer: +nftables/);
+      t.deepEqual(driversOf(cluster), ["nftables", "nftables"]);
+      t.deepEqual(
+        running(cluster, "web").map(({ id }) => id),
+        tasks.map(({ id }) => id),
+      );
+    });
+  },
+);
+
+kernelTest.serial(
+  "a cluster begins with IPVS, and its nodes change their driver while tasks run",
+  { needs: ["ipvs", "nftables", "vxlan"], long: true },
+  async (t) => {
+    t.timeout(2_400_000);
+    const cluster = Cluster.prepare({ ...SETTING, tag: `ls${process.pid % 10000}` });
+    t.teardown(() => cluster.remove());
+    t.teardown(() => (t.passed ? undefined : t.log(cluster.logs())));
+    await cluster.startWaiting("host1");
+    cluster.control([...PATIENT, "init", "--load-balancer", "ipvs"]);
+    await cluster.startDaemon("host2");
+    await cluster.untilReady();
+    t.deepEqual(driversOf(cluster), ["ipvs", "ipvs"]);
+    t.notRegex(logOf(cluster, "host2"), /load balancer nftables|is now/, "a node that joins begins with the driver");
+    deploy(cluster, "--load-balancer-algorithm", "least-connections");
+    const taskIds = () => ["web", "probe"].flatMap((name) => running(cluster, name).map(({ id }) => id));
+    const before = taskIds();
+    const sandboxes = [
+      ...SETTING.hosts.map((host) => `tsw-${cluster.nodeId(host).slice(0, 8)}-sbx-ingress`),
+      ...before.map((id) => sandboxOfTask(id)),
+    ];
+    const everywhere = (command: string) =>
+      sandboxes.map((name) => cluster.run("client", ["nsenter", `--net=/run/netns/${name}`, "sh", "-c", command]));
+    for (const services of everywhere("ipvsadm -ln")) t.regex(services, /FWM +\d+ w?lc/);
+    refusal(t, cluster, ["update", "--load-balancer", "auto"], /lacks the algorithm least-connections of service web/);
+
+    // A node whose own flag wins serves the service all the same.
+    await cluster.stopDaemon("host2");
+    await cluster.startDaemon("host2", "--load-balancer", "nftables");
+    await cluster.until("host2 reports the algorithm", () =>
+      /fix: service web is balanced by round robin/.test(cluster.outcome(["net", "inspect", "shop"]).stdout),
+    );
+    t.regex(logOf(cluster, "host2"), /service web is balanced by round robin, because .* lacks least-connections/);
+    await cluster.until("host2 serves", () => answersAt(cluster, cluster.host("host2").address).join() === "1,2");
+    cluster.control(algorithm("round-robin"));
+
+    // Without a manager, a node starts with the choice that it has saved.
+    await Promise.all(SETTING.hosts.map((host) => cluster.stopDaemon(host)));
+    await cluster.startDaemon("host2");
+    const starts = () => logOf(cluster, "host2").match(/load balancer \w+(?=, packet filter)/g) ?? [];
+    await cluster.until("host2 has started", () => starts().length === 3);
+    t.is(starts().at(-1), "load balancer ipvs");
+    await cluster.startDaemon("host1");
+    await cluster.until("both use IPVS", () => driversOf(cluster).join() === "ipvs,ipvs");
+    await untilAnsweredBy(cluster, 2);
+    const tablesWithIpvs = everywhere("nft list tables | sort");
+
+    cluster.control([...PATIENT, "update", "--load-balancer", "auto"]);
+    t.deepEqual(driversOf(cluster), ["nftables", "nftables"]);
+    await untilAnsweredBy(cluster, 2);
+    for (const left of everywhere("ipvsadm -ln; iptables-save; nft list tables"))
+      t.notRegex(left, /FWM|MARK|tswarm-mangle/);
+
+    cluster.control([...PATIENT, "update", "--load-balancer", "ipvs"]);
+    t.deepEqual(driversOf(cluster), ["ipvs", "ipvs"]);
+    await untilAnsweredBy(cluster, 2);
+    t.deepEqual(everywhere("nft list tables | sort"), tablesWithIpvs);
+    for (const tables of tablesWithIpvs) t.notRegex(tables, /tswarm-lb/);
+    await cluster.until("nothing drifted", () =>
+      /^no drift$/m.test(cluster.outcome(["net", "inspect", "shop"]).stdout),
+    );
+    t.deepEqual(taskIds(), before);
+  },
+);
