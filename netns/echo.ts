@@ -24,7 +24,7 @@ import { inNamespace, type Namespace } from "./namespace.js";
 export type EchoOutcome = "answered" | "silent" | "too-long" | "unreachable";
 
 const IPPROTO_IP = 0;
-const IPPROTO_ICMP = 1;
+export const IPPROTO_ICMP = 1;
 /** IP_PMTUDISC_DO sets "don't fragment", so a packet that is longer than the path MTU is refused. */
 const IP_MTU_DISCOVER = 10;
 const IP_PMTUDISC_DO = 2;
@@ -35,7 +35,7 @@ const ECHO_REPLY = 0;
 const UNREACHABLE = 3;
 const FRAGMENTATION_NEEDED = 4;
 const IP_HEADER_BYTES = 20;
-const ICMP_HEADER_BYTES = 8;
+export const ICMP_HEADER_BYTES = 8;
 const MIN_BYTES = IP_HEADER_BYTES + ICMP_HEADER_BYTES;
 
 /** Number of requests to send: a single lost packet says nothing about the path. */
@@ -97,8 +97,9 @@ async function waitForReply(fd: number, id: number, timeoutMs: number): Promise<
 }
 
 /** Encodes an echo request: `type u8 | code u8 | checksum u16 | id u16 | sequence u16 | data`. */
-export function encodeEcho(id: number, sequence: number, length: number): Buffer {
+export function encodeEcho(id: number, sequence: number, length: number, data: Uint8Array = new Uint8Array()): Buffer {
   const message = Buffer.alloc(length);
+  message.set(data, ICMP_HEADER_BYTES);
   message.writeUInt8(ECHO_REQUEST, 0);
   message.writeUInt16BE(id, 4);
   message.writeUInt16BE(sequence, 6);
@@ -122,7 +123,8 @@ export function readAnswer(packet: Buffer, id: number): EchoOutcome | undefined 
   return message.readUInt8(1) === FRAGMENTATION_NEEDED ? "too-long" : "unreachable";
 }
 
-function payloadOf(packet: Buffer): Buffer | undefined {
+/** Returns what follows the header of an IPv4 packet. */
+export function payloadOf(packet: Buffer): Buffer | undefined {
   return packet.length < IP_HEADER_BYTES ? undefined : packet.subarray((packet.readUInt8(0) & 0x0f) * 4);
 }
 

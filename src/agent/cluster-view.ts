@@ -11,6 +11,12 @@ export interface Endpoint extends EndpointRow {
   readonly isUnreachable?: boolean;
 }
 
+/** Returns those of some interchangeable endpoints that this node can reach. If it seems to reach none, the probes may be wrong, so all are returned. */
+export function preferReachable(endpoints: readonly Endpoint[]): readonly Endpoint[] {
+  const reachable = endpoints.filter(({ isUnreachable }) => !isUnreachable);
+  return reachable.length > 0 ? reachable : endpoints;
+}
+
 export interface ClusterView {
   /** The revision of the newest row. */
   readonly revision: number;
@@ -21,8 +27,7 @@ export interface ClusterView {
 }
 
 /**
- * Exchanges endpoints with the other nodes. The manager's relay is one implementation; gossip is another. A node publishes its
- * own rows; the rows of all nodes, its own included, are in {@link view}.
+ * Exchanges endpoints with the other nodes. A node publishes its own rows; the rows of all nodes, its own included, are in {@link view}.
  */
 export interface EndpointDirectory {
   /** Sets the networks whose rows this node needs. */

@@ -8,13 +8,14 @@
  *   3. a task's name or alias: the active tasks that have it
  *
  * In 2 and 3, the starting tasks of a service that asks for it count too. They never do in 1, by which clients spread their requests.
+ * Tasks that this node cannot reach are left out, unless a name has no others.
  *
  * So no task can take over a service's name by using it as its own. A service's name is known as long as its row exists, with or
  * without tasks; it is never forwarded upstream.
  */
 import { EndpointKind, EndpointState, ServiceResolution } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
-import type { ClusterView, Endpoint, ServiceRow } from "../cluster-view.js";
+import { type ClusterView, type Endpoint, preferReachable, type ServiceRow } from "../cluster-view.js";
 import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
 
@@ -228,9 +229,9 @@ class AddressCollector {
     if (isAddress(address, this.family)) this.addresses.add(address);
   }
 
-  addTasks(tasks: Iterable<Endpoint>, addressOf: (task: Endpoint) => string): void {
+  addTasks(tasks: readonly Endpoint[], addressOf: (task: Endpoint) => string): void {
     this.#ttlSeconds = TASK_TTL_SECONDS;
-    for (const task of tasks) this.add(addressOf(task));
+    for (const task of preferReachable(tasks)) this.add(addressOf(task));
   }
 
   records(): RecordSet {

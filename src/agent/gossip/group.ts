@@ -2,8 +2,7 @@
  * The gossip group as the rest of the agent uses it. Every node has the group's keys, so nothing that arrives here proves who sent it.
  */
 
-/** The port of Docker Swarm's gossip, TCP and UDP. */
-export const GOSSIP_PORT = 7946;
+export { GOSSIP_PORT } from "../../model/gossip-port.js";
 
 export interface GroupMember {
   /** The node's id. */

@@ -4,6 +4,7 @@ import type {
   ManagerMessage,
   ObserveRequest,
   ObserveResult,
+  PathReport,
   RowUpdate,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { ClusterView, Endpoint, EndpointDirectory } from "../cluster-view.js";
@@ -27,6 +28,7 @@ export class RelayDirectory implements EndpointDirectory {
   readonly #publications = new Map<string, Set<Publication>>();
   #link: RelayLink | undefined;
   #appliedRevision = 0;
+  #pathReport: (() => PathReport) | undefined;
 
   constructor(identity: RelayIdentity, observe: (request: ObserveRequest) => Promise<ObserveResult>) {
     this.#machine = new AgentRelayMachine(identity);
@@ -50,6 +52,7 @@ export class RelayDirectory implements EndpointDirectory {
     this.#link = link;
     this.#appliedRevision = 0;
     this.#perform(this.#machine.linkUp());
+    this.reportPaths();
   }
 
   linkDown(): void {
@@ -100,6 +103,16 @@ export class RelayDirectory implements EndpointDirectory {
     if (revision <= this.#appliedRevision) return;
     this.#appliedRevision = revision;
     this.#perform(this.#machine.applied(revision));
+  }
+
+  /** Sets the source of the reports on this node's tunnels, one of which begins every link. */
+  followPaths(report: () => PathReport): void {
+    this.#pathReport = report;
+  }
+
+  /** Tells the leader which tunnels are broken, if there is a link. */
+  reportPaths(): void {
+    if (this.#pathReport) this.#link?.send({ message: { $case: "paths", value: this.#pathReport() } });
   }
 
   /** Ends every wait for acknowledgements. */

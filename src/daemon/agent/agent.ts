@@ -34,6 +34,7 @@ import { type AnswersByName, dnsItems } from "../../agent/network/inspect/dns-it
 import { isServing, servedPorts, silentPorts } from "../../agent/network/kernel/listening-ports.js";
 import { encryptionsOf } from "../../agent/network/network-facts.js";
 import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
+import { membersAccess } from "../../agent/probe/members.js";
 import { probeAccess } from "../../agent/probe/probes.js";
 import type { Executor } from "../../agent/runtime/contract.js";
 import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
@@ -64,6 +65,7 @@ import type { Underlay } from "../addresses/host-addresses.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import type { ContainerSettings } from "../options.js";
 import { describeAgent } from "./agent-description.js";
+import { AgentGossip } from "./agent-gossip.js";
 import { DiskPressure } from "./disk-pressure.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
@@ -76,6 +78,8 @@ export interface AgentSettings {
   readonly hostname: string;
   /** The UDP port for VXLAN, which is the same in the whole cluster. */
   readonly dataPathPort: number;
+  /** The TCP port at which the node listens while it is a manager. */
+  readonly managerPort?: number | undefined;
   readonly loadBalancer: LoadBalancerSetting;
   readonly packetFilter: PacketFilterSetting;
   readonly containers: ContainerSettings;
@@ -117,7 +121,8 @@ export class Agent {
   readonly #dataPlane: DataPlaneClient;
   readonly #managers: Managers;
   readonly #names: NameServer;
-  readonly #directory: RelayDirectory;
+  readonly #relay: RelayDirectory;
+  readonly #gossip: AgentGossip;
   readonly #network: AgentNetwork;
   readonly #processes: ProcessExecutor;
   readonly #containers: DockerExecutor | undefined;
@@ -131,6 +136,7 @@ export class Agent {
   readonly #ports: PortsInUse;
   readonly #logs: LogListener;
   readonly #disk: DiskPressure;
+  #isLeaving = false;
 
   /** Starts the agent. @throws Error with a message of one line when the kernel lacks what a node needs */
   static async start(options: AgentOptions): Promise<Agent> {
@@ -173,25 +179,38 @@ export class Agent {
       pathMtu: ipv4PathMtu(underlay),
       ...(facts.wireguardKey && { wireguardKey: Buffer.from(facts.wireguardKey, "base64") }),
     };
-    this.#directory = new RelayDirectory({ ...owner, hostname: settings.hostname }, async (request) => {
+    this.#relay = new RelayDirectory({ ...owner, hostname: settings.hostname }, async (request) => {
       const result = await dataPlane.observe(request);
       const answers: AnswersByName["answers"] = (...question) => this.#names.answers(...question);
       const known = { networks: this.#network.networks, answers };
-      const names = dnsItems(this.#directory.view(), known, facts.balancesIpv6, request);
+      const names = dnsItems(directory.view(), known, facts.balancesIpv6, request);
       return {
         ...result,
         items: [...result.items, ...names],
         paths: [...result.paths, ...this.#ports.hidden(request.serviceId)],
       };
     });
-    this.#names = new NameServer({ directory: this.#directory, balancesIpv6: facts.balancesIpv6, log });
+    this.#gossip = new AgentGossip({
+      ...{ nodeId, tunnelAddress: underlay.address, identity: options.identity, stateDir: settings.stateDir, log },
+      ports: {
+        VXLAN: settings.dataPathPort,
+        WireGuard: settings.dataPathPort - 1,
+        "the manager": settings.managerPort,
+      },
+      relay: this.#relay,
+      networks: () => this.#network.networks,
+      tasks: () => this.#network.tasks,
+      onManagerUnreachable: () => {},
+    });
+    const { directory } = this.#gossip;
+    this.#names = new NameServer({ directory, balancesIpv6: facts.balancesIpv6, log });
     const templateNode = this.#templateNode();
     this.#network = new AgentNetwork({
       owner,
       stateDir: settings.stateDir,
       dataPlane,
       facts,
-      directory: this.#directory,
+      directory,
       names: this.#names,
       namespacePath: (sandboxId) => namespacePath(sandboxNamespace(nodeId, sandboxId)),
       isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
@@ -202,12 +221,12 @@ export class Agent {
       log,
     });
     this.#ipv6Clients = new Ipv6Clients({
-      view: () => this.#directory.view(),
+      view: () => directory.view(),
       tasks: () => this.#network.tasks,
       log,
     });
     this.#ports = new PortsInUse({
-      view: () => this.#directory.view(),
+      view: () => directory.view(),
       tasks: () => this.#network.tasks,
       proxied: () => this.#ipv6Clients.ports,
       dataPathPort: settings.dataPathPort,
@@ -270,8 +289,14 @@ export class Agent {
         ingress = nodeIngress(node);
         options.onNode(node);
       },
-      onManagers: options.onManagers,
-      onNetworkKeys: (keys) => this.#network.onNetworkKeys(keys.filter(({ subsystem }) => subsystem === IPSEC_KEYS)),
+      onManagers: (managers) => {
+        this.#gossip.onManagers(managers);
+        options.onManagers(managers);
+      },
+      onNetworkKeys: (keys) => {
+        this.#network.onNetworkKeys(keys.filter(({ subsystem }) => subsystem === IPSEC_KEYS));
+        this.#gossip.onKeys(keys);
+      },
       onRootCa: (roots) => options.onRoots(Buffer.from(roots).toString()),
       onRegistered: (registered) => {
         // A cloned machine, which no manager accepts as this node, must not publish endpoints for its tasks either.
@@ -291,12 +316,13 @@ export class Agent {
         ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
         ...probeAccess(nodeId),
+        ...membersAccess(() => this.#gossip.view()),
         ...(this.#containers?.lookUps ?? []),
       ],
       log,
     );
     this.#link = new LinkClient({
-      directory: this.#directory,
+      directory: this.#relay,
       calls: this.#calls,
       open: () => this.#managers.link(),
       random: Math.random,
@@ -305,9 +331,10 @@ export class Agent {
     const logsOf = ({ spec }: Task) =>
       this.#executors.find(({ runtime }) => runtime === runtimeName(spec))?.logs ?? NO_LOGS;
     this.tasks = new LocalTasks({
-      ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => this.#directory.view() },
+      ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => directory.view() },
       tasks: () => this.#worker.tasks(),
       controller: (taskId) => this.#worker.controller(taskId),
+      peers: () => this.#gossip.view(),
       logsOf,
     });
     this.#logs = new LogListener({
@@ -328,12 +355,7 @@ export class Agent {
 
   /** The tunnel addresses of the other nodes that this node shares networks with. */
   get tunnelPeers(): ReadonlySet<string> {
-    const { nodeId } = this.#options;
-    const peers = new Set<string>();
-    for (const endpoint of this.#directory.view().endpoints.values()) {
-      if (endpoint.nodeId !== nodeId) peers.add(endpoint.tunnelAddress);
-    }
-    return peers;
+    return this.#gossip.tunnelPeers;
   }
 
   /** Whether the node is attached to at least one network of the cluster. */
@@ -366,8 +388,9 @@ export class Agent {
     return this.#managers.ofSession();
   }
 
-  /** Takes all tasks of this node out of DNS and load balancing. */
+  /** Takes all tasks of a node that leaves the cluster out of DNS and load balancing. */
   async drain(): Promise<void> {
+    this.#isLeaving = true;
     await this.#network.drainAll();
   }
 
@@ -376,6 +399,7 @@ export class Agent {
     this.attachments?.stop();
     this.#session.stop();
     this.#link.stop();
+    await this.#gossip.stop(this.#isLeaving);
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
     await this.#transfers.stop();
@@ -387,13 +411,14 @@ export class Agent {
     await this.#containers?.stop();
     this.#volumes.close();
     for (const { logs } of this.#executors) await logs?.stop?.();
-    this.#directory.close();
+    this.#relay.close();
     await this.#dataPlane.stop();
     this.#managers.close();
   }
 
   async #begin(): Promise<void> {
     await this.#network.start();
+    await this.#gossip.start();
     this.#transfers.start();
     this.#processes.start();
     this.#containers?.start();

@@ -6,7 +6,7 @@ import {
   type ObservedItem,
   type ObserveRequest,
 } from "../../../api/generated/tswarm/v1/link.js";
-import type { ClusterView } from "../../cluster-view.js";
+import { type ClusterView, preferReachable } from "../../cluster-view.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { observedItem } from "./observed-item.js";
 
@@ -42,11 +42,12 @@ export function dnsItems(
         endpoint.serviceId === row.serviceId,
     );
     const addresses = (field: "address" | "address6", withStarting = false) =>
-      tasks
-        .filter(
+      preferReachable(
+        tasks.filter(
           ({ state }) =>
             state === EndpointState.ENDPOINT_ACTIVE || (withStarting && state === EndpointState.ENDPOINT_CONNECTED),
-        )
+        ),
+      )
         .flatMap((task) => task[field] || [])
         .sort();
     const virtual6 = balancesIpv6 ? row.virtualAddress6 : "";

@@ -1,0 +1,33 @@
+/** Builds and reads the message in which a node gives the states of its tasks on one network. The module is pure. */
+import { createHash } from "node:crypto";
+import type { EndpointStates } from "../../../api/generated/tswarm/v1/gossip.js";
+import { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
+import type { Endpoint } from "../../cluster-view.js";
+
+export type StatesVersion = Pick<EndpointStates, "revision" | "sequence">;
+type StateLists = Pick<EndpointStates, "connected" | "active" | "draining">;
+
+export function isLater(one: StatesVersion, other: StatesVersion): boolean {
+  return one.revision === other.revision ? one.sequence > other.sequence : one.revision > other.revision;
+}
+
+export function stateLists(rows: readonly Endpoint[]): StateLists {
+  const inState = (wanted: EndpointState) => rows.filter(({ state }) => state === wanted).map(({ id }) => hashOf(id));
+  return {
+    connected: inState(EndpointState.ENDPOINT_CONNECTED),
+    active: inState(EndpointState.ENDPOINT_ACTIVE),
+    draining: inState(EndpointState.ENDPOINT_DRAINING),
+  };
+}
+
+/** Returns the state of an endpoint; undefined when it is gone. Of two with the same hash, an active one is never taken out of rotation. */
+export function stateIn({ connected, active, draining }: StateLists, endpointId: string): EndpointState | undefined {
+  const hash = hashOf(endpointId);
+  if (active.includes(hash)) return EndpointState.ENDPOINT_ACTIVE;
+  if (draining.includes(hash)) return EndpointState.ENDPOINT_DRAINING;
+  return connected.includes(hash) ? EndpointState.ENDPOINT_CONNECTED : undefined;
+}
+
+function hashOf(endpointId: string): number {
+  return createHash("sha256").update(endpointId).digest().readUInt32BE();
+}

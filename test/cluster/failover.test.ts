@@ -1,0 +1,57 @@
+/** Tests that load balancers and DNS leave dead tasks and unreachable nodes, with both drivers. No manager runs meanwhile, so none can help. */
+
+import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
+import { passed } from "../../scripts/fabric/poll.js";
+import { kernelTest } from "../kernel/kernel-test.js";
+import { ask, Rotation } from "./rotation.js";
+import { withCluster } from "./with-cluster.js";
+
+const [H1, H2, H3] = ["host1", "host2", "host3"];
+const ALL = [H1, H2, H3];
+/** Twice as long as it takes to find a dead node. */
+const NOTICE_MS = 1700;
+
+for (const driver of ["nftables", "ipvs"] as const) {
+  kernelTest.serial(
+    `with ${driver}, new connections avoid a closed tunnel, a dead task and a host without power, but not a frozen agent`,
+    { needs: [driver, "vxlan"], long: driver === "ipvs" },
+    async (t) => {
+      const setting = { hosts: ALL, clients: ["client"], daemonArguments: ["--load-balancer", driver] };
+      await withCluster(t, "fo", { ...setting, timeoutMs: 120_000 }, async (cluster) => {
+        cluster.control(["network", "create", "shop"]);
+        const rotation = new Rotation(cluster);
+        await rotation.until(ALL, ALL);
+        const held = await rotation.hold(H1, H3);
+        t.teardown(() => void held.destroy());
+        cluster.pauseManager(H1);
+
+        process.kill(cluster.pid(H3), "SIGSTOP");
+        try {
+          await passed(NOTICE_MS);
+          await rotation.until([H1, H2], ALL);
+        } finally {
+          process.kill(cluster.pid(H3), "SIGCONT");
+        }
+
+        const open = cluster.block(H3, { port: VXLAN_PORT, direction: "in" });
+        const early = ALL.map(() => rotation.connectTo(H1));
+        const answers = await Promise.all(early.map((socket) => ask(socket)));
+        for (const socket of early) socket.destroy();
+        t.deepEqual([...new Set(answers)].sort(), [H1, H2], "the SYN that went to host3 is repeated to another host");
+        await rotation.until([H1, H2], [H1, H2]);
+        await rotation.until([H3], [H3]);
+        open();
+        await rotation.until(ALL, ALL);
+        t.is(await ask(held), H3, "an established connection outlives the outage");
+
+        rotation.kill(H2);
+        await rotation.until([H1, H3], [H1, H3]);
+        await cluster.install(H3);
+        await rotation.until([H3], [H1, H3]);
+
+        await cluster.powerOff(H3);
+        await rotation.until([H1], [H1]);
+      });
+    },
+  );
+}

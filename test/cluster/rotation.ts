@@ -1,0 +1,105 @@
+/** A service with a task on every host, and the hosts whose tasks get new connections. It needs no manager once it runs. */
+import type { Socket } from "node:net";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { connectTcp, openNamespace } from "../../netns/index.js";
+import { sandboxOfTask, taskProcess } from "../../scripts/demo/task-process.js";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { resolveIn } from "../../src/agent/probe/dns-probe.js";
+import { BUILD } from "../../src/host/installation.js";
+import { virtualIp } from "../deployments/request-load.js";
+import { running } from "./with-cluster.js";
+
+const SERVER = [process.execPath, join(BUILD, "../test/cluster/node-name-server.mjs")];
+/** How long a poll waits for an answer. A slow one only makes it poll again. */
+const POLL_TIMEOUT_MS = 2000;
+/** The same for an answer that must come. */
+const TIMEOUT_MS = 120_000;
+
+/** Sends a request. @returns the answering host, or the error */
+export function ask(socket: Socket, timeoutMs = TIMEOUT_MS): Promise<string> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, timeoutMs, "no answer");
+    const finish = (outcome: string) => {
+      clearTimeout(timer);
+      resolve(outcome);
+    };
+    socket.once("data", (data) => finish(String(data)));
+    socket.on("error", (error: NodeJS.ErrnoException) => finish(error.code ?? error.message));
+    socket.write("?");
+  });
+}
+
+export class Rotation {
+  readonly #cluster: Cluster;
+  readonly #taskIds: ReadonlyMap<string, string>;
+  readonly #virtualIp: string;
+  readonly #isPublished: boolean;
+
+  /** Creates the service "web" on the network "shop", which must exist. @param flags more flags of `service create` */
+  constructor(cluster: Cluster, flags: readonly string[] = ["--publish", "8080:80"]) {
+    this.#cluster = cluster;
+    cluster.control([
+      ...["service", "create", "--name", "web", "--mode", "global", "--network", "shop"],
+      ...["--env", "NODE_NAME={{.Node.Hostname}}", ...flags, "--", ...SERVER],
+    ]);
+    this.#taskIds = new Map(running(cluster, "web").map(({ node, id }) => [node, id]));
+    this.#virtualIp = virtualIp(cluster, "web");
+    this.#isPublished = flags.includes("--publish");
+  }
+
+  kill(host: string): void {
+    process.kill(taskProcess(this.#taskIds.get(host)!), "SIGKILL");
+  }
+
+  /** Connects from the host "client" to the published port of a host. */
+  connectTo(host: string): Socket {
+    using namespace = openNamespace(this.#cluster.host("client").namespace);
+    return connectTcp(namespace, { address: this.#cluster.host(host).address, port: 8080 });
+  }
+
+  /** Returns a connection through one host to the task of another. */
+  async hold(entry: string, host: string): Promise<Socket> {
+    let socket: Socket | undefined;
+    await this.#cluster.until(`${entry} connects to ${host}`, async () => {
+      socket?.destroy();
+      socket = this.connectTo(entry);
+      return (await ask(socket, POLL_TIMEOUT_MS)) === host;
+    });
+    return socket!;
+  }
+
+  /** Waits until the published port, the virtual IP and DNS lead to the tasks of exactly these hosts, as each of the entries sees them. */
+  async until(entries: readonly string[], hosts: readonly string[]): Promise<void> {
+    const wanted = { port: this.#isPublished ? hosts : [], virtualIp: hosts, addresses: hosts.length };
+    let seen: unknown;
+    try {
+      for (const entry of entries) {
+        await this.#cluster.until(`${entry} uses the tasks of ${hosts.join(", ")}`, async () => {
+          seen = await this.#look(entry);
+          return isDeepStrictEqual(seen, wanted);
+        });
+      }
+    } catch (error) {
+      throw new Error(`${(error as Error).message}; it has ${JSON.stringify(seen)}`);
+    }
+  }
+
+  async #look(entry: string): Promise<object> {
+    using sandbox = openNamespace(sandboxOfTask(this.#taskIds.get(entry)!));
+    const [port, virtualIp, addresses] = await Promise.all([
+      this.#isPublished ? this.#answers(() => this.connectTo(entry)) : [],
+      this.#answers(() => connectTcp(sandbox, { address: this.#virtualIp, port: 80 })),
+      resolveIn(sandbox.fd, "tasks.web", POLL_TIMEOUT_MS),
+    ]);
+    return { port, virtualIp, addresses: addresses?.length };
+  }
+
+  /** Opens two rounds of connections. @returns the distinct answers */
+  async #answers(connect: () => Socket): Promise<readonly string[]> {
+    const sockets = Array.from({ length: 2 * this.#taskIds.size }, connect);
+    const answers = await Promise.all(sockets.map((socket) => ask(socket, POLL_TIMEOUT_MS)));
+    for (const socket of sockets) socket.destroy();
+    return [...new Set(answers)].sort();
+  }
+}
