@@ -1,12 +1,16 @@
 /** Tests the real agent session against real managers as they come and go. */
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import test from "ava";
 import { DispatcherSession } from "../../../src/agent/session/dispatcher-session.js";
+import type { DispatcherError } from "../../../src/agent/session/dispatcher-transport.js";
 import { ManagerList } from "../../../src/agent/session/manager-picker.js";
 import { Managers } from "../../../src/agent/session/managers.js";
 import { describeNode } from "../../../src/agent/session/node-description.js";
 import { AssignmentSet } from "../../../src/agent/worker/assignment-set.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import {
+  NodeDescription,
   NodeRole,
   NodeStatus_State as NodeState,
   TaskState,
@@ -74,4 +78,35 @@ test("an agent's session by the stream: it moves to another manager and goes on,
   await group.until("five run", () => running(survivor).length === 5);
   t.is(survivor.node(id)?.status?.state, NodeState.READY);
   t.deepEqual(resyncs, []);
+});
+
+test("the session and the link leave a suspected manager that is silent, and then prefer another", async (t) => {
+  const leader = await (await ManagerGroup.start(t, 1)).leader();
+  const silent = createServer((socket) => t.teardown(() => void socket.destroy())).listen(0, "127.0.0.1");
+  t.teardown(() => void silent.close());
+  await once(silent, "listening");
+  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const left = new Set<string>();
+  const managers = new Managers({
+    identity: agentIdentity(leader.manager.store, nodeId(9)),
+    list: new ManagerList([address, leader.address]),
+    random: () => 0,
+    now: () => 0,
+    onSilent: (silentAddress) => left.add(silentAddress),
+  });
+  t.teardown(() => managers.close());
+  const link = managers.link();
+  link.stream.on("error", () => {});
+  const transport = managers.session();
+  const error = await new Promise<DispatcherError>((end) => {
+    const stream = transport.session("", NodeDescription.fromPartial({}), { message: () => {}, end });
+    t.teardown(() => stream.cancel());
+    managers.suspect(address);
+  });
+  t.deepEqual([error.message, error.silent, [...left]], ["no response from the manager", true, [address]]);
+  link.stream.cancel();
+  link.close();
+  transport.close();
+  managers.session().close();
+  t.is(managers.sessionAddress, leader.address);
 });
