@@ -47,6 +47,15 @@ test("node ls says why a node that has an engine runs no containers", async (t) 
   t.is(stderr, "host2: cannot run containers: the engine is Podman\n");
 });
 
+test("node ls names a broken path below the table, apart from other notes", async (t) => {
+  const { peer } = t.context;
+  const note = "host2 cannot be reached from host1 by UDP 4789";
+  peer.nodes = [HOST1, { ...HOST2, status: { ...HOST2.status!, message: `it has a clone; stop it; ${note}` } }];
+  const { stdout, stderr } = await tsctl(peer, "node", "ls");
+  t.regex(stdout, /host2 +Ready .* no\n$/);
+  t.is(stderr, `${note}\nhost2: it has a clone; stop it\n`);
+});
+
 test("an empty list prints its header, [] or nothing", async (t) => {
   const { peer } = t.context;
   peer.nodes = [];

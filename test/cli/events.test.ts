@@ -2,6 +2,7 @@
 import test from "ava";
 import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
+  NodeStatus_State as NodeState,
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -34,6 +35,13 @@ const inState = (state: TaskState, err = ""): Known => ({
   value: { ...task, status: { ...task.status!, state, err } },
 });
 
+const node = (state: NodeState, message = ""): Known => ({
+  $case: "node",
+  value: { ...HOST1, status: { state, message, addr: "" } },
+});
+const [ready, down] = [node(NodeState.READY), node(NodeState.DOWN, "heartbeat failure")];
+const cutOff = node(NodeState.READY, "host1 cannot be reached from host2 by ESP");
+
 const CASES: readonly (readonly [string, WatchMessage_Event, RegExp | undefined])[] = [
   ["a service is made", event(1, service(web)), /service create \S+ \(name=web\)$/],
   ["it is removed", event(4, service(web)), /^2026-01-31T12:00:00\.000Z service remove \S+ \(name=web\)$/],
@@ -45,6 +53,10 @@ const CASES: readonly (readonly [string, WatchMessage_Event, RegExp | undefined]
   ["it is prepared", event(2, inState(TaskState.PREPARING), inState(TaskState.ACCEPTED)), undefined],
   ["it is forgotten", event(4, inState(TaskState.FAILED)), undefined],
   ["a node is looked at", event(2, { $case: "node", value: HOST1 }, { $case: "node", value: HOST1 }), undefined],
+  ["its path breaks", event(2, cutOff, ready), /brokenpath\.new=host1 cannot be reached .* ESP, brokenpath\.old=\)$/],
+  ["its path is back", event(2, ready, cutOff), /\(name=host1, brokenpath\.new=, brokenpath\.old=host1 cannot/],
+  ["it goes down instead", event(2, down, cutOff), /\(name=host1, state\.new=down, state\.old=ready\)$/],
+  ["it returns", event(2, ready, down), /\(name=host1, state\.new=ready, state\.old=down\)$/],
 ];
 
 for (const [what, change, line] of CASES) {

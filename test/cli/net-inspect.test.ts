@@ -79,6 +79,15 @@ test("the summary: counts by kind, every drifted object, destinations, DNS, path
   t.true(text.endsWith("\n1 node did not respond completely; 3 objects drifted on 1 node\n"));
 });
 
+test("a broken path is named before the verdict, and its destinations say why they get no connections", (t) => {
+  const note = "host2 cannot be reached from host1 by UDP 4789";
+  const near = observed("host1", [item("destination", "10.0.1.2 > 10.0.1.3", 0, { found: "unreachable" })]);
+  const far = { ...observed("host2", []), brokenPaths: { notes: [note] } };
+  const text = renderObservations("Network shop", [near, far], { ...PLAIN, all: false });
+  t.regex(text, /^ {2}10\.0\.1\.2 > 10\.0\.1\.3 +network shop +0 +0 +unreachable$/m);
+  t.true(text.endsWith(`\n\n${note}\nno drift\n`));
+});
+
 test("drift that needs manual repair shows its command in full", (t) => {
   const remedy = "nft insert rule inet filter forward oifname tswarm0 accept";
   const shut = item("firewall", "to tasks", ItemState.ITEM_DIFFERENT, { remedy });

@@ -23,6 +23,7 @@ import { TurnHost } from "./virtual-timers.js";
 import type { SimulatedDisk } from "./volumes/disk.js";
 import { nodeLink } from "./volumes/node-link.js";
 import { SimulatedNodeVolumes } from "./volumes/node-volumes.js";
+import { SimulatedProbes } from "./volumes/probes.js";
 
 /** The protocol that an agent uses with managers. */
 export type AgentKind =
@@ -36,6 +37,7 @@ export class AgentHost {
   readonly host: FakeHost;
   /** Whether the node is shut down permanently. */
   isGone = false;
+  hasPower = false;
   worker: Worker | undefined;
   session: DispatcherSession | undefined;
   /** How many more assignment messages are dropped before the connection breaks. */
@@ -59,6 +61,7 @@ export class AgentHost {
   ) {
     this.#world = world;
     this.#managers = managers;
+    world.kernels.set(nodeId, this);
     this.#random = new SeededRandom(world.seed, `agent ${name}`);
     this.machine = new TurnHost(name, world.turns, undefined, (process) => world.lines.died(process));
     this.#disk = world.volumes?.addDisk(nodeId);
@@ -75,6 +78,7 @@ export class AgentHost {
 
   start(): void {
     if (this.isUp || this.isGone) return;
+    this.hasPower = true;
     const process = this.machine.start();
     this.machine.perform(() => this.#run(process));
   }
@@ -90,6 +94,7 @@ export class AgentHost {
     this.machine.kill();
     this.worker = undefined;
     this.session = undefined;
+    this.hasPower = !power;
     if (power) this.host.losePower();
   }
 
@@ -97,6 +102,7 @@ export class AgentHost {
   end(): void {
     this.crash(true);
     this.isGone = true;
+    this.hasPower = false;
     this.host.losePower();
   }
 
@@ -166,6 +172,7 @@ export class AgentHost {
       nodeId: this.nodeId,
       hostname: this.name,
       handlers: new SimulatedNodeVolumes(this.#world, disk, process, this.#random).handlers,
+      probes: new SimulatedProbes(this.#world, this.name, process),
       managers: new ManagerPicker(list, this.#random.next),
       clientOf: (address) => this.#client(process, address),
       reaches: (address) => exchange.at(address) !== undefined && network.passes(this.name, address),

@@ -33,6 +33,8 @@ export class ClusterWorld extends World {
   /** Undefined when the nodes have no volumes. */
   readonly volumes: VolumeRules | undefined;
   readonly heartbeatMs: number;
+  /** The kernels of the nodes, which answer probes, by node id. */
+  readonly kernels = new Map<string, { readonly name: string; readonly hasPower: boolean }>();
   readonly newCluster: NewCluster;
   readonly flaws: PlantedInCluster;
   readonly #managers = new WeakMap<Manager, SimulatedManager>();

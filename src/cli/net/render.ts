@@ -44,8 +44,13 @@ const DESTINATION_COLUMNS: readonly Column<ObservedItem>[] = [
   { title: "PLACE", value: ({ place }) => place },
   { title: "WEIGHT", value: ({ weight }) => String(weight), align: "right" },
   { title: "CONNECTIONS", value: ({ connections }) => String(connections), align: "right" },
-  { title: "STATE", value: itemState },
+  { title: "STATE", value: destinationState },
 ];
+
+/** Names the state of a destination, or the reason why one that is present gets no new connections. */
+function destinationState(item: ObservedItem): string {
+  return !isDrifted(item) && item.weight === 0 && item.found !== "" ? item.found : itemState(item);
+}
 
 const DNS_COLUMNS: readonly Column<ObservedItem>[] = [
   { title: "DNS NAME", value: ({ key }) => key },
@@ -60,7 +65,8 @@ export function renderObservations(title: string, nodes: readonly NodeObservatio
   const { drifted, silentNodes } = tally(nodes);
   const end = colour(drifted + silentNodes === 0 ? GREEN : RED, verdict(nodes));
   const pages = nodes.map((node) => renderNode(node, options, colour));
-  return `${[`${colour(BOLD, visible(title))}\n`, ...pages].join("\n")}\n${end}\n`;
+  const broken = nodes.flatMap(({ brokenPaths }) => brokenPaths?.notes ?? []).map((note) => colour(RED, visible(note)));
+  return `${[`${colour(BOLD, visible(title))}\n`, ...pages, ...broken, end].join("\n")}\n`;
 }
 
 function renderNode(

@@ -3,6 +3,7 @@ import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/doc
 import { NODE_FILTERS } from "../../client/filters.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -84,14 +85,16 @@ export const listNodesCommand: Action = async (invocation) => {
   });
   const recovering = new Set(local?.peers.flatMap((peer) => (peer.recovering ? [peer.nodeId] : [])));
   const problemsOf = (node: Node) => [
-    // The status message of a node that is not ready is its reason, which the table shows already.
-    ...(node.status?.state === NodeState.READY && node.status.message !== "" ? [node.status.message] : []),
+    ...otherNotes(node),
     ...(recovering.has(node.id) ? [RECOVERING] : []),
     ...unfitEngine(node),
     ...(diskProblem(node) ? [diskProblem(node)!] : []),
     ...problems(node),
   ];
-  const remarks = nodes.flatMap((node) => problemsOf(node).map((problem) => `${nodeName(node)}: ${problem}`));
+  const remarks = nodes.flatMap((node) => [
+    ...pathNotesOf(node),
+    ...problemsOf(node).map((problem) => `${nodeName(node)}: ${problem}`),
+  ]);
   printRemarks(invocation, remarks, "tsctl node ls");
   return undefined;
 };
@@ -107,6 +110,14 @@ export const NODE_LS_COMMAND: CommandDefinition = {
   },
   run: listNodesCommand,
 };
+
+/** Returns a ready node's status message, if any, without the notes on paths. That of another node is its reason, which the table shows already. */
+function otherNotes(node: Node): readonly string[] {
+  if (node.status?.state !== NodeState.READY) return [];
+  const paths = pathNotesOf(node);
+  const others = node.status.message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));
+  return others.length === 0 ? [] : [others.join(NOTE_SEPARATOR)];
+}
 
 function isoTime(timeMs: number | undefined): string {
   return timeMs === undefined ? "" : new Date(timeMs).toISOString();

@@ -16,6 +16,7 @@ import {
   type WatchMessage_Event,
 } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { timestampMs } from "../../api/time.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import { nodeName, taskName } from "../objects.js";
@@ -69,7 +70,7 @@ export function describeEvent(
   }
   const before = factsOf(oldObject.Object);
   const changes = Object.entries(facts).flatMap(([key, value]) =>
-    before[key] === value ? [] : [[`${key}.new`, value] as const, [`${key}.old`, before[key] ?? ""] as const],
+    (before[key] ?? "") === value ? [] : [[`${key}.new`, value] as const, [`${key}.old`, before[key] ?? ""] as const],
   );
   const isSpecSame = specOf(now) === specOf(oldObject.Object);
   if (changes.length === 0 && isSpecSame) return undefined;
@@ -96,13 +97,16 @@ function factsOf(object: EventObject): Facts {
   return object.$case === "service" ? serviceFacts(object.value) : {};
 }
 
-function nodeFacts({ spec, status, managerStatus }: Node): Facts {
+function nodeFacts(node: Node): Facts {
+  const { spec, status, managerStatus } = node;
   return {
     availability: formatEnum(Availability, spec?.availability),
     role: formatEnum(NodeRole, spec?.desiredRole),
     state: formatEnum(NodeState, status?.state),
     reachability: managerStatus ? formatEnum(Reachability, managerStatus.reachability) : "",
     leader: managerStatus ? String(managerStatus.leader) : "",
+    // The status of a node that is not ready says nothing of its paths, which does not mean that they are back.
+    ...(status?.state === NodeState.READY && { brokenpath: pathNotesOf(node).join(NOTE_SEPARATOR) }),
   };
 }
 

@@ -20,6 +20,7 @@ import { DebouncedFlusher } from "./debounced-flusher.js";
 import type { LeaderLink } from "./leader-link.js";
 import { LeaderSwitch } from "./leader-switch.js";
 import { HeartbeatPeriod, NodeSessions, type SessionOrigin } from "./node-sessions.js";
+import { OverdueHeartbeats } from "./overdue-heartbeats.js";
 import { SessionUpdates } from "./session-updates.js";
 import type { StatusReport } from "./status-collector.js";
 
@@ -56,6 +57,7 @@ const LEADERLESS = unavailable("this manager lost contact with the leader: try a
 export class Dispatcher {
   readonly #options: DispatcherOptions;
   readonly #sessions: NodeSessions;
+  readonly #overdue: OverdueHeartbeats;
   readonly #agentSessions = new Map<string, AgentSession>();
   /** The pending registrations of each node; a node that retries has more than one. */
   readonly #registering = new Map<string, Set<PendingRegistration>>();
@@ -82,6 +84,7 @@ export class Dispatcher {
       (nodeId, graceMs) => this.#ended(nodeId, graceMs),
     );
     this.#leader = new LeaderSwitch(clock, () => this.#leaderlessTimeoutMs);
+    this.#overdue = new OverdueHeartbeats(clock, (nodeId, isOverdue) => this.#leader.overdue(nodeId, isOverdue));
   }
 
   start(): void {
@@ -127,6 +130,7 @@ export class Dispatcher {
       this.#cancelLeaderlessTimeout = undefined;
       this.#isServing = true;
       this.#leader.attach(link, this.#sessions.held());
+      for (const nodeId of this.#overdue.nodeIds) this.#leader.overdue(nodeId, true);
       return;
     }
     this.#leader.detach();
@@ -193,12 +197,12 @@ export class Dispatcher {
 
   /** Takes a heartbeat. @returns the milliseconds within which the next one is expected @throws StatusError */
   beat({ session }: AgentSession): number {
-    return this.#sessions.beat(session.nodeId, session.id);
+    return this.#overdue.expect(session.nodeId, this.#sessions.beat(session.nodeId, session.id));
   }
 
   /** Takes a heartbeat of a node that is told its period only when the period changes. */
   beatRegularly({ session }: AgentSession): number {
-    return this.#sessions.beatRegularly(session.nodeId, session.id);
+    return this.#overdue.expect(session.nodeId, this.#sessions.beatRegularly(session.nodeId, session.id));
   }
 
   /** Resolves when all reports have been written, except those that are refused. @throws StatusError */
@@ -238,7 +242,10 @@ export class Dispatcher {
   #open(nodeId: string, origin: SessionOrigin): AgentSession {
     const { store } = this.#options;
     const session = this.#sessions.open(nodeId, SUPERSEDED, origin);
+    // The leader may have been told that the earlier session was overdue while this one was being registered.
+    if (this.#overdue.nodeIds.has(nodeId)) this.#leader.overdue(nodeId, false);
     this.#closeAgentSession(nodeId);
+    this.#overdue.expect(nodeId, this.#period.settings.periodMs);
     const agentSession = new AgentSession({ session, store, updates: this.#updates, writer: this.#writer });
     this.#agentSessions.set(nodeId, agentSession);
     return agentSession;
@@ -248,6 +255,7 @@ export class Dispatcher {
     const agentSession = this.#agentSessions.get(nodeId);
     if (!agentSession) return;
     this.#agentSessions.delete(nodeId);
+    this.#overdue.forget(nodeId);
     this.#flusher.delete(agentSession);
     agentSession.close();
   }

@@ -20,6 +20,8 @@ export interface LeaderLink {
   report(nodeId: string, reports: readonly StatusReport[]): Promise<readonly RefusedReport[]>;
   /** Announces that a session has ended. @param graceMs how long the node still counts as alive */
   left(nodeId: string, graceMs: number): void;
+  /** Announces that a node's heartbeat has not come when it was due, or has come after all. */
+  overdue?(nodeId: string, isOverdue: boolean): void;
 }
 
 /** This error says that the outcome of a request is unknown: it must be repeated with the next leader. */

@@ -85,6 +85,11 @@ export class LeaderSwitch {
     this.#link?.left(nodeId, graceMs);
   }
 
+  /** Tells the current leader whether a node's heartbeat is overdue. */
+  overdue(nodeId: string, isOverdue: boolean): void {
+    this.#link?.overdue?.(nodeId, isOverdue);
+  }
+
   #submit<T>(ask: (link: LeaderLink) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#send({ sinceMs: this.#clock.now(), ask, resolve, reject });

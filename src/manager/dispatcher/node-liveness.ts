@@ -6,7 +6,7 @@
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
-import type { HeartbeatSettings } from "./node-sessions.js";
+import { DEFAULT_PERIOD_MS, type HeartbeatSettings } from "./node-sessions.js";
 import { countLosses, maxLosses, nextLossCheckMs } from "./partition-guard.js";
 
 /** A manager that holds node sessions, for the lifetime of its link to the leader. */
@@ -36,11 +36,20 @@ export interface NodeStatusChange {
 
 interface Entry {
   holder: SessionHolder | undefined;
+  /** Whether the holder waits for a heartbeat that was due. */
+  isOverdue: boolean;
   /** The time at which it was declared down; undefined while it is not down. */
   downSinceMs: number | undefined;
   /** The time at which an awaited node counts as down. */
   downAtMs: number;
   away: Omit<NodeStatusChange, "nodeId">;
+}
+
+/** A node that is down before its grace period has ended. */
+export interface EarlyLoss {
+  readonly change: NodeStatusChange;
+  /** The manager that still holds its session. */
+  readonly holder: SessionHolder | undefined;
 }
 
 /** The resolution of deadlines. It is small compared with a heartbeat period, and lets many nodes share one timer. */
@@ -54,6 +63,7 @@ const DISCONNECTED = {
   state: NodeState.DISCONNECTED,
   message: "node is currently trying to find new manager",
 } as const;
+const DOWN = { state: NodeState.DOWN, message: "heartbeat failure" } as const;
 const LEADER_CHANGED = {
   state: NodeState.UNKNOWN,
   message: "no heartbeat since the leader changed",
@@ -124,6 +134,34 @@ export class NodeLiveness {
     this.#await(nodeId, entry, nowMs + graceMs, nowMs);
   }
 
+  /** Records whether the holder of a node's session waits for a heartbeat that was due. */
+  overdue(nodeId: string, holder: SessionHolder, isOverdue: boolean): void {
+    const entry = this.#entries.get(nodeId);
+    if (entry?.holder === holder) entry.isOverdue = isOverdue;
+  }
+
+  /**
+   * Declares nodes down whose hosts seem dead, if their sessions are lost or overdue too, and as far as the partition guard allows. The others keep
+   * their deadlines, and so do all nodes when the operator has chosen the heartbeat period.
+   */
+  hostsDied(nodeIds: readonly string[], nowMs: number): readonly EarlyLoss[] {
+    if (this.#settings().periodMs !== DEFAULT_PERIOD_MS) return [];
+    const silent = nodeIds.filter((nodeId) => {
+      const entry = this.#entries.get(nodeId);
+      return entry && entry.downSinceMs === undefined && (!entry.holder || entry.isOverdue);
+    });
+    if (silent.length === 0) return [];
+    return silent.slice(0, this.#allowedLosses(nowMs)).map((nodeId) => {
+      const entry = this.#entries.get(nodeId)!;
+      const { holder } = entry;
+      if (holder) this.#held.get(holder)?.delete(nodeId);
+      this.#deadlines.delete(nodeId);
+      entry.holder = undefined;
+      entry.downSinceMs = nowMs;
+      return { change: { nodeId, ...DOWN }, holder };
+    });
+  }
+
   /** Records that a manager is unreachable or no longer leads, so that nobody vouches for its nodes. */
   holderGone(holder: SessionHolder, nowMs: number): void {
     const { periodMs, graceFactor } = this.#settings();
@@ -172,20 +210,24 @@ export class NodeLiveness {
   }
 
   #declareDown(nodeIds: readonly string[], nowMs: number): readonly NodeStatusChange[] {
-    const counts = countLosses(this.#known(), nowMs);
-    const allowed = Math.max(0, maxLosses(counts.nodes) - counts.lost);
+    const allowed = this.#allowedLosses(nowMs);
     const recheckMs = allowed < nodeIds.length ? nextLossCheckMs(this.#known(), nowMs) : 0;
     return nodeIds.map((nodeId, i) => {
       const entry = this.#entries.get(nodeId)!;
       if (i < allowed) {
         entry.downSinceMs = nowMs;
-        return { nodeId, state: NodeState.DOWN, message: "heartbeat failure" };
+        return { nodeId, ...DOWN };
       }
       this.#deadlines.set(nodeId, Math.max(recheckMs, nowMs + SLOT_MS));
       const message =
         "heartbeat failure; not marked down: too many nodes stopped responding at once, so the managers may be partitioned";
       return { nodeId, state: NodeState.UNKNOWN, message };
     });
+  }
+
+  #allowedLosses(nowMs: number): number {
+    const counts = countLosses(this.#known(), nowMs);
+    return Math.max(0, maxLosses(counts.nodes) - counts.lost);
   }
 
   *#known() {
@@ -203,6 +245,7 @@ export class NodeLiveness {
 
   #hold(nodeId: string, entry: Entry, holder: SessionHolder): void {
     entry.holder = holder;
+    entry.isOverdue = false;
     this.#deadlines.delete(nodeId);
     const held = getOrAdd(this.#held, holder, () => new Set());
     held.add(nodeId);
@@ -211,6 +254,7 @@ export class NodeLiveness {
   #entry(nodeId: string): Entry {
     return getOrAdd(this.#entries, nodeId, () => ({
       holder: undefined,
+      isOverdue: false,
       downSinceMs: undefined,
       downAtMs: 0,
       away: DISCONNECTED,

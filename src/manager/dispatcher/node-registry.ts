@@ -24,6 +24,7 @@ export interface NodeRegistration extends SessionOrigin {
 }
 
 interface Registration extends NodeRegistration {
+  readonly message: string;
   isRefused: boolean;
 }
 
@@ -44,10 +45,11 @@ export class NodeRegistry {
   /**
    * Registers a node that has connected, and makes it READY. This is written in any case, so that a manager that has applied it has also applied all
    * that other managers told the node.
+   * @param message the node's status message
    * @throws StatusError PERMISSION_DENIED for a node that was removed, RESOURCE_EXHAUSTED when too many connect at once
    */
-  async register(arrival: NodeRegistration): Promise<void> {
-    const registration = { ...arrival, isRefused: false };
+  async register(arrival: NodeRegistration, message = ""): Promise<void> {
+    const registration = { ...arrival, message, isRefused: false };
     await this.#registrations.add([registration]);
     if (registration.isRefused) throw permissionDenied(`node ${arrival.nodeId} was removed from the cluster`);
   }
@@ -95,7 +97,7 @@ export class NodeRegistry {
 }
 
 function register(tx: Transaction, registration: Registration): void {
-  const { nodeId, description, address } = registration;
+  const { nodeId, description, address, message } = registration;
   const [cluster] = tx.all("cluster");
   registration.isRefused = cluster !== undefined && Object.hasOwn(cluster.blacklistedCertificates, nodeId);
   if (registration.isRefused) return;
@@ -103,7 +105,7 @@ function register(tx: Transaction, registration: Registration): void {
   const node: Node = {
     ...(known ?? newNode(nodeId, NodeRole.WORKER, cluster)),
     description,
-    status: { state: NodeState.READY, message: "", addr: address },
+    status: { state: NodeState.READY, message, addr: address },
   };
   if (known) tx.update("node", node);
   else tx.create("node", node);

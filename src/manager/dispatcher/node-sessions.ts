@@ -208,7 +208,7 @@ function notifyEnd(session: Entry, error: Error): void {
 }
 
 /** SwarmKit's default heartbeat period. */
-const DEFAULT_PERIOD_MS = 5000;
+export const DEFAULT_PERIOD_MS = 5000;
 /** A node is down after this many heartbeat periods of silence, as in SwarmKit. */
 const GRACE_FACTOR = 3;
 /** After a leader change, nodes have this many heartbeat periods to reconnect: twice the usual grace, as in SwarmKit. */

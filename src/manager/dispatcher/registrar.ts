@@ -9,6 +9,7 @@ import { timestampMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
 import type { Log } from "../../log/log.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -55,6 +56,9 @@ export class Registrar {
   readonly #origins = new Map<string, SessionOrigin>();
   /** Nodes whose identity a cloned machine also claims, each with the function that cancels the expiry of that report. */
   readonly #cloned = new Map<string, () => void>();
+  /** What the status messages of ready nodes say of cloned machines and of broken paths, by node id. */
+  readonly #cloneNotes = new Map<string, string>();
+  readonly #pathNotes = new Map<string, string>();
   /** Nodes that are DOWN, and the time at which their tasks become orphaned. */
   readonly #orphans = new DeadlineWheel<string>(ORPHAN_SLOT_MS);
   readonly #orphanTimer: DeadlineTimer;
@@ -98,7 +102,11 @@ export class Registrar {
       downSinceMs: timestampMs(node.meta?.updatedAt),
     }));
     this.#liveness.begin(before, clock.now());
-    for (const node of seen) this.#updateOrphanDeadline(node);
+    for (const node of seen) {
+      this.#updateOrphanDeadline(node);
+      const notes = pathNotesOf(node);
+      if (notes.length > 0) this.#pathNotes.set(node.id, notes.join(NOTE_SEPARATOR));
+    }
     this.#arm();
     this.#attempt("orphan the tasks of removed nodes", this.#registry.orphanTasksOfGoneNodes());
   }
@@ -122,6 +130,7 @@ export class Registrar {
       arrive: (arrival, held) => this.#arrive(link, arrival, held),
       report: (nodeId, reports) => this.#report(nodeId, reports),
       left: (nodeId, graceMs) => this.#left(link, nodeId, graceMs),
+      overdue: (nodeId, isOverdue) => this.#liveness.overdue(nodeId, link, isOverdue),
     });
     return link;
   }
@@ -132,6 +141,32 @@ export class Registrar {
     if (this.#stopped) return;
     this.#liveness.holderGone(link, this.#options.clock.now());
     this.#arm();
+  }
+
+  /** Declares nodes down whose hosts seem dead, as far as {@link NodeLiveness.hostsDied} agrees. @returns those nodes */
+  hostsDied(nodeIds: readonly string[]): readonly string[] {
+    if (this.#stopped) return [];
+    const losses = this.#liveness.hostsDied(nodeIds, this.#options.clock.now());
+    if (losses.length === 0) return [];
+    this.#write(losses.map(({ change }) => change));
+    for (const { change, holder } of losses) (holder as RegistrarLink | undefined)?.superseded([change.nodeId]);
+    this.#arm();
+    return losses.map(({ change }) => change.nodeId);
+  }
+
+  /** The notes on broken paths, by node id; at first those of the last leader. */
+  get pathNotes(): ReadonlyMap<string, string> {
+    return this.#pathNotes;
+  }
+
+  /** Changes the notes on the broken paths of some nodes, which their status shows while they are ready. @param notes "" removes one */
+  notePaths(notes: ReadonlyMap<string, string>): void {
+    if (this.#stopped) return;
+    for (const [nodeId, note] of notes) {
+      if (note === "") this.#pathNotes.delete(nodeId);
+      else this.#pathNotes.set(nodeId, note);
+    }
+    this.#write([...notes.keys()].map((nodeId) => this.#ready(nodeId)));
   }
 
   #claim(link: RegistrarLink, held: readonly HeldNode[]): void {
@@ -156,7 +191,8 @@ export class Registrar {
     if (!this.#limit.admit(nodeId, this.#options.clock.now())) {
       throw unavailable(`node ${nodeId} exceeded rate limit count of registrations`);
     }
-    await withLinkLostError(() => this.#registry.register(arrival));
+    this.#cloneNotes.delete(nodeId);
+    await withLinkLostError(() => this.#registry.register(arrival, this.#ready(nodeId).message));
     if (this.#stopped) throw new LinkLostError();
     const earlier = this.#liveness.arrived(nodeId, link) as RegistrarLink | undefined;
     this.#origins.set(nodeId, { instance: arrival.instance, address: arrival.address });
@@ -172,7 +208,6 @@ export class Registrar {
   /** Refuses a copied machine. The status of the node itself reports the copy for as long as the copy tries to connect. */
   #refuseClone({ nodeId, address }: NodeRegistration, first: SessionOrigin): Error {
     const { clock, log } = this.#options;
-    const setMessage = (message: string) => this.#write([{ nodeId, state: NodeState.READY, message }]);
     const forget = this.#cloned.get(nodeId);
     if (forget) forget();
     else
@@ -181,12 +216,15 @@ export class Registrar {
       nodeId,
       clock.after(CLONE_REPORT_MS, () => {
         this.#cloned.delete(nodeId);
-        if (!this.#stopped) setMessage("");
+        this.#cloneNotes.delete(nodeId);
+        if (!this.#stopped) this.#write([this.#ready(nodeId)]);
       }),
     );
-    setMessage(
+    this.#cloneNotes.set(
+      nodeId,
       `a machine at ${address} has the identity of this node, which is at ${first.address}; run "tsctl leave --force" on that machine`,
     );
+    this.#write([this.#ready(nodeId)]);
     return failedPrecondition(
       `node ${nodeId} is at ${first.address}, and this machine at ${address} has its identity: if it is a copy, run "tsctl leave --force" here, then join`,
     );
@@ -205,13 +243,21 @@ export class Registrar {
 
   /** Writes READY for a node that is held: a state that was written while its session began, or before that session was known, is out of date. */
   #markReady(node: Node | undefined): void {
-    if (!node || node.status?.state === NodeState.READY || !this.#liveness.holderOf(node.id)) return;
-    this.#write([{ nodeId: node.id, state: NodeState.READY, message: "" }]);
+    if (!node || !this.#liveness.holderOf(node.id)) return;
+    const ready = this.#ready(node.id);
+    if (node.status?.state !== ready.state || node.status.message !== ready.message) this.#write([ready]);
+  }
+
+  /** Returns the status that a node has while it is held. */
+  #ready(nodeId: string): NodeStatusChange {
+    const notes = [this.#cloneNotes.get(nodeId), this.#pathNotes.get(nodeId)].filter((note) => note !== undefined);
+    return { nodeId, state: NodeState.READY, message: notes.join(NOTE_SEPARATOR) };
   }
 
   #removed(nodeId: string): void {
     this.#liveness.removed(nodeId);
     this.#origins.delete(nodeId);
+    this.#pathNotes.delete(nodeId);
     this.#orphans.delete(nodeId);
   }
 
@@ -223,10 +269,11 @@ export class Registrar {
 
   /** Writes states, and retries until they are written or the term is over. */
   #write(changes: readonly NodeStatusChange[]): void {
-    const isStillValid = ({ nodeId, state }: NodeStatusChange) => {
+    const isStillValid = ({ nodeId, state, message }: NodeStatusChange) => {
       const isHeld = this.#liveness.holderOf(nodeId) !== undefined;
-      return isHeld === (state === NodeState.READY);
+      return state === NodeState.READY ? isHeld && message === this.#ready(nodeId).message : !isHeld;
     };
+    for (const { nodeId, state } of changes) if (state === NodeState.DOWN) this.#pathNotes.delete(nodeId);
     this.#registry.mark(changes, isStillValid).catch((error: unknown) => {
       if (this.#stopped || isTermOver(error)) return;
       this.#options.log(`dispatcher: cannot store the status of ${changes.length} nodes: ${error}`, "warning");
@@ -271,6 +318,7 @@ export class RegistrarLink implements SessionHolder, LeaderLink {
   readonly arrive: LeaderLink["arrive"];
   readonly report: LeaderLink["report"];
   readonly left: LeaderLink["left"];
+  readonly overdue: NonNullable<LeaderLink["overdue"]>;
 
   constructor(managerId: string, superseded: (nodeIds: readonly string[]) => void, link: LeaderLink) {
     this.managerId = managerId;
@@ -279,6 +327,7 @@ export class RegistrarLink implements SessionHolder, LeaderLink {
     this.arrive = link.arrive;
     this.report = link.report;
     this.left = link.left;
+    this.overdue = link.overdue ?? (() => {});
   }
 }
 

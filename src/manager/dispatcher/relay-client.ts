@@ -97,6 +97,10 @@ export class RelayClient implements LeaderLink {
     this.#enqueue({ event: { $case: "left", value: { nodeId, graceMs: Math.round(graceMs) } } });
   }
 
+  overdue(nodeId: string, isOverdue: boolean): void {
+    this.#enqueue({ event: { $case: "overdue", value: { nodeId, isOverdue } } });
+  }
+
   /** Closes the relay. Requests in flight fail with {@link LinkLostError}. */
   close(): void {
     if (this.#closed) return;

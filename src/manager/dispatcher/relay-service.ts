@@ -140,6 +140,9 @@ export class RelayService {
       case "left":
         relay.hold.left(event.value.nodeId, event.value.graceMs);
         return;
+      case "overdue":
+        relay.hold.overdue(event.value.nodeId, event.value.isOverdue);
+        return;
       default:
       // Any other event comes from a newer manager, and is ignored.
     }

@@ -29,6 +29,7 @@ import { KeyManager } from "../keymanager/key-manager.js";
 import { networkKeysService } from "../keymanager/network-keys-service.js";
 import { Inspector } from "../link/inspector.js";
 import { LinkService } from "../link/link-service.js";
+import { PathWatch } from "../link/path-watch.js";
 import { LogBroker } from "../logbroker/log-broker.js";
 import { ControlLoop } from "../loop/control-loop.js";
 import { ManagerStatusReconciler } from "../membership/manager-status-reconciler.js";
@@ -110,6 +111,7 @@ export class LeaderTerm implements Term {
   readonly #volumes: LeaderVolumes;
   readonly #relay: RelayService;
   readonly #links: LinkService;
+  readonly #paths: PathWatch;
   readonly #authority: LeaderAuthority;
   readonly #logs: LogBroker;
   readonly #options: LeaderTermOptions;
@@ -123,7 +125,9 @@ export class LeaderTerm implements Term {
     this.#options = options;
     this.registrar = new Registrar({ store, clock, managerNodeId: nodeId, log });
     this.#relay = new RelayService({ registrar: this.registrar, store, clock, identity, log });
-    this.#links = new LinkService({ store, clock, identity, log });
+    const ping = (id: string) => this.#links.ping(id);
+    this.#paths = new PathWatch({ store, clock, registrar: this.registrar, ping, log });
+    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, log });
     this.#authority = new LeaderAuthority({
       store,
       clock: options.clock,
@@ -181,6 +185,7 @@ export class LeaderTerm implements Term {
     this.registrar.start();
     this.#relay.start();
     this.#links.start();
+    this.#paths.start();
     const loop = (...reconcilers: ConstructorParameters<typeof ControlLoop>[2]) =>
       new ControlLoop(store, clock, reconcilers, log);
     const scheduler = new Scheduler(store, clock, { awaitsSurveys: true });
@@ -212,6 +217,7 @@ export class LeaderTerm implements Term {
     this.registrar.stop();
     this.#relay.stop(reason);
     this.#links.stop(reason);
+    this.#paths.stop();
     this.services.nodeCalls.stop(reason);
     this.#logs.stop(reason);
     this.#authority.stop();

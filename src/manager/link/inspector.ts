@@ -9,6 +9,7 @@ import {
   type ObserveResponse,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
+import { pathNotesOf } from "../../model/path-notes.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
@@ -43,7 +44,8 @@ export class Inspector {
   }
 
   async #observeNode(node: Node, request: ObserveRequest): Promise<NodeObservation> {
-    const about = { nodeId: node.id, hostname: hostname(node) };
+    const notes = pathNotesOf(node);
+    const about = { nodeId: node.id, hostname: hostname(node), ...(notes.length > 0 && { brokenPaths: { notes } }) };
     if (node.status?.state === NodeState.DOWN) return { ...about, error: "the node is down", result: undefined };
     try {
       const result = await this.#links.observe(node.id, request, OBSERVE_TIMEOUT_MS);

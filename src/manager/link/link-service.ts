@@ -22,6 +22,7 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { LinkAuthorizer } from "./link-authorizer.js";
 import { changesScope, nodeScope } from "./node-scope.js";
+import type { PathWatch } from "./path-watch.js";
 import { ManagerRelayMachine } from "./relay-machine.js";
 import { serviceRows } from "./service-rows.js";
 
@@ -29,6 +30,8 @@ export interface LinkServiceOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly identity: CallerIdentity;
+  /** Takes the reports of broken paths. */
+  readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget">;
   readonly log: Log;
 }
 
@@ -36,6 +39,11 @@ export interface LinkServiceOptions {
 const FLUSH_DELAY_MS = 3;
 /** How long a new leader waits for known nodes to publish their rows before it sends complete updates without them. It equals the default heartbeat grace. */
 const TAKEOVER_TIMEOUT_MS = 15_000;
+
+/** A request that the agents of every release answer, and with next to nothing, because no network has this id and nobody waits for this number. */
+const PING: ManagerMessage = {
+  message: { $case: "observe", value: { requestId: 0, networkId: "none", serviceId: "" } },
+};
 
 /** Combines what happens within a few milliseconds into one action. It only paces I/O: no decision depends on it. */
 export class Coalescer {
@@ -129,6 +137,12 @@ export class LinkService {
     return this.#links.has(nodeId);
   }
 
+  /** Makes a node's agent send something, if it is linked and alive. */
+  ping(nodeId: string): void {
+    const stream = this.#links.get(nodeId)?.stream;
+    if (stream && !stream.blocked) stream.send(PING);
+  }
+
   /** Asks a node's agent what its kernel holds. @throws Error when the agent is not linked, or does not answer in time */
   observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
     const link = this.#links.get(nodeId);
@@ -196,6 +210,7 @@ export class LinkService {
     } else if (event.kind === "node") {
       if (event.action === "remove" || isNewlyDown(event.object, event.previous)) {
         this.#machine.nodeGone(event.object.id);
+        this.#options.paths?.forget(event.object.id);
         // A link that is still open must begin anew, so that its agent publishes all its rows again.
         this.#close(event.object.id, unavailable(`node ${event.object.id} is marked down`));
       } else if (event.previous?.attachments !== event.object.attachments && this.#links.has(event.object.id)) {
@@ -247,6 +262,7 @@ export class LinkService {
     return {
       received: (message) => {
         if (!isCurrent()) return;
+        this.#options.paths?.heard(nodeId);
         this.#receive(nodeId, link, message);
         this.#flush.trigger();
       },
@@ -274,6 +290,9 @@ export class LinkService {
         return;
       case "observed":
         link.answers.get(message.value.requestId)?.(message.value);
+        return;
+      case "paths":
+        this.#options.paths?.reported(nodeId, message.value);
         return;
       default:
       // Any other message comes from a newer agent, and is ignored.

@@ -85,6 +85,48 @@ test("nodes beyond the partition guard's limit become unknown instead of down, a
   t.true(states(later, NodeState.DOWN).length > 0, "the losses of the first window do not count for ever");
 });
 
+const USUAL = { ...settings, periodMs: 5000 };
+const early = (census: NodeLiveness, ids: readonly string[]) =>
+  census.hostsDied(ids, START).map(({ change, holder }) => `${text([change])} at ${holder?.managerId ?? "nobody"}`);
+
+test("a dead host's node is down at once if its session is lost or overdue", (t) => {
+  const census = new NodeLiveness(() => USUAL);
+  const ids = ["awaited", "left", "overdue", "on time", "heard again", "moved", "idle1", "idle2"];
+  census.begin(before(...ids), START);
+  for (const id of ids.slice(1)) census.arrived(id, A!);
+  census.left("left", A!, 15_000, START);
+  for (const id of ["overdue", "heard again", "moved"]) census.overdue(id, A!, true);
+  census.overdue("heard again", A!, false);
+  census.arrived("moved", B!);
+  census.overdue("moved", A!, true);
+  t.deepEqual(early(census, [...ids, "unknown"]), [
+    "awaited DOWN at nobody",
+    "left DOWN at nobody",
+    "overdue DOWN at a",
+  ]);
+  t.deepEqual(early(census, ids), []);
+  t.deepEqual(census.claimed(["overdue"], A!), ["overdue"]);
+  t.is(census.nextMs, undefined);
+});
+
+test("dead hosts count towards the partition guard's limit, and those beyond it keep their deadlines", (t) => {
+  const census = new NodeLiveness(() => USUAL);
+  const ids = ["n1", "n2", "n3", "n4"];
+  census.begin(before(...ids), START);
+  census.arrived("n4", A!);
+  t.is(early(census, ids).length, 2);
+  t.deepEqual(early(census, ids), []);
+  t.deepEqual(text(census.sweep(START + 30_000, false)), ["n3 UNKNOWN"]);
+});
+
+test("a heartbeat period that the operator has set is not cut short for a dead host", (t) => {
+  for (const periodMs of [2000, 60_000]) {
+    const census = new NodeLiveness(() => ({ ...settings, periodMs }));
+    census.begin(before("n1"), START);
+    t.deepEqual(early(census, ["n1"]), []);
+  }
+});
+
 const event = fc.record({
   kind: fc.constantFrom("arrive", "claim", "left", "gone", "remove", "pass" as const),
   node: fc.nat(11),

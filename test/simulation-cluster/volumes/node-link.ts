@@ -7,11 +7,13 @@ import type { ManagerPicker } from "../../../src/agent/session/manager-picker.js
 import { AgentLinkService, ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
 import type { Log } from "../../../src/log/log.js";
 import type { SimulatedClient } from "../simulated-grpc.js";
+import type { SimulatedProbes } from "./probes.js";
 
 export interface NodeLinkOptions {
   readonly nodeId: string;
   readonly hostname: string;
   readonly handlers: readonly CallHandler[];
+  readonly probes: SimulatedProbes;
   readonly managers: ManagerPicker;
   readonly clientOf: (address: string) => SimulatedClient;
   /** Whether a connection to a manager would be established at present. */
@@ -22,17 +24,22 @@ export interface NodeLinkOptions {
 }
 
 export function nodeLink(options: NodeLinkOptions): LinkClient {
-  const { nodeId, hostname, handlers, managers, clientOf, reaches, now, random, log } = options;
+  const { nodeId, hostname, handlers, probes, managers, clientOf, reaches, now, random, log } = options;
   const open = (): OpenLink => {
     const address = managers.pick(now());
     const { client } = clientOf(address);
     const { path, requestSerialize, responseDeserialize } = AgentLinkService.link;
+    const stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+    probes.reportTo((value) => stream.write({ message: { $case: "paths", value } }));
     return {
       address,
-      stream: client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize),
+      stream,
       isConnected: () => reaches(address),
       connect: () => ({ client, release: () => undefined }),
-      close: (failure) => failure && managers.failed(address, failure, now()),
+      close: (failure) => {
+        probes.reportTo(undefined);
+        if (failure) managers.failed(address, failure, now());
+      },
     };
   };
   const directory = new RelayDirectory({ nodeId, hostname, tunnelAddress: "192.0.2.1" }, async () =>
