@@ -81,6 +81,8 @@ export interface AgentSettings {
   /** The TCP port at which the node listens while it is a manager. */
   readonly managerPort?: number | undefined;
   readonly loadBalancer: LoadBalancerSetting;
+  /** The cluster's choice, as the node has last heard it. */
+  readonly clusterLoadBalancer?: LoadBalancerSetting | undefined;
   readonly packetFilter: PacketFilterSetting;
   readonly containers: ContainerSettings;
 }
@@ -102,6 +104,8 @@ export interface AgentOptions {
   readonly onManagers: (managers: readonly WeightedPeer[]) => void;
   /** Called with the root certificates that the cluster trusts, in PEM. */
   readonly onRoots: (rootPem: string) => void;
+  /** Called with the cluster's choice of a load balancer, whether it has changed or not. */
+  readonly onLoadBalancer?: (choice: string) => void;
   /** Called when the node's registration with a dispatcher begins or ends. */
   readonly onRegistered: (registered: boolean) => void;
   /** Called with the reason why no dispatcher has registered the node. */
@@ -137,6 +141,7 @@ export class Agent {
   readonly #logs: LogListener;
   readonly #disk: DiskPressure;
   #isLeaving = false;
+  #facts: DataPlaneFacts;
 
   /** Starts the agent. @throws Error with a message of one line when the kernel lacks what a node needs */
   static async start(options: AgentOptions): Promise<Agent> {
@@ -151,6 +156,7 @@ export class Agent {
         underlayMtu,
         bridgeName: GATEWAY_BRIDGE,
         loadBalancer: settings.loadBalancer,
+        clusterLoadBalancer: settings.clusterLoadBalancer,
         packetFilter: settings.packetFilter,
         lookIntervalMs: RESYNC_INTERVAL_MS,
       },
@@ -173,6 +179,7 @@ export class Agent {
     const { nodeId, settings, underlay, log } = options;
     this.#options = options;
     this.#dataPlane = dataPlane;
+    this.#facts = facts;
     const owner = {
       nodeId,
       tunnelAddress: underlay.address,
@@ -281,7 +288,7 @@ export class Agent {
     });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),
-      describe: () => this.#describe(facts),
+      describe: () => this.#describe(this.#facts),
       assignments: this.#worker,
       onNode: (node) => {
         this.#network.onNode(node);
@@ -306,6 +313,7 @@ export class Agent {
         options.onRegistered(registered);
       },
       onBroken: options.onBroken,
+      onLoadBalancer: options.onLoadBalancer,
       log,
     });
     const tasks = taskAccess((taskId) => this.#worker.controller(taskId));
@@ -376,6 +384,16 @@ export class Agent {
       isIngress: ingress,
     }));
     return subnetClashes(formatRoutes(hostRoutes(GATEWAY_BRIDGE)), subnets).map(describeClash);
+  }
+
+  get facts(): DataPlaneFacts {
+    return this.#facts;
+  }
+
+  /** Moves the node to the load balancer that the cluster has chosen, where it can. The outcome is in {@link facts}. */
+  async followLoadBalancer(choice: LoadBalancerSetting): Promise<void> {
+    this.#facts = (await this.#dataPlane.followLoadBalancer(choice)) ?? this.#facts;
+    this.describeAnew();
   }
 
   /** Reports the node's description again, since it may have changed. */

@@ -9,6 +9,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { type DriverChoice, parseDriverChoice } from "../../model/load-balancing.js";
 import { taskSockets } from "../../model/local-sockets.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
@@ -27,6 +28,7 @@ import { type NodeContext, NodeManager } from "../manager/node-manager.js";
 import { version } from "../options.js";
 import { type Membership, otherManagers, unmarkJoining, writeMembership } from "../state/membership.js";
 import { openRunFolder } from "../state/run-folder.js";
+import { driverProblems } from "./load-balancer.js";
 import { onRemovedFromRaft, onRole } from "./role.js";
 import type { ManagerStart, ResumePlan } from "./start-plan.js";
 
@@ -222,6 +224,7 @@ export class ClusterNode {
       onNode: (node) => this.#onNode(node),
       onManagers: (managers) => this.#onManagers(managers),
       onRoots: (rootPem) => this.#identity?.onRoots(rootPem),
+      onLoadBalancer: (choice) => this.#onLoadBalancer(parseDriverChoice(choice)),
       onRegistered: (isRegistered) => {
         if (!isRegistered) return;
         this.#sessionError = undefined;
@@ -232,6 +235,7 @@ export class ClusterNode {
       log,
       onFailure: (error) => onFailure(`the data plane failed: ${error.message}`),
     });
+    for (const line of driverProblems(this.#agent.facts)) log(line, "warning");
   }
 
   /** The tasks of this node; undefined until the agent has started. */
@@ -260,7 +264,7 @@ export class ClusterNode {
   }
 
   get networkProblems(): readonly string[] {
-    return this.#agent?.networkProblems ?? [];
+    return this.#agent ? [...this.#agent.networkProblems, ...driverProblems(this.#agent.facts)] : [];
   }
 
   /** Resolves once the node is on some network of the cluster, or when the time has run out. */
@@ -348,7 +352,9 @@ export class ClusterNode {
       stateDir: state.path,
       hostname: this.hostname,
       dataPathPort: this.dataPathPort,
+      managerPort: parseHostPort(this.#listenAddress)?.port,
       loadBalancer,
+      clusterLoadBalancer: this.#membership.settings.clusterLoadBalancer,
       packetFilter,
       containers: { ...containers, apiSockets: engineApi.isOn ? taskSockets(sockets) : undefined },
     };
@@ -407,10 +413,30 @@ export class ClusterNode {
     const { settings } = this.#membership;
     this.#saveMembership({ ...this.#membership, settings: { ...settings, dataPathPort } });
     this.#context.log(`the cluster's data path uses UDP port ${dataPathPort}`);
+    this.#serialize(() => this.#restartAgent());
+  }
+
+  /** Follows the cluster's choice. It is saved first, so that a start after a crash completes the change. */
+  #onLoadBalancer(choice: DriverChoice | undefined): void {
+    const { settings } = this.#membership;
+    if (choice === undefined || choice === (settings.clusterLoadBalancer ?? "auto")) return;
+    this.#saveMembership({ ...this.#membership, settings: { ...settings, clusterLoadBalancer: choice } });
     this.#serialize(async () => {
-      await this.#agent?.stop();
-      if (!this.#isStopping) await this.#startAgent();
+      const { log } = this.#context;
+      const agent = this.#agent!;
+      const { balancesIpv6 } = agent.facts;
+      await agent.followLoadBalancer(choice);
+      if (this.#isStopping) return;
+      log(`the cluster's load balancer is now ${choice}: this node uses ${agent.facts.loadBalancer}`);
+      for (const line of driverProblems(agent.facts)) log(line, "warning");
+      // The name server's answers depend on it.
+      if (agent.facts.balancesIpv6 !== balancesIpv6) await this.#restartAgent();
     });
+  }
+
+  async #restartAgent(): Promise<void> {
+    await this.#agent?.stop();
+    if (!this.#isStopping) await this.#startAgent();
   }
 
   #serialize(change: () => Promise<void>): void {
