@@ -111,6 +111,12 @@ export class GossipNode implements GossipGroup {
       this.#step((machine, nowMs) => machine.broadcast(key, payload, nowMs));
   }
 
+  /** Returns an encrypted ping for a member, which answers it to whichever socket sends it; undefined without keys. */
+  sealedPing(name: string): Uint8Array | undefined {
+    const keys = this.#keys.ring;
+    return keys && sealDatagram(keys, encodeMessage({ kind: "ping", sequence: 0, name, source: undefined }));
+  }
+
   #fits({ length }: Uint8Array, maxBytes: number): boolean {
     if (length > maxBytes)
       this.#options.log(`a gossip message of ${length} bytes is not sent: the limit is ${maxBytes}`, "warning");

@@ -57,6 +57,10 @@ export class AgentGossip {
     return { problem, members: this.#group.members(), paths: this.#peers.paths };
   }
 
+  sealedPing(name: string): Uint8Array | undefined {
+    return this.#group.sealedPing(name);
+  }
+
   onKeys(keys: readonly EncryptionKey[]): void {
     this.#group.setKeys(keys.filter(({ subsystem }) => subsystem === GOSSIP_KEYS));
   }

@@ -323,7 +323,7 @@ export class Agent {
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
-        ...probeAccess(nodeId),
+        ...probeAccess(nodeId, (name) => this.#gossip.sealedPing(name)),
         ...membersAccess(() => this.#gossip.view()),
         ...(this.#containers?.lookUps ?? []),
       ],
