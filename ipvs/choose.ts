@@ -6,6 +6,7 @@ import { findIptables, type IptablesCommands, type IptablesFlavour } from "../ne
 import { kernelHasIpv6 } from "../netns/packet-filter/kernel-families.js";
 import { closePending } from "./deferred-close.js";
 import { FwmarkLoadBalancer } from "./fwmark/driver.js";
+import type { Marking } from "./fwmark/mark-sets.js";
 import { probeAlgorithms } from "./fwmark/schedulers.js";
 import {
   type Algorithm,
@@ -27,8 +28,10 @@ export interface RefusedDriver {
 export type LoadBalancerChoice =
   | {
       readonly name: LoadBalancerName;
-      /** The iptables flavour that sets the firewall marks; only with `ipvs`. */
+      /** The iptables flavour that sets the firewall marks, unless nf_tables does; only with `ipvs`. */
       readonly iptables?: IptablesFlavour;
+      /** How packets get their firewall marks; only with `ipvs`. */
+      readonly marking?: Marking;
       readonly refused: readonly RefusedDriver[];
       readonly balancesIpv6: boolean;
       /** The algorithms that the driver has on this kernel. */
@@ -64,6 +67,15 @@ const PROBE: readonly VirtualService[] = [
   },
   { id: "probe/empty", mark: MARK_MIN + 1, published: [{ protocol: "tcp", port: 1 }], destinations: [] },
 ];
+
+/** Source hash needs a kernel module of its own, nft_hash. */
+const PROBE_HASHED: VirtualService = {
+  id: "probe/hashed",
+  mark: MARK_MIN + 2,
+  published: [{ protocol: "tcp", port: 2 }],
+  destinations: [{ address: "10.0.0.2", weight: 1 }],
+  algorithm: "source-hash",
+};
 
 const PROBE_IPV6: readonly VirtualService[] = [
   {
@@ -108,14 +120,15 @@ export function chooseLoadBalancer(
 interface UsableDriver extends Required<DriverFeatures> {
   readonly create: () => LoadBalancer;
   readonly iptables?: IptablesFlavour;
+  readonly marking?: Marking;
   readonly ipv6Refusal?: string;
 }
 
 function tryNftables(): UsableDriver | string {
   const make = (features: DriverFeatures) => new NftablesLoadBalancer(features);
-  const hashed = PROBE.map((service): VirtualService => ({ ...service, algorithm: "source-hash" }));
-  const hasHash = tryServices(make({ balancesIpv6: false }), hashed) === undefined;
-  return tryDriver(make, hasHash ? ["round-robin", "source-hash"] : ["round-robin"]);
+  const hasHash = tryServices(make({ balancesIpv6: false }), [...PROBE, PROBE_HASHED]) === undefined;
+  const refusal = hasHash ? undefined : tryServices(make({ balancesIpv6: false }), PROBE);
+  return refusal ?? withFamilies(make, hasHash ? ["round-robin", "source-hash"] : ["round-robin"]);
 }
 
 /**
@@ -134,9 +147,21 @@ function tryIpvs(): UsableDriver | string {
   return reasons.join("; ");
 }
 
+/**
+ * Probes a flavour, and then looks for the cheapest marking. The flavour must work even where nf_tables sets the marks: that is
+ * how an earlier agent chose the flavour whose rules are to be removed.
+ */
 function tryFlavour(commands: IptablesCommands): UsableDriver | string {
-  const working = tryDriver((features) => new FwmarkLoadBalancer(commands, features), ipvsAlgorithms());
-  return typeof working === "string" ? working : { ...working, iptables: commands.flavour };
+  const { flavour } = commands;
+  const make = (marking: Marking) => (features: DriverFeatures) => new FwmarkLoadBalancer(commands, features, marking);
+  const refusalOf = (marking: Marking) => tryServices(make(marking)({ balancesIpv6: false }), PROBE);
+  // A kernel that runs the flavour nft has nf_tables, and needs no ipset.
+  const hasIpset = flavour === "legacy" && refusalOf("ipset") === undefined;
+  const refusal = hasIpset ? undefined : refusalOf("rules");
+  if (refusal !== undefined) return refusal;
+  const fallback = hasIpset ? "ipset" : "rules";
+  const marking = refusalOf("nftables") === undefined ? "nftables" : fallback;
+  return { ...withFamilies(make(marking), ipvsAlgorithms()), iptables: flavour, marking };
 }
 
 function ipvsAlgorithms(): readonly Algorithm[] {
@@ -151,13 +176,11 @@ function hasIpvs(): boolean {
   return socket !== undefined;
 }
 
-/** Tests a driver. It is usable when it balances IPv4; IPv6 is optional. */
-function tryDriver(
+/** Completes a driver that is known to balance IPv4. IPv6 is optional. */
+function withFamilies(
   make: (features: DriverFeatures) => LoadBalancer,
   algorithms: readonly Algorithm[],
-): UsableDriver | string {
-  const refusal = tryServices(make({ balancesIpv6: false }), PROBE);
-  if (refusal !== undefined) return refusal;
+): UsableDriver {
   const ipv6Refusal = kernelHasIpv6()
     ? tryServices(make({ balancesIpv6: true }), PROBE_IPV6)
     : "this kernel has no IPv6";

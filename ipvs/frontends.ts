@@ -26,6 +26,11 @@ export function portOfKey(key: string): PublishedPort {
 /** The IP protocol numbers: IPPROTO_* of include/uapi/linux/in.h. */
 export const PROTOCOL_NUMBERS: Readonly<Record<TransportProtocol, number>> = { tcp: 6, udp: 17, sctp: 132 };
 
+/** Formats a port that the kernel reported like {@link portKey}. A protocol that cannot be published keeps its number. */
+export function portKeyOfNumbers(protocol: number, port: number): string {
+  return `${Object.entries(PROTOCOL_NUMBERS).find(([, number]) => number === protocol)?.[0] ?? protocol}/${port}`;
+}
+
 /** The virtual addresses and published ports of one namespace, with the services that they map to. */
 export interface Frontends {
   /** The mark of the service behind each virtual address that takes new connections. */

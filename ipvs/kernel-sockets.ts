@@ -1,5 +1,6 @@
 /** The netlink sockets for one piece of work in the thread's namespace; each is opened when it is first needed. */
 import { ConntrackSocket } from "../native-bindings/conntrack/index.js";
+import { IpsetSocket } from "../native-bindings/ipset/socket.js";
 import { IpvsSocket } from "../native-bindings/ipvs/socket.js";
 import { NftSocket } from "../native-bindings/nftables/socket.js";
 import { RouteSocket } from "../native-bindings/route/index.js";
@@ -10,6 +11,7 @@ export class KernelSockets implements Disposable {
   #nft: NftSocket | undefined;
   #route: RouteSocket | undefined;
   #ipvs: IpvsSocket | undefined;
+  #ipset: IpsetSocket | undefined;
   #connections: ConntrackSocket | undefined;
 
   get nft(): NftSocket {
@@ -32,6 +34,11 @@ export class KernelSockets implements Disposable {
     return this.#ipvs;
   }
 
+  get ipset(): IpsetSocket {
+    this.#ipset ??= IpsetSocket.open();
+    return this.#ipset;
+  }
+
   get connections(): ConntrackSocket {
     this.#connections ??= ConntrackSocket.open();
     return this.#connections;
@@ -40,6 +47,7 @@ export class KernelSockets implements Disposable {
   [Symbol.dispose](): void {
     if (this.#nft) closeLater(this.#nft);
     if (this.#connections) closeLater(this.#connections);
+    if (this.#ipset) closeLater(this.#ipset);
     this.#route?.close();
     this.#ipvs?.close();
   }

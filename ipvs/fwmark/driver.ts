@@ -1,4 +1,4 @@
-/** Balances load with IPVS: each service is a virtual service with a firewall mark, and iptables rules set the marks. */
+/** Balances load with IPVS: each service is a virtual service with a firewall mark, and nf_tables or iptables sets the marks. */
 import { release } from "node:os";
 import type { IpvsOperation, IpvsSocket } from "../../native-bindings/ipvs/socket.js";
 import { type IptablesCommands, restoreTables, saveTables } from "../../netns/packet-filter/iptables-command.js";
@@ -41,28 +41,53 @@ import {
   rulesCleared,
   rulesRebuilt,
 } from "./family-rules.js";
+import { IPSET_SETS } from "./ipset-sets.js";
 import { planIpvs } from "./ipvs-plan.js";
 import { type KernelIpvs, readIpvs, wantedIpvs } from "./ipvs-state.js";
+import {
+  type FoundSets,
+  type Marking,
+  NO_SETS,
+  type SetChange,
+  type SetStore,
+  setChanges,
+  setsRebuilt,
+} from "./mark-sets.js";
+import { NFTABLES_SETS } from "./nftables-sets.js";
 import { type KernelRules, NO_RULES, rulesOfSave } from "./restore-plan.js";
 import { differingTimeouts, ipvsSettings, setTimeouts } from "./settings.js";
 import { countWrites, orderedSteps, type Step } from "./steps.js";
+import { mergeMarked, withUdpServices } from "./udp-services.js";
 
 /** The state that was read from the kernel. */
 interface ObservedState {
   readonly routes: VirtualRoutes;
   readonly ipvs: KernelIpvs;
   readonly rules: RulesByFamily;
+  readonly sets: Readonly<Record<Family, FoundSets>>;
 }
+
+const STORES: Readonly<Record<Marking, SetStore | undefined>> = {
+  nftables: NFTABLES_SETS,
+  ipset: IPSET_SETS,
+  rules: undefined,
+};
 
 export class FwmarkLoadBalancer implements LoadBalancer {
   readonly name = "ipvs";
   readonly balancesIpv6: boolean;
   readonly algorithms: readonly Algorithm[];
   readonly #iptables: IptablesCommands;
+  readonly #marking: Marking;
   /** The services that the last apply wrote; undefined after a drift was found. */
   #known: readonly VirtualService[] | undefined;
 
-  constructor(iptables: IptablesCommands, { balancesIpv6, algorithms = ALGORITHMS }: DriverFeatures) {
+  constructor(
+    iptables: IptablesCommands,
+    { balancesIpv6, algorithms = ALGORITHMS }: DriverFeatures,
+    marking: Marking = "rules",
+  ) {
+    this.#marking = marking;
     this.algorithms = algorithms;
     this.balancesIpv6 = balancesIpv6;
     this.#iptables = iptables;
@@ -94,8 +119,12 @@ export class FwmarkLoadBalancer implements LoadBalancer {
         : [];
     const services = fwmarkDrift(wanted, {
       ipvs: found.ipvs,
-      ways: observedFrontends(found.rules),
-      rulesAsWanted: rulesAreAsWanted(found.rules, wanted),
+      ways:
+        this.#marking === "rules"
+          ? observedFrontends(found.rules)
+          : mergeMarked(found.sets.ip.frontends, found.sets.ip6.frontends),
+      rulesAsWanted:
+        rulesAreAsWanted(found.rules, wanted, this.#marking) && this.#setsRebuilt(found, wanted).length === 0,
       routes: found.routes,
     });
     const drifts = [...services, ...settings];
@@ -106,11 +135,13 @@ export class FwmarkLoadBalancer implements LoadBalancer {
   clear(): void {
     this.#known = undefined;
     using kernel = new KernelSockets();
-    const { ipvs, routes, ...found } = this.#observe(kernel, []);
+    const found = this.#observe(kernel, []);
+    const { ipvs, routes } = found;
     const rules = { ...found.rules, ip6: this.#readRules(this.balancesIpv6 && kernelHasIpv6() ? "ip6" : undefined) };
     const removal = { remove: [...routes.keys()], write: [] };
-    const flows = flowRulesOfResync([], routes.keys(), observedFrontends(rules).publishedServices.keys());
-    this.#execute(kernel, orderedSteps(removal, planIpvs(ipvs.services, new Map()), rulesCleared(rules), flows));
+    const flows = flowRulesOfResync([], routes.keys(), publishedPorts(found));
+    const sets = this.#setsRebuilt(found, undefined);
+    this.#execute(kernel, orderedSteps(removal, planIpvs(ipvs.services, new Map()), rulesCleared(rules), flows, sets));
   }
 
   #change(
@@ -122,9 +153,10 @@ export class FwmarkLoadBalancer implements LoadBalancer {
     const { before, after } = sidesOf(changes);
     const steps = orderedSteps(
       planRoutes(wantedRoutes(before), wantedRoutes(after)),
-      planIpvs(wantedIpvs(before), wantedIpvs(after)),
-      ruleChanges(changes, known, wanted),
+      planIpvs(wantedIpvs(withUdpServices(before)), wantedIpvs(withUdpServices(after))),
+      ruleChanges(changes, known, wanted, this.#marking),
       flowRulesOfChanges(changes),
+      this.#marking === "rules" ? [] : setChanges(changes, known, wanted),
     );
     this.#known = undefined;
     try {
@@ -142,20 +174,26 @@ export class FwmarkLoadBalancer implements LoadBalancer {
   #resync(kernel: KernelSockets, wanted: readonly VirtualService[]): number {
     this.#known = undefined;
     const settings = setSysctls(settingsOf(wanted)) + setTimeouts(kernel.ipvs);
-    const { routes, ipvs, rules } = this.#observe(kernel, wanted);
+    const found = this.#observe(kernel, wanted);
+    const { routes, ipvs, rules } = found;
     const steps = orderedSteps(
       planRoutes(routes, wantedRoutes(wanted)),
-      planIpvs(ipvs.services, wantedIpvs(wanted)),
-      rulesRebuilt(rules, wanted),
-      flowRulesOfResync(wanted, routes.keys(), observedFrontends(rules).publishedServices.keys()),
+      planIpvs(ipvs.services, wantedIpvs(withUdpServices(wanted))),
+      rulesRebuilt(rules, wanted, this.#marking),
+      flowRulesOfResync(wanted, routes.keys(), publishedPorts(found)),
+      this.#setsRebuilt(found, wanted),
     );
     const changed = this.#execute(kernel, steps);
     this.#known = wanted;
     return settings + changed;
   }
 
+  #setsRebuilt({ sets }: ObservedState, wanted: readonly VirtualService[] | undefined): SetChange[] {
+    return this.#marking === "rules" ? [] : setsRebuilt(sets, wanted);
+  }
+
   /**
-   * Carries out the steps. It stops when the kernel refuses iptables rules, so that nothing is removed that marks still lead to.
+   * Carries out the steps. It stops when the kernel refuses rules or sets, so that nothing is removed that marks still lead to.
    * @returns the number of kernel objects written
    */
   #execute(kernel: KernelSockets, steps: readonly Step[]): number {
@@ -164,6 +202,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
     for (const step of steps) {
       if (step.kind === "remove-routes") refusals.push(...removeRoutes(kernel.route, step.addresses));
       else if (step.kind === "restore-rules") for (const change of step.changes) this.#restore(change);
+      else if (step.kind === "write-sets") STORES[this.#marking]?.write(kernel, step.change);
       else if (step.kind === "end-flows") ended += endStaleFlows(step.rules, kernel);
       else if (step.kind === "write-routes") refusals.push(...writeRoutes(kernel.route, step.routes));
       else refusals.push(...write(kernel.ipvs, step.operations));
@@ -184,7 +223,9 @@ export class FwmarkLoadBalancer implements LoadBalancer {
       [...ipvs.services.values()].some(({ key }) => key.family === "ipv6") ||
       [...routes.keys()].some((address) => familyOfAddress(address) === "ip6");
     const ip6 = this.#readRules(this.balancesIpv6 && mayHaveIpv6 ? "ip6" : undefined);
-    return { routes, ipvs, rules: { ip: this.#readRules("ip"), ip6 } };
+    const readSets = (family: Family) => STORES[this.#marking]?.read(kernel, family) ?? NO_SETS;
+    const sets = { ip: readSets("ip"), ip6: readSets("ip6") };
+    return { routes, ipvs, rules: { ip: this.#readRules("ip"), ip6 }, sets };
   }
 
   #readRules(family: Family | undefined): KernelRules {
@@ -199,6 +240,12 @@ export class FwmarkLoadBalancer implements LoadBalancer {
       throw new LoadBalancerWriteError(this.name, [error.message], { cause: error });
     }
   }
+}
+
+function publishedPorts({ rules, sets }: ObservedState): string[] {
+  return [observedFrontends(rules), sets.ip.frontends].flatMap(({ publishedServices }) => [
+    ...publishedServices.keys(),
+  ]);
 }
 
 function settingsOf(wanted: readonly VirtualService[]): readonly Sysctl[] {

@@ -14,6 +14,7 @@ import { familyOfService } from "../family.js";
 import { MARK_MAX, MARK_MIN, type VirtualService } from "../load-balancer.js";
 import { inNamespaceOrder } from "../slots.js";
 import { scheduledService, schedulerOf } from "./schedulers.js";
+import { isUdpMark } from "./udp-services.js";
 
 export type MarkKey = Extract<IpvsServiceKey, { readonly mark: number }>;
 
@@ -65,7 +66,7 @@ export function readIpvs(socket: IpvsSocket): KernelIpvs {
   const services = new Map<string, IpvsServiceState>();
   const foreign: string[] = [];
   for (const { key, scheduler, flags, persistenceTimeoutS } of socket.services()) {
-    if (!("mark" in key) || key.mark < MARK_MIN || key.mark > MARK_MAX) {
+    if (!("mark" in key) || !isOwnMark(key.mark)) {
       foreign.push(`${describeServiceKey(key)} ${scheduler}`);
       continue;
     }
@@ -81,6 +82,10 @@ export function readIpvs(socket: IpvsSocket): KernelIpvs {
     services.set(describeServiceKey(key), { key, scheduler, plain, destinations, connections });
   }
   return { services, foreign };
+}
+
+function isOwnMark(mark: number): boolean {
+  return (mark >= MARK_MIN && mark <= MARK_MAX) || isUdpMark(mark);
 }
 
 export function sameDestination(one: IpvsDestination, other: IpvsDestination): boolean {

@@ -4,7 +4,8 @@
  * ```
  * *mangle
  * -A OUTPUT -j TSWARM-LB-CALL
- * -A TSWARM-LB-CALL -d 10.0.1.2/32 -j MARK --set-xmark 0x100/0xffffffff
+ * -A TSWARM-LB-CALL -d 10.0.1.2/32 ! -p udp -j MARK --set-xmark 0x100/0xffffffff
+ * -A TSWARM-LB-CALL -d 10.0.1.2/32 -p udp -j MARK --set-xmark 0x5f5e200/0xffffffff
  * -A PREROUTING -m addrtype --dst-type LOCAL -j TSWARM-LB-ARRIVE
  * -A TSWARM-LB-ARRIVE -p tcp -m tcp --dport 8080 -j MARK --set-xmark 0x100/0xffffffff
  * *filter
@@ -30,10 +31,11 @@
  * net/netfilter/ipvs/ip_vs_xmit.c).
  *
  * The number of rules that a packet passes grows with the number of services, as in Docker Swarm; only the first packets of
- * connections pass the refusing rules.
+ * connections pass the refusing rules. So rules for each service are written only where the kernel has no sets: see mark-sets.ts.
  */
 import type { Family } from "../family.js";
-import { type Frontends, type PublishedPort, portKey, portOfKey } from "../frontends.js";
+import { type PublishedPort, portKey, portOfKey } from "../frontends.js";
+import type { MarkedFrontends } from "./udp-services.js";
 
 export type TableName = "mangle" | "filter";
 
@@ -89,13 +91,15 @@ function rejectRules(icmp: string, answer: string): readonly string[] {
  * Builds the rules of each chain, in the words that `iptables-save` prints after `-A CHAIN`.
  * @param frontends the virtual addresses and ports of this one address family
  */
-export function chainRules(frontends: Frontends, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
+export function chainRules(frontends: MarkedFrontends, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
   const host = family === "ip6" ? 128 : 32;
+  const callRules = ([address, mark]: readonly [string, number]) => {
+    const [match, udpMark] = [`-d ${address}/${host}`, frontends.udpServices?.get(address)];
+    if (udpMark === undefined) return [`${match} ${markTarget(mark)}`];
+    return [`${match} ! -p udp ${markTarget(mark)}`, `${match} -p udp ${markTarget(udpMark)}`];
+  };
   return new Map([
-    [
-      OUTPUT_MARK_CHAIN,
-      [...frontends.virtualServices].map(([address, mark]) => `-d ${address}/${host} ${markTarget(mark)}`),
-    ],
+    [OUTPUT_MARK_CHAIN, [...frontends.virtualServices].flatMap(callRules)],
     [
       PREROUTING_MARK_CHAIN,
       [...frontends.publishedServices].map(([port, mark]) => `${portMatch(portOfKey(port))} ${markTarget(mark)}`),
@@ -115,15 +119,19 @@ export function chainRules(frontends: Frontends, family: Family): ReadonlyMap<Ow
  * The inverse of {@link chainRules}. Rules of another form are left out, so the wanted ones count as missing and their chain as
  * damaged.
  */
-export function frontendsOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>): Frontends {
+export function frontendsOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>): MarkedFrontends {
   const virtualServices = new Map<string, number>();
+  const udpServices = new Map<string, number>();
   const publishedServices = new Map<string, number>();
   const virtualAddresses = new Set<string>();
   const refusedPorts = new Set<string>();
   for (const rule of rules.get(OUTPUT_MARK_CHAIN) ?? []) {
-    const [, address, mark] =
-      /^-d ([\d.]+(?=\/32)|[\da-f:]+(?=\/128))\/\d+ -j MARK --set-xmark 0x([0-9a-f]+)\/0xffffffff$/.exec(rule) ?? [];
-    if (address && mark) virtualServices.set(address, Number.parseInt(mark, 16));
+    const [, address, protocol, mark] =
+      /^-d ([\d.]+(?=\/32)|[\da-f:]+(?=\/128))\/\d+ (-p udp |! -p udp |)-j MARK --set-xmark 0x([0-9a-f]+)\/0xffffffff$/.exec(
+        rule,
+      ) ?? [];
+    if (address && mark)
+      (protocol === "-p udp " ? udpServices : virtualServices).set(address, Number.parseInt(mark, 16));
   }
   for (const rule of rules.get(PREROUTING_MARK_CHAIN) ?? []) {
     const port = matchedPort(rule);
@@ -136,7 +144,13 @@ export function frontendsOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>
     if (address) virtualAddresses.add(address);
     else if (port) refusedPorts.add(port);
   }
-  return { virtualServices, publishedServices, virtualAddresses, refusedPorts };
+  return {
+    virtualServices,
+    publishedServices,
+    virtualAddresses,
+    refusedPorts,
+    ...(udpServices.size > 0 ? { udpServices } : {}),
+  };
 }
 
 function markTarget(mark: number): string {

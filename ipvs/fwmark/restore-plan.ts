@@ -57,7 +57,11 @@ export function changeInput(before: Frontends, after: Frontends, family: Family)
  * differs.
  */
 export function rebuildInput(found: KernelRules, wanted: Frontends, family: Family): string {
-  const rules = chainRules(wanted, family);
+  return rewriteInput(found, chainRules(wanted, family), family);
+}
+
+/** As {@link rebuildInput}, for any rules of our chains. */
+export function rewriteInput(found: KernelRules, rules: KernelRules["chains"], family: Family): string {
   return input(family, (chain) => {
     const lines: string[] = [];
     const now = found.chains.get(chain);

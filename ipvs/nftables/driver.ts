@@ -24,7 +24,7 @@ import { readTable } from "./kernel-table.js";
 import { LAYOUTS } from "./layout.js";
 import { countWrites, orderedSteps, type Step } from "./steps.js";
 import type { TableChange } from "./table-plan.js";
-import { batchOf } from "./transaction.js";
+import { batchOf, commitBatch } from "./transaction.js";
 
 /** The kernel's known state, which is valid as long as no other program writes to it. */
 interface CachedState {
@@ -142,7 +142,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     let ended = 0;
     for (const step of steps) {
       if (step.kind === "remove-routes") refusals.push(...removeRoutes(kernel.route, step.addresses));
-      else if (step.kind === "commit-tables") commit(kernel.nft, step.tables);
+      else if (step.kind === "commit-tables") commitBatch(kernel.nft, batchOf(step.tables), this.name);
       else if (step.kind === "end-flows") ended += endStaleFlows(step.rules, kernel);
       else refusals.push(...writeRoutes(kernel.route, step.routes));
     }
@@ -167,13 +167,4 @@ export class NftablesLoadBalancer implements LoadBalancer {
 
 function readTables(nft: NftSocket): KernelTables {
   return { ip: readTable(nft, LAYOUTS.ip), ip6: readTable(nft, LAYOUTS.ip6) };
-}
-
-function commit(nft: NftSocket, tables: readonly TableChange[]): void {
-  try {
-    nft.commit(batchOf(tables));
-  } catch (error) {
-    if (!(error instanceof NftTransactionError)) throw error;
-    throw new LoadBalancerWriteError("nftables", [error.message], { cause: error });
-  }
 }

@@ -5,7 +5,7 @@ import { decodeComment } from "../../native-bindings/nftables/comment.js";
 import type { Expression } from "../../native-bindings/nftables/expression.js";
 import type { Chain, Rule, SetDefinition, SetElement } from "../../native-bindings/nftables/objects.js";
 import type { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { PROTOCOL_NUMBERS, portKey } from "../frontends.js";
+import { portKeyOfNumbers } from "../frontends.js";
 import { type Layout, markOfChain, type StaticSet, shardName, shardOfName, slotOfKey } from "./layout.js";
 import { EMPTY_TABLE, type ServiceState, type TableState } from "./table-state.js";
 
@@ -116,18 +116,13 @@ function targetMark({ verdict }: SetElement): number {
 }
 
 /** Converts an element's key to text; the inverse of encodeKey in transaction.ts. */
-function keyText(key: Uint8Array | undefined): string {
+export function keyText(key: Uint8Array | undefined): string {
   if (key?.length === 4 || key?.length === 16) return bytesToIp(key);
   if (key?.length !== 8) return "";
-  const protocol = PROTOCOL_NAMES.get(key[0]!);
-  return protocol ? portKey({ protocol, port: (key[4]! << 8) | key[5]! }) : `${key[0]}/${(key[4]! << 8) | key[5]!}`;
+  return portKeyOfNumbers(key[0]!, (key[4]! << 8) | key[5]!);
 }
 
-const PROTOCOL_NAMES = new Map(
-  (["tcp", "udp", "sctp"] as const).map((protocol) => [PROTOCOL_NUMBERS[protocol], protocol]),
-);
-
-function rulesByChain(rules: readonly Rule[]): Map<string, Rule[]> {
+export function rulesByChain(rules: readonly Rule[]): Map<string, Rule[]> {
   const byChain = new Map<string, Rule[]>();
   for (const rule of rules) {
     const list = byChain.get(rule.chain);
@@ -147,7 +142,7 @@ function setsIntact({ plainSets, shardSet }: Layout, sets: readonly SetDefinitio
   });
 }
 
-function sameSet(wanted: SetDefinition, found: SetDefinition | undefined): boolean {
+export function sameSet(wanted: SetDefinition, found: SetDefinition | undefined): boolean {
   return (
     found !== undefined &&
     found.flags === wanted.flags &&
@@ -156,8 +151,8 @@ function sameSet(wanted: SetDefinition, found: SetDefinition | undefined): boole
   );
 }
 
-function chainsIntact(
-  { plainChains }: Layout,
+export function chainsIntact(
+  { plainChains }: Pick<Layout, "plainChains">,
   chains: readonly Chain[],
   rules: ReadonlyMap<string, readonly Rule[]>,
 ): boolean {

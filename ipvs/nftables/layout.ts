@@ -151,8 +151,12 @@ function makeLayout(family: Family): Layout {
   return {
     family,
     table,
-    plainSets: [...addressSets(table, NUMBERS[family]), ...(family === "ip" ? portSets(table) : [])],
-    plainChains: [...addressChains(table, NUMBERS[family]), ...(family === "ip" ? [preroutingChain(table)] : [])],
+    plainSets: [...addressSets(table, family), ...(family === "ip" ? portSets(table) : [])],
+    plainChains: [
+      ...refusingChains(table, family),
+      outputChain(table, family),
+      ...(family === "ip" ? [preroutingChain(table)] : []),
+    ],
     shardSet: (shard) => ({
       ...table,
       name: shardName(shard),
@@ -190,8 +194,13 @@ function hashedSlot(
   ];
 }
 
-function addressSets(table: TableId, { addressType, addressBytes }: FamilyNumbers): Layout["plainSets"] {
-  const key = { keyType: addressType, keyLength: addressBytes };
+export function keyTypeOf(key: "address" | "port", family: Family): Pick<SetDefinition, "keyType" | "keyLength"> {
+  if (key === "port") return { keyType: PORT_TYPE, keyLength: 8 };
+  return { keyType: NUMBERS[family].addressType, keyLength: NUMBERS[family].addressBytes };
+}
+
+function addressSets(table: TableId, family: Family): Layout["plainSets"] {
+  const key = keyTypeOf("address", family);
   return [
     { ...table, name: "virtual-services", id: 1, flags: nft.NFT_SET_MAP, ...key, ...VERDICTS },
     { ...table, name: "virtual-addresses", id: 2, flags: 0, ...key },
@@ -199,7 +208,7 @@ function addressSets(table: TableId, { addressType, addressBytes }: FamilyNumber
 }
 
 function portSets(table: TableId): Layout["plainSets"] {
-  const key = { keyType: PORT_TYPE, keyLength: 8 };
+  const key = keyTypeOf("port", "ip");
   return [
     { ...table, name: "published-services", id: 3, flags: nft.NFT_SET_MAP, ...key, ...VERDICTS },
     { ...table, name: "refused-ports", id: 4, flags: 0, ...key },
@@ -218,23 +227,42 @@ const DESTINATION_PORT: Expression = {
   destination: second,
 };
 
-function protocolIs(operator: "eq" | "neq", protocol: number): Expression[] {
+export function protocolIs(operator: "eq" | "neq", protocol: number): Expression[] {
   return [PROTOCOL, { kind: "cmp", source: first, operator, value: Uint8Array.of(protocol) }];
 }
 
 const goto = (chain: string): Expression => ({ kind: "verdict", verdict: { kind: "goto", chain } });
 
-function addressChains(table: TableId, numbers: FamilyNumbers): StaticChain[] {
-  const { icmp, portUnreachable, destinationOffset, addressBytes } = numbers;
-  const destinationAddress: Expression = {
-    kind: "payload",
-    base: "network",
-    offset: destinationOffset,
-    length: addressBytes,
-    destination: first,
+/** Loads the packet's destination address into the first register. */
+export function destinationAddressOf(family: Family): Expression {
+  const { destinationOffset: offset, addressBytes: length } = NUMBERS[family];
+  return { kind: "payload", base: "network", offset, length, destination: first };
+}
+
+/** Matches a packet for a local address, and loads its protocol and port into the first two registers. */
+export const LOCAL_PORT: readonly Expression[] = [
+  { kind: "fib", result: "type", flags: nft.NFTA_FIB_F_DADDR, destination: first },
+  { kind: "cmp", source: first, operator: "eq", value: littleEndian(nft.RTN_LOCAL) },
+  PROTOCOL,
+  DESTINATION_PORT,
+];
+
+function outputChain(table: TableId, family: Family): StaticChain {
+  return {
+    chain: { ...table, name: "call", base: { type: "nat", hook: "output", priority: nft.PRIORITY_NAT_DESTINATION } },
+    rules: [
+      [
+        ...protocolIs("neq", NUMBERS[family].icmp),
+        destinationAddressOf(family),
+        { kind: "lookup", set: "virtual-services", source: first, destination: VERDICT_REGISTER },
+      ],
+    ],
   };
-  const call = { type: "nat", hook: "output", priority: nft.PRIORITY_NAT_DESTINATION } as const;
-  const refuse = { type: "filter", hook: "input", priority: nft.PRIORITY_FILTER } as const;
+}
+
+/** The chains that refuse packets by the table's sets `virtual-addresses` and, for IPv4, `refused-ports`. */
+export function refusingChains(table: TableId, family: Family): StaticChain[] {
+  const { icmp, portUnreachable } = NUMBERS[family];
   return [
     {
       chain: { ...table, name: "refuse-now" },
@@ -245,20 +273,10 @@ function addressChains(table: TableId, numbers: FamilyNumbers): StaticChain[] {
       ],
     },
     {
-      chain: { ...table, name: "call", base: call },
+      chain: { ...table, name: "refuse", base: { type: "filter", hook: "input", priority: nft.PRIORITY_FILTER } },
       rules: [
-        [
-          ...protocolIs("neq", icmp),
-          destinationAddress,
-          { kind: "lookup", set: "virtual-services", source: first, destination: VERDICT_REGISTER },
-        ],
-      ],
-    },
-    {
-      chain: { ...table, name: "refuse", base: refuse },
-      rules: [
-        [destinationAddress, { kind: "lookup", set: "virtual-addresses", source: first }, goto("refuse-now")],
-        table.family === "ip" ? REFUSED_PORTS : KEEP_TRACKING,
+        [destinationAddressOf(family), { kind: "lookup", set: "virtual-addresses", source: first }, goto("refuse-now")],
+        family === "ip" ? REFUSED_PORTS : KEEP_TRACKING,
       ],
     },
   ];
@@ -300,13 +318,7 @@ function preroutingChain(table: TableId): StaticChain {
       base: { type: "nat", hook: "prerouting", priority: nft.PRIORITY_NAT_DESTINATION },
     },
     rules: [
-      [
-        { kind: "fib", result: "type", flags: nft.NFTA_FIB_F_DADDR, destination: first },
-        { kind: "cmp", source: first, operator: "eq", value: littleEndian(nft.RTN_LOCAL) },
-        PROTOCOL,
-        DESTINATION_PORT,
-        { kind: "lookup", set: "published-services", source: first, destination: VERDICT_REGISTER },
-      ],
+      [...LOCAL_PORT, { kind: "lookup", set: "published-services", source: first, destination: VERDICT_REGISTER }],
     ],
   };
 }
@@ -315,7 +327,7 @@ function preroutingChain(table: TableId): StaticChain {
  * Encodes a number as the kernel has it in a register, in the host's byte order; every platform that this project supports is
  * little endian.
  */
-function littleEndian(number: number): Buffer {
+export function littleEndian(number: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32LE(number);
   return bytes;

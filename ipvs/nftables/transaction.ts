@@ -4,6 +4,8 @@ import { ipToBytes, parseIpv4 } from "../../native-bindings/address-text.js";
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import { COMMENT_MAX_BYTES, encodeComment } from "../../native-bindings/nftables/comment.js";
 import type { SetElement } from "../../native-bindings/nftables/objects.js";
+import { type NftSocket, NftTransactionError } from "../../native-bindings/nftables/socket.js";
+import { LoadBalancerWriteError } from "../errors.js";
 import { PROTOCOL_NUMBERS, portOfKey } from "../frontends.js";
 import { chainName, LAYOUTS, type Layout, shardName } from "./layout.js";
 import type { Element, SetReference, TableChange, TableOperation } from "./table-plan.js";
@@ -15,6 +17,16 @@ export function batchOf(changes: readonly TableChange[]): NftBatch {
     for (const operation of operations) append(batch, LAYOUTS[family], operation);
   }
   return batch;
+}
+
+/** @throws LoadBalancerWriteError in the name of `driver`, with the NftTransactionError as its cause */
+export function commitBatch(nft: NftSocket, batch: NftBatch, driver: string): void {
+  try {
+    nft.commit(batch);
+  } catch (error) {
+    if (!(error instanceof NftTransactionError)) throw error;
+    throw new LoadBalancerWriteError(driver, [error.message], { cause: error });
+  }
 }
 
 function append(batch: NftBatch, layout: Layout, operation: TableOperation): void {
@@ -117,7 +129,7 @@ function encode({ key, value }: Element, scratchIndex: number, withValue: boolea
 }
 
 /** Encodes an element's key; the inverse is keyText in kernel-table.ts. */
-function encodeKey(key: string | number, short: Buffer, long: Buffer, address6: Buffer): Buffer {
+export function encodeKey(key: string | number, short: Buffer, long: Buffer, address6: Buffer): Buffer {
   if (typeof key === "number") {
     short.writeUInt32LE(key);
     return short;

@@ -1,12 +1,15 @@
-/** A cluster of three hosts on a kernel with IPVS: its sandboxes look as Docker Swarm's do to ipvsadm and iptables. */
+/** A cluster of three hosts on a kernel with IPVS: its sandboxes look as Docker Swarm's do to ipvsadm. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { IpsetSocket } from "../../native-bindings/ipset/socket.js";
+import { inNamespace, openNamespace } from "../../netns/index.js";
 import { readAnswers } from "../../scripts/demo/answers.js";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { carelessServer, inTaskOf, RequestLoad, site, virtualIp } from "../deployments/request-load.js";
 import { kernelTest } from "../kernel/kernel-test.js";
+import { probe as probeKernel } from "../kernel/probes.js";
 import { running, tasks, withCluster } from "./with-cluster.js";
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
@@ -54,21 +57,25 @@ kernelTest.serial(
       const services = inside(ingress, "ipvsadm", "-ln");
       t.log(services);
       t.regex(services, /FWM\s+\d+ rr\n(\s+-> 10\.0\.0\.\d+:0\s+Masq\s+1\s+\d+\s+\d+\s*\n){3}/);
-      const marks = inside(ingress, "iptables", "-t", "mangle", "-nvL");
+      const mangleOf = (namespace: string) =>
+        probeKernel("nftables") === undefined
+          ? inside(namespace, "nft", "list", "table", "ip", "tswarm-mangle")
+          : inside(namespace, "iptables", "-t", "mangle", "-S");
+      const marks = mangleOf(ingress);
       t.log(marks);
-      t.regex(marks, /tcp dpt:8080.*MARK set 0x[0-9a-f]+/);
+      t.regex(marks, /tcp \. 8080 : 0x[0-9a-f]+|--map-set tswarm-published-marks dst,dst --map-mark/);
 
       const [probe] = JSON.parse(cluster.control(["service", "ps", "probe", "--format", "json"])) as { id: string }[];
       const [web] = JSON.parse(cluster.control(["service", "inspect", "web", "--format", "json"])) as {
         endpoint: { virtualIps: { addr: string }[] };
       }[];
       const sandbox = sandboxOfTask(probe!.id);
-      const mangle = inside(sandbox, "iptables", "-t", "mangle", "-nvL");
+      const mangle = mangleOf(sandbox) + JSON.stringify(ipsetMarks(sandbox));
       t.log(inside(sandbox, "ipvsadm", "-ln"));
       t.log(mangle);
       const addresses = web!.endpoint.virtualIps.map(({ addr }) => addr.split("/")[0]!);
       t.true(
-        addresses.some((address) => new RegExp(`${address.replaceAll(".", "\\.")}.*MARK set 0x[0-9a-f]+`).test(mangle)),
+        addresses.some((address) => new RegExp(`${address.replaceAll(".", "\\.")}( : 0x|","mark":)\\d+`).test(mangle)),
         "the mark is set on the virtual address",
       );
       t.regex(cluster.control(["node", "inspect", "host1"]), /ipvs/);
@@ -118,4 +125,11 @@ function groups(values: readonly (string | undefined)[]): readonly (readonly (st
   const byValue = new Map<string | undefined, (string | undefined)[]>();
   for (const value of values) byValue.set(value, [...(byValue.get(value) ?? []), value]);
   return [...byValue.values()];
+}
+
+/** The marks of virtual addresses, where the kernel has no nf_tables. */
+function ipsetMarks(name: string): readonly unknown[] {
+  using namespace = openNamespace(name);
+  using socket = inNamespace(namespace, () => IpsetSocket.open());
+  return [...socket.entries(["tswarm-virtual-marks"]).values()];
 }

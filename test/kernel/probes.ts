@@ -38,6 +38,7 @@ const PROBES = {
   "packet-filter": () => oneOf("nftables", "iptables-nft", "iptables-legacy"),
   ipvs: () => inNamespace("ipvsadm -A -f 1 -s rr"),
   "ipvs-ipv6": () => inNamespace("ipvsadm -A -f 1 -6 -s rr"),
+  "ipvs-nftables": () => allOf("ipvs", "nftables"),
   "load-balancer": () => oneOf("nftables", "ipvs"),
   conntrack: () => inNamespace("conntrack -L"),
   dummy: () => inNamespace("ip link add d0 type dummy"),
@@ -94,6 +95,10 @@ function iptables(command: string): string | undefined {
   return inNamespace(
     `${command} -t mangle -A OUTPUT -j MARK --set-mark 1 && ${command} -t nat -A OUTPUT -p tcp -j DNAT --to 192.0.2.1:80`,
   );
+}
+
+function allOf(...names: ProbeName[]): string | undefined {
+  return missingProbe(names)?.reason;
 }
 
 function oneOf(...names: ProbeName[]): string | undefined {

@@ -1,4 +1,4 @@
-/** The kernel tests that only Debian's own kernel can run: those of networks that WireGuard or IPsec encrypts. */
+/** The kernel tests that only Debian's own kernel can run: those of networks that WireGuard or IPsec encrypts, and of IPVS with nf_tables. */
 import { readFileSync } from "node:fs";
 import test from "ava";
 import { runDebianKernel } from "../../scripts/bed/debian-kernel.js";
@@ -6,7 +6,7 @@ import { runKernelSuites } from "../../scripts/bed/kernel-run.js";
 import { kernelSuites } from "../../scripts/bed/kernel-suites.js";
 import { PROJECT } from "../sources.js";
 
-const ADDED = ["wireguard", "esp"];
+const ADDED = ["wireguard", "esp", "ipvs-nftables"];
 const SILENCE_MS = 60 * 60_000;
 
 const run = await runKernelSuites({

@@ -5,7 +5,10 @@ import type { DestinationDrift, LoadBalancer } from "../../../ipvs/load-balancer
 import type { ProbeName } from "../../kernel/probes.js";
 
 export interface DriverUnderTest {
-  readonly name: LoadBalancer["name"];
+  /** The prefix of test titles. */
+  readonly name: string;
+  /** Whether `npm test` leaves all tests of this driver to the longer series. */
+  readonly isLong?: boolean;
   /** The kernel features that the driver needs, by address family. */
   readonly needs: Readonly<Record<Family, readonly ProbeName[]>>;
   create(): LoadBalancer;

@@ -16,7 +16,7 @@ export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnd
     const declare: Declare = (title, run) =>
       kernelTest.serial(
         `${driver.name}: ${cast.title}${title}`,
-        { needs: driver.needs[cast.family], long: cast.family === "ip6" },
+        { needs: driver.needs[cast.family], long: driver.isLong || cast.family === "ip6" },
         run,
       );
     trafficTests(declare, driver, cast);
@@ -26,6 +26,10 @@ export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnd
     stateTests(declare, driver, cast);
   }
   familyTests((title, run) => {
-    kernelTest.serial(`${driver.name}: both families: ${title}`, { needs: driver.needs.ip6 }, run);
+    kernelTest.serial(
+      `${driver.name}: both families: ${title}`,
+      { needs: driver.needs.ip6, long: driver.isLong ?? false },
+      run,
+    );
   }, driver);
 }

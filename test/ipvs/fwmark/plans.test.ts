@@ -14,7 +14,8 @@ import {
   takeDownInput,
 } from "../../../ipvs/fwmark/restore-plan.js";
 import { ipvsSettings } from "../../../ipvs/fwmark/settings.js";
-import type { VirtualService } from "../../../ipvs/load-balancer.js";
+import { markedFrontends, withUdpServices } from "../../../ipvs/fwmark/udp-services.js";
+import { ALGORITHMS, type VirtualService } from "../../../ipvs/load-balancer.js";
 import { serviceChanges } from "../../../ipvs/service-changes.js";
 import { describeOperation } from "../../../native-bindings/ipvs/socket.js";
 import { parseIptablesSave } from "../../../netns/packet-filter/iptables-save.js";
@@ -92,6 +93,23 @@ const tables = [
 for (const { title, before, after, build, remove } of tables) {
   test(title, (t) => t.deepEqual(plan(before, after), { build, remove }));
 }
+
+test("a draining destination leaves the service for UDP, which a service with only TCP ports does not have", (t) => {
+  const drain = (over: Partial<VirtualService>) =>
+    plan(withUdpServices([web(300, { [A]: 1, [B]: 1 }, over)]), withUdpServices([web(300, { [A]: 0, [B]: 1 }, over)]));
+  const build = [`set destination ${A}:0 weight 0 of IPVS service fwmark 300`];
+  t.deepEqual(drain({}), { build, remove: [`delete destination ${A}:0 weight 1 of IPVS service fwmark 100000300`] });
+  t.deepEqual(drain({ virtual: undefined, published: TCP80 }), { build, remove: [] });
+});
+
+test("each algorithm has its scheduler, and a weighted one where weights differ", (t) => {
+  const schedulers = (weight: number) =>
+    ALGORITHMS.map(
+      (algorithm) => wantedIpvs([web(300, { [A]: 1, [B]: weight }, { algorithm })]).get("fwmark 300")?.scheduler,
+    );
+  t.deepEqual(schedulers(0), ["rr", "mh", "lc"]);
+  t.deepEqual(schedulers(2), ["wrr", "mh", "wlc"]);
+});
 
 test("a destination with another forwarding method or limits is set right", (t) => {
   const wanted = wantedIpvs([web(300, { [A]: 1 })]);
@@ -210,7 +228,8 @@ const FULL6 = `*filter
 COMMIT
 *mangle
 :TSWARM-LB-CALL - [0:0]
--A TSWARM-LB-CALL -d fd00:99::2/128 -j MARK --set-xmark 0x12d/0xffffffff
+-A TSWARM-LB-CALL -d fd00:99::2/128 ! -p udp -j MARK --set-xmark 0x12d/0xffffffff
+-A TSWARM-LB-CALL -d fd00:99::2/128 -p udp -j MARK --set-xmark 0x5f5e22d/0xffffffff
 -I OUTPUT -j TSWARM-LB-CALL
 COMMIT
 `;
@@ -254,6 +273,9 @@ test("frontends can be read back from their iptables rules", (t) => {
   t.is(ways6.virtualServices.size, 1);
   t.deepEqual(frontendsOfRules(chainRules(ways6, "ip6")), ways6);
   t.deepEqual(frontendsOfRules(new Map()), NO_FRONTENDS);
+  const marked = markedFrontends([...services, web(302, { [A]: 1 }, { published: [{ protocol: "udp", port: 69 }] })]);
+  t.is(marked.publishedServices.get("udp/69"), 100_000_302);
+  t.deepEqual(frontendsOfRules(chainRules(marked, "ip")), marked);
 });
 
 test("settings follow the kernel: a reused port is scheduled anew where that loses no packet", (t) => {
