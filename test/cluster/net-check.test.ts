@@ -1,8 +1,11 @@
 /** Tests `tsctl net check` on real hosts: it finds nothing on a working network, and otherwise the hop where packets are blocked. */
+import { join } from "node:path";
 import test from "ava";
 import * as ct from "../../native-bindings/conntrack/constants.js";
 import { openNamespace } from "../../netns/index.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import type { Finding } from "../../src/cli/doctor/report.js";
+import { BUILD } from "../../src/host/installation.js";
 import { track } from "../agent/probe/probing.js";
 import { running, tasks, webServer, withCluster } from "./with-cluster.js";
 
@@ -136,5 +139,47 @@ test("net check detects colliding connections from one source port, and UDP flow
     t.deepEqual(await found(cluster, subject), []);
     leadDatagrams(cluster, "host3", 9000, address);
     t.deepEqual(await found(cluster, subject), [`host3 to : still forwarded to ${address}, which is stopping`]);
+  });
+});
+
+interface Warnings {
+  readonly warnings: readonly { readonly node: string; readonly what: string; readonly remedy: string }[];
+}
+
+test("a closed gossip port is a warning of net check and doctor, and their command opens it", async (t) => {
+  await withCluster(t, "ng", SETTING, async (cluster) => {
+    const warnings = async () => {
+      const { status, text } = await check(cluster, "--format", "json");
+      t.is(status, 0, text);
+      return (JSON.parse(text) as Warnings).warnings;
+    };
+    const doctor = () => {
+      const tsctl = [process.execPath, join(BUILD, "src/cli/main.js"), "-s", cluster.socketOf("host2")];
+      const report = cluster.run("host2", [...tsctl, "doctor", "--format", "json"]);
+      const { gossip, security } = JSON.parse(report) as Record<"gossip" | "security", readonly Finding[]>;
+      const findings = [...gossip, ...security.filter(({ name }) => name === "listen addresses")];
+      return findings.filter(({ state }) => state === "warn").map(({ name }) => name);
+    };
+    await cluster.until("all nodes know each other", () => {
+      return cluster.control(["net", "members"]).match(/2\/2 alive +2\/2 reachable/g)?.length === 3;
+    });
+    t.deepEqual([await warnings(), doctor()], [[], []]);
+    t.notRegex(cluster.control(["node", "inspect", "host2", "--format", "json"]), /(tcp|udp)\/7946/);
+
+    // Like most firewalls, this one lets in the answers to its host's own gossip.
+    const rules = ["ct state established accept", "tcp dport 7946 drop", "udp dport 7946 drop"];
+    const chain = `chain input { type filter hook input priority 0; ${rules.join("; ")}; }`;
+    cluster.run("host2", ["nft", `table ip user { ${chain}; }`]);
+    t.deepEqual(doctor(), ["gossip 7946/tcp", "gossip 7946/udp"]);
+    const ports = ["7946/tcp", "7946/udp"];
+    for (let open = 0; open < ports.length; open++) {
+      const closed = await warnings();
+      t.deepEqual(
+        closed.map(({ node, what }) => `${node} ${what}`),
+        ports.slice(open).map((port) => `host2 ${port}`),
+      );
+      cluster.run("host2", ["sh", "-c", closed[0]!.remedy]);
+    }
+    t.deepEqual(await warnings(), []);
   });
 });
