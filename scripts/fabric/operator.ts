@@ -97,6 +97,12 @@ export class Operator {
     return (await this.#call(ControlService.listTasks, { filters })).tasks;
   }
 
+  /** Counts the running tasks of a service on all nodes but one. */
+  async runningElsewhere(id: string, nodeId: string): Promise<number> {
+    const tasks = await this.tasks(id);
+    return tasks.filter((task) => task.nodeId !== nodeId && task.status?.state === TaskState.RUNNING).length;
+  }
+
   /** Describes the tasks of a service in one line each, for error messages. */
   async describe(id: string): Promise<string> {
     return (await this.tasks(id))

@@ -1,15 +1,23 @@
 // Sends HTTP requests at a fixed rate to each URL, each on a new connection, without waiting for earlier ones. Prints one JSON line for each
 // (LoadResult in steady-load.ts). After SIGTERM it starts no more, and exits when the last one has ended.
-// usage: steady-load.mjs PER_SECOND TIMEOUT_MS URL…
+// usage: steady-load.mjs PER_SECOND TIMEOUT_MS FIRST_RANGE URL…
 import { connect } from "node:net";
 
-const [perSecond, timeoutMs] = process.argv.slice(2, 4).map(Number);
-const urls = process.argv.slice(4).map((text) => new URL(text));
+const [perSecond, timeoutMs, firstRange] = process.argv.slice(2, 5).map(Number);
+const urls = process.argv.slice(5).map((text) => new URL(text));
 
-function request({ href, hostname, port, pathname }) {
+/**
+ * A task sees the client's own address and port, so two connections from one port through different hosts would be one to it. Each URL therefore
+ * has a range of client ports of its own, below those that the kernel hands out.
+ */
+const PORTS = { first: 10_000, perRange: 2500, ranges: 9 };
+let turn = 0;
+
+function request({ href, hostname, port, pathname }, index) {
+  const localPort = PORTS.first + ((firstRange + index) % PORTS.ranges) * PORTS.perRange + (turn % PORTS.perRange);
   const result = { url: href, started: Date.now() };
   let text = "";
-  const socket = connect({ host: hostname, port: Number(port || 80) }, () => {
+  const socket = connect({ host: hostname, port: Number(port || 80), localPort }, () => {
     result.connected = Date.now();
     socket.write(`GET ${pathname} HTTP/1.0\r\n\r\n`);
   });
@@ -30,7 +38,10 @@ function request({ href, hostname, port, pathname }) {
 }
 
 // A busy machine skips ticks, and gets no burst afterwards.
-const ticks = setInterval(() => urls.forEach(request), 1000 / perSecond);
+const ticks = setInterval(() => {
+  urls.forEach(request);
+  turn++;
+}, 1000 / perSecond);
 process.once("SIGTERM", () => clearInterval(ticks));
 // The reader of the output has exited.
 process.stdout.on("error", () => process.exit(0));

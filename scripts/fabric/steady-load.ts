@@ -34,6 +34,9 @@ export interface LoadOptions {
   readonly timeoutMs?: number;
 }
 
+/** The ranges of client ports that the loads of this process have taken: see steady-load.mjs. */
+let portRanges = 0;
+
 export class SteadyLoad {
   /** The requests that have ended, in that order. */
   readonly results: LoadResult[] = [];
@@ -43,7 +46,9 @@ export class SteadyLoad {
 
   constructor(cluster: Cluster, { from, urls, perSecond = 20, timeoutMs = 5000 }: LoadOptions) {
     this.timeoutMs = timeoutMs;
-    const client = cluster.spawn(from, [process.execPath, PROGRAM, String(perSecond), String(timeoutMs), ...urls]);
+    const numbers = [perSecond, timeoutMs, portRanges].map(String);
+    portRanges += urls.length;
+    const client = cluster.spawn(from, [process.execPath, PROGRAM, ...numbers, ...urls]);
     const lines = createInterface({ input: client.stdout! });
     lines.on("line", (line) => this.results.push(JSON.parse(line) as LoadResult));
     const ended = once(client, "close");
