@@ -1,4 +1,4 @@
-/** `npm run bench [GROUP …]`: runs the groups one after the other, each in a process of its own. */
+/** `npm run bench [GROUP …] [-- OPTION …]`: runs the groups one after the other, each in a process of its own. */
 import { spawnSync } from "node:child_process";
 import { cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
@@ -22,6 +22,7 @@ const GROUPS = [
   "pinned-scheduling",
   "dispatcher",
   "process-tasks",
+  "failover",
   "containers",
   "beside-swarm",
   "slow-pull",
@@ -33,7 +34,14 @@ const GROUPS = [
   "stack-deploy",
 ];
 
-const asked = process.argv.slice(2);
+const words = process.argv.slice(2);
+const firstOption = words.findIndex((word) => word.startsWith("-"));
+const asked = firstOption < 0 ? words : words.slice(0, firstOption);
+const options = words.slice(asked.length);
+if (options.length > 0 && asked.join() !== "failover") {
+  console.error(`bench: ${options[0]}: only the group failover takes options, when it is named alone`);
+  process.exit(2);
+}
 const unknown = asked.filter((group) => !GROUPS.includes(group));
 if (unknown.length > 0) {
   console.error(`bench: no group ${unknown.join(", ")}; there are ${GROUPS.join(", ")}`);
@@ -45,9 +53,13 @@ console.log(`${cpus().length} × ${cpus()[0]?.model}, ${gib} GiB, Linux ${releas
 let failed = 0;
 for (const group of asked.length > 0 ? asked : GROUPS) {
   console.log(`\n## ${group}`);
-  const { status } = spawnSync(process.execPath, ["--expose-gc", join(import.meta.dirname, `${group}.js`)], {
-    stdio: "inherit",
-  });
+  const { status } = spawnSync(
+    process.execPath,
+    ["--expose-gc", join(import.meta.dirname, `${group}.js`), ...options],
+    {
+      stdio: "inherit",
+    },
+  );
   if (status !== 0) {
     failed++;
     console.error(`bench: ${group} failed with status ${status}`);
