@@ -8,6 +8,7 @@
 #   setup.sh test    that, and what the tests and the bench need
 #   setup.sh engines that, and what prepares other engines and boots Debian's kernel
 #   setup.sh systems what the tests need, and what boots whole machines
+#   setup.sh ipvs    what the demo with --ipvs needs, with User-Mode Linux where the kernel has no IPVS
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # npm puts node_modules/.bin first on PATH, where other packages' programs hide the system's: there is an `nft` among them.
@@ -21,7 +22,7 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in build | run | demo | test | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, test, engines or systems" ;; esac
+case $mode in build | run | demo | ipvs | test | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, ipvs, test, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
@@ -76,6 +77,14 @@ fish fish
 setfacl acl
 setfattr attr
 zsh zsh'
+
+packages_of_ipvs='
+ipvsadm ipvsadm
+ipset ipset
+modprobe kmod'
+packages_of_user_mode_linux='
+linux.uml user-mode-linux
+busybox busybox-static'
 
 packages_of_engines='
 patchelf patchelf
@@ -140,6 +149,10 @@ demo)
   install "$packages_to_run"
   (install "$packages_of_engine" && bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-) || say "cannot install Docker Engine: the demo will use processes"
   ;;
+ipvs)
+  install "$packages_to_run$packages_of_ipvs"
+  unshare --net ipvsadm -ln >/dev/null 2>&1 || install "$packages_of_user_mode_linux"
+  ;;
 test | engines)
   install "$packages_to_run$packages_of_engine$packages_of_test"
   [ "$mode" = test ] || install "$packages_of_engines"
@@ -153,7 +166,7 @@ esac
 case $mode in test | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
-case $mode in test | engines | systems) mkdir -p /lib/modules ;; esac
+case $mode in ipvs | test | engines | systems) mkdir -p /lib/modules ;; esac
 
 wait "$building"
 say "ready"

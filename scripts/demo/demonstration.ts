@@ -1,7 +1,9 @@
 /** The steps of the demo, in order. Each shows the commands as a user would type them, and checks their effect. */
 import { formCluster } from "./formation.js";
+import { createWeb, formIpvsCluster, showIpvs } from "./ipvs.js";
 import { killReplica } from "./kill.js";
 import { loseLeader } from "./leader-loss.js";
+import { cutPower } from "./power-cut.js";
 import { askByName, askEveryHost, createServices } from "./services.js";
 import type { Shop } from "./shop.js";
 import { deployStack } from "./stack.js";
@@ -9,7 +11,9 @@ import { tamper } from "./tampering.js";
 import { updateUnderLoad } from "./update.js";
 import { keepRows } from "./volume.js";
 
-const STEPS: readonly ((shop: Shop) => void | Promise<void>)[] = [
+type Step = (shop: Shop) => void | Promise<void>;
+
+export const STEPS: readonly Step[] = [
   formCluster,
   createServices,
   askEveryHost,
@@ -20,10 +24,14 @@ const STEPS: readonly ((shop: Shop) => void | Promise<void>)[] = [
   loseLeader,
   tamper,
   keepRows,
+  cutPower,
 ];
 
-export async function demonstrate(shop: Shop): Promise<void> {
-  for (const step of STEPS) {
+/** These are few, because they may run in User-Mode Linux. */
+export const IPVS_STEPS: readonly Step[] = [formIpvsCluster, createWeb, showIpvs, cutPower];
+
+export async function demonstrate(shop: Shop, steps: readonly Step[]): Promise<void> {
+  for (const step of steps) {
     shop.signal.throwIfAborted();
     await step(shop);
   }

@@ -9,12 +9,22 @@ import { type Shop, tsctl } from "./shop.js";
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 
 export async function formCluster(shop: Shop): Promise<void> {
+  await initAndJoin(shop, "manager");
+  showIdentity(shop);
+}
+
+/** @param role that of the hosts which join */
+export async function initAndJoin(
+  shop: Shop,
+  role: "manager" | "worker",
+  ...initFlags: readonly string[]
+): Promise<void> {
   const { cluster, stage } = shop;
   stage.title("Two commands make a cluster of them");
   const [first, ...others] = cluster.hosts;
   await Promise.all(cluster.hosts.map((host) => cluster.startWaiting(host.name)));
-  await tsctl(shop, ["init", "--advertise-addr", "eth0"], first!.name);
-  const shown = cluster.control(["join-token", "manager"], first!.name);
+  await tsctl(shop, ["init", "--advertise-addr", "eth0", ...initFlags], first!.name);
+  const shown = cluster.control(["join-token", role], first!.name);
   const line = /^ +tsctl (join .*)$/m.exec(shown)?.[1];
   if (!line) throw new Error("no line to join by was printed");
   for (const host of others) {
@@ -25,7 +35,6 @@ export async function formCluster(shop: Shop): Promise<void> {
   }
   await cluster.untilReady();
   await tsctl(shop, ["node", "ls"], first!.name);
-  showIdentity(shop);
 }
 
 /** Shows the users of the processes, and that a client without a certificate is refused. */

@@ -1,35 +1,52 @@
 /**
  * The demo: two commands form a cluster of three hosts, containers start on their engines, and a published port answers on every host. Then a
- * container is killed and an image is updated under load, the leader's host fails, kernel state is changed by hand, and a volume moves with
- * its service.
+ * container is killed and an image is updated under load, the leader's host fails, kernel state is changed by hand, a volume moves with
+ * its service, and a host loses power. With --ipvs, a shorter one shows that driver.
  */
+import { release } from "node:os";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Cluster } from "../fabric/cluster.js";
-import { demonstrate } from "./demonstration.js";
+import { demonstrate, IPVS_STEPS, STEPS } from "./demonstration.js";
+import { hasIpvs, runOnDebianKernel } from "./other-kernel.js";
 import { CLIENTS } from "./shop.js";
 import { Stage } from "./stage.js";
 import { CONTAINERS, demoImages, PROCESSES, type Workload } from "./workload.js";
 
 const HOSTS = ["host1", "host2", "host3"];
 const SIGNAL_DELAY_MS = 100;
-const USAGE = `usage: npm run demo -- [--processes] [--stay]
-  --processes  plain processes instead of containers: no Docker Engine is needed
-  --stay       leaves it running until Ctrl-C`;
+const SLOW_KERNEL_TIMEOUT_MS = 300_000;
+const USAGE = `usage: npm run demo -- [--processes] [--ipvs] [--stay]
+  --processes  Run plain processes instead of containers, without Docker Engine
+  --ipvs       Show the IPVS driver with processes, on Debian's own kernel
+               (User-Mode Linux) if this one has no IPVS
+  --stay       Leave the cluster running until Ctrl-C`;
 
 const options = readOptions();
+const hasEngines = !options.processes && !options.ipvs;
 const stage = new Stage(process.stdout);
 const abort = new AbortController();
 let cluster: Cluster | undefined;
 let leaving: Promise<void> | undefined;
 
-function readOptions(): { readonly processes?: boolean; readonly stay?: boolean } {
+function readOptions(): Readonly<Partial<Record<"processes" | "ipvs" | "stay", boolean>>> {
+  const flag = { type: "boolean" } as const;
   try {
-    return parseArgs({ options: { processes: { type: "boolean" }, stay: { type: "boolean" } } }).values;
+    return parseArgs({ options: { processes: flag, ipvs: flag, stay: flag } }).values;
   } catch (error) {
-    console.error(`${(error as Error).message.split(". ")[0]}\n${USAGE}`);
-    process.exit(2);
+    return refuse(`${(error as Error).message.split(". ")[0]}\n${USAGE}`);
   }
+}
+
+function refuse(text: string): never {
+  console.error(text);
+  process.exit(2);
+}
+
+if (options.ipvs && !hasIpvs()) {
+  if (options.stay)
+    refuse("--stay with --ipvs needs a kernel that has IPVS: no other terminal can enter User-Mode Linux");
+  process.exit(await runOnDebianKernel(stage));
 }
 
 /** Removes everything. Later calls wait for the first one. */
@@ -51,7 +68,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
 
 /** @returns the workload of the web service: containers, or processes where no engine can run */
 async function startEngines(hosts: Cluster): Promise<Workload> {
-  if (options.processes) return PROCESSES;
+  if (!hasEngines) return PROCESSES;
   try {
     await hosts.engines.start(hosts.hosts);
     for (const image of demoImages()) await hosts.engines.load(image);
@@ -67,13 +84,14 @@ async function startEngines(hosts: Cluster): Promise<Workload> {
 }
 
 try {
-  stage.title(options.processes ? "Three hosts" : "Three hosts, each with a Docker Engine of its own");
+  stage.title(hasEngines ? "Three hosts, each with a Docker Engine of its own" : `Three hosts on Linux ${release()}`);
   cluster = Cluster.prepare({
-    ...{ tag: `d${process.pid % 100000}`, hosts: HOSTS, managers: HOSTS, clients: CLIENTS },
-    ...(options.processes ? {} : { engines: {} }),
+    ...{ tag: `d${process.pid % 100000}`, hosts: HOSTS, clients: CLIENTS },
+    ...(options.ipvs ? { timeoutMs: SLOW_KERNEL_TIMEOUT_MS } : { managers: HOSTS }),
+    ...(hasEngines ? { engines: {} } : {}),
   });
   const workload = await startEngines(cluster);
-  await demonstrate({ cluster, stage, workload, signal: abort.signal });
+  await demonstrate({ cluster, stage, workload, signal: abort.signal }, options.ipvs ? IPVS_STEPS : STEPS);
   if (options.stay) {
     stage.say(`
 It runs on. In another terminal:
