@@ -97,7 +97,7 @@ export class Peers {
   #received(payload: Uint8Array, from: string): void {
     const message = decode(payload);
     if (message?.$case === "suspectNodeId") this.#prober.monitor.rumour(message.value);
-    else if (message?.$case === "receipt") this.#sender.confirmed(message.value);
+    else if (message?.$case === "receipt") this.#sender.confirmed(message.value, from);
     else if (message?.$case === "states") {
       const receipt = this.#receiver.receive(message.value, from);
       if (receipt) this.#options.group.send(from, encode({ $case: "receipt", value: receipt }));

@@ -25,11 +25,7 @@ import { RelayDirectory } from "../../agent/link/relay-directory.js";
 import { LogListener } from "../../agent/logs/log-listener.js";
 import { AgentNetwork } from "../../agent/network/agent-network.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
-import type {
-  DataPlaneFacts,
-  LoadBalancerSetting,
-  PacketFilterSetting,
-} from "../../agent/network/data-plane/data-plane-protocol.js";
+import type { DataPlaneFacts, LoadBalancerSetting } from "../../agent/network/data-plane/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../../agent/network/inspect/dns-items.js";
 import { isServing, servedPorts, silentPorts } from "../../agent/network/kernel/listening-ports.js";
 import { encryptionsOf } from "../../agent/network/network-facts.js";
@@ -41,7 +37,6 @@ import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
 import { NO_LOGS } from "../../agent/runtime/task-logs.js";
 import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
-import type { ManagerList } from "../../agent/session/manager-picker.js";
 import { Managers } from "../../agent/session/managers.js";
 import { describeNode } from "../../agent/session/node-description.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
@@ -52,69 +47,23 @@ import { volumeAccess } from "../../agent/volumes/volume-calls.js";
 import { systemClock } from "../../agent/worker/clock.js";
 import { checkHostAccess } from "../../agent/worker/host-access-check.js";
 import { Worker } from "../../agent/worker/worker.js";
-import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { NodeDescription, NodeTLSInfo, WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { describeClash, formatRoutes, subnetClashes } from "../../model/subnet-clash.js";
 import { expandTask, type TemplateNode } from "../../model/task-template.js";
 import { runtimeName } from "../../model/workload.js";
 import { ipv4PathMtu } from "../../mtu/network-mtu.js";
-import type { TlsIdentity } from "../../security/tls/tls-identity.js";
-import type { Underlay } from "../addresses/host-addresses.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
-import type { ContainerSettings } from "../options.js";
 import { describeAgent } from "./agent-description.js";
 import { AgentGossip } from "./agent-gossip.js";
+import type { AgentOptions } from "./agent-options.js";
 import { DiskPressure } from "./disk-pressure.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
 const RESYNC_INTERVAL_MS = 4000;
 /** The managers' name for the keys of encrypted networks. */
 const IPSEC_KEYS = "networking:ipsec";
-
-export interface AgentSettings {
-  readonly stateDir: string;
-  readonly hostname: string;
-  /** The UDP port for VXLAN, which is the same in the whole cluster. */
-  readonly dataPathPort: number;
-  /** The TCP port at which the node listens while it is a manager. */
-  readonly managerPort?: number | undefined;
-  readonly loadBalancer: LoadBalancerSetting;
-  /** The cluster's choice, as the node has last heard it. */
-  readonly clusterLoadBalancer?: LoadBalancerSetting | undefined;
-  readonly packetFilter: PacketFilterSetting;
-  readonly containers: ContainerSettings;
-}
-
-export interface AgentOptions {
-  readonly nodeId: string;
-  /** The TLS identity of this agent. */
-  readonly identity: TlsIdentity;
-  /** Returns what the node reports about its certificates. */
-  readonly tlsInfo: () => NodeTLSInfo;
-  /** A folder on a file system in memory. */
-  readonly runDir: string;
-  readonly settings: AgentSettings;
-  readonly underlay: Underlay;
-  /** The known managers. The code that starts the agent keeps this list up to date. */
-  readonly managers: ManagerList;
-  /** Called with the node's object as the managers see it. */
-  readonly onNode: (node: Node) => void;
-  readonly onManagers: (managers: readonly WeightedPeer[]) => void;
-  /** Called with the root certificates that the cluster trusts, in PEM. */
-  readonly onRoots: (rootPem: string) => void;
-  /** Called with the cluster's choice of a load balancer, whether it has changed or not. */
-  readonly onLoadBalancer?: (choice: string) => void;
-  /** Called when the node's registration with a dispatcher begins or ends. */
-  readonly onRegistered: (registered: boolean) => void;
-  /** Called with the reason why no dispatcher has registered the node. */
-  readonly onBroken: (reason: string) => void;
-  readonly version: string;
-  readonly log: Log;
-  /** Called when the data plane cannot continue. */
-  readonly onFailure: (error: Error) => void;
-}
 
 export class Agent {
   /** The tasks of this node, for callers on its own host. */
@@ -207,7 +156,7 @@ export class Agent {
       relay: this.#relay,
       networks: () => this.#network.networks,
       tasks: () => this.#network.tasks,
-      onManagerUnreachable: () => {},
+      onManagerUnreachable: (address) => this.#managers.suspect(address),
     });
     const { directory } = this.#gossip;
     this.#names = new NameServer({ directory, balancesIpv6: facts.balancesIpv6, log });

@@ -20,7 +20,8 @@ import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort } from "..
 import { describeAddressChange, findHostAddresses, type HostAddresses } from "../addresses/host-addresses.js";
 import { InterfaceCache } from "../addresses/interface-cache.js";
 import { type HostInterface, hostInterfaces } from "../addresses/interfaces.js";
-import { Agent, type AgentSettings } from "../agent/agent.js";
+import { Agent } from "../agent/agent.js";
+import type { AgentSettings } from "../agent/agent-options.js";
 import { AgentIdentity, systemRenewerClock } from "../identity/agent-identity.js";
 import { readManagerCertificate, tlsInfoOfNode } from "../identity/manager-certificate.js";
 import { firstCertificate } from "../identity/renew-certificate.js";

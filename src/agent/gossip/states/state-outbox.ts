@@ -44,10 +44,11 @@ export class StateOutbox {
     this.#byNetwork.set(networkId, { version, payload, recipients });
   }
 
-  confirmed({ nodeId, networkId, revision, sequence }: StatesReceipt): void {
+  /** Takes a receipt. It is not signed, so it counts only from the address to which the states went. */
+  confirmed({ nodeId, networkId, revision, sequence }: StatesReceipt, from: string): void {
     const outgoing = this.#byNetwork.get(networkId);
     if (outgoing?.version.revision !== revision || outgoing.version.sequence !== sequence) return;
-    outgoing.recipients.delete(nodeId);
+    if (outgoing.recipients.get(nodeId)?.address === from) outgoing.recipients.delete(nodeId);
   }
 
   /** Sends what a node has not confirmed once more, because it is back. */

@@ -66,8 +66,8 @@ export class StateSender {
     this.#schedule();
   }
 
-  confirmed(receipt: StatesReceipt): void {
-    this.#outbox.confirmed(receipt);
+  confirmed(receipt: StatesReceipt, from: string): void {
+    this.#outbox.confirmed(receipt, from);
   }
 
   /** Must be called when a node answers gossip again. */

@@ -26,11 +26,12 @@ test("a node that never confirms gets five messages within a second, and none af
   t.deepEqual([times.length, times.at(-1)], [13, 102_800]);
 });
 
-test("only a receipt for the current states ends the repetitions", (t) => {
+test("only a node's own receipt for the current states ends the repetitions", (t) => {
   const outbox = outboxFor("b", "c");
-  outbox.confirmed({ nodeId: "b", networkId: "n1", ...VERSION });
-  outbox.confirmed({ nodeId: "c", networkId: "n1", ...VERSION, sequence: 0 });
-  outbox.confirmed({ nodeId: "c", networkId: "n2", ...VERSION });
+  outbox.confirmed({ nodeId: "b", networkId: "n1", ...VERSION }, "b");
+  outbox.confirmed({ nodeId: "c", networkId: "n1", ...VERSION }, "b");
+  outbox.confirmed({ nodeId: "c", networkId: "n1", ...VERSION, sequence: 0 }, "c");
+  outbox.confirmed({ nodeId: "c", networkId: "n2", ...VERSION }, "c");
   t.deepEqual(new Set(sent(outbox).map((line) => line.split(" ")[1])), new Set(["c"]));
 });
 
