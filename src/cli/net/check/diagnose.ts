@@ -149,7 +149,7 @@ class Diagnosis {
         return this.#lost(
           one,
           `expire after ${humanDuration(result.seconds * 1000)}, so slower responses are lost`,
-          "use the nf_tables load balancer: tswarmd --load-balancer nftables",
+          "use the nf_tables load balancer: tsctl update --load-balancer nftables",
         );
       case "datagrams":
         return this.#lost(
