@@ -11,6 +11,7 @@ const GROUPS = [
   "ipsec",
   "wireguard",
   "virtual-address",
+  "marking",
   "published-port",
   "dns",
   "store",
