@@ -12,8 +12,11 @@ export interface AddressWatchOptions {
   readonly pollIntervalMs?: number;
 }
 
-/** The poll interval. A change must be seen twice, so it takes effect within four seconds, and a shorter flap than one interval is ignored. */
-const POLL_INTERVAL_MS = 2000;
+/**
+ * The poll interval. A change must be seen twice, so a shorter flap than one interval is ignored. The node must be back within the five seconds after
+ * which the managers take a silent host for dead.
+ */
+const POLL_INTERVAL_MS = 1000;
 
 export class AddressWatch {
   readonly #options: AddressWatchOptions;
