@@ -132,6 +132,9 @@ kernelTest.serial(
       await untilAnsweredBy(cluster, 2);
 
       cluster.control([...PATIENT, "update", "--load-balancer", "nftables"]);
+      if (missingProbe(["ipvs"])) {
+        refusal(t, cluster, ["init", "--force-new-cluster", "--load-balancer", "ipvs"], /the kernel has no IPVS/);
+      }
       t.regex(cluster.control(["cluster", "inspect"]), /Load balancer: +nftables/);
       t.deepEqual(driversOf(cluster), ["nftables", "nftables"]);
       t.deepEqual(
@@ -144,7 +147,7 @@ kernelTest.serial(
 
 kernelTest.serial(
   "a cluster begins with IPVS, and its nodes change their driver while tasks run",
-  { needs: ["ipvs", "nftables", "vxlan"], long: true },
+  { needs: ["ipvs-nftables", "vxlan"], long: true },
   async (t) => {
     await withHosts(t, "ls", async (cluster) => {
       await begin(cluster, "ipvs");

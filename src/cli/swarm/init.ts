@@ -1,10 +1,12 @@
 import { NodeSpec_Availability as Availability, ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { InitClusterRequest, LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
+import { InitClusterRequest, type InitClusterResponse, LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
+import { DRIVER_LABEL, parseDriverChoice } from "../../model/load-balancing.js";
+import { waitForSwitch } from "../cluster/load-balancer.js";
 import { unlockAdvice } from "../cluster/unlock-key.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { parseAvailability } from "../node/change.js";
 import { printJson } from "../render/list.js";
 import { parseCidr } from "../values/address.js";
@@ -24,13 +26,18 @@ import { addAddressFlags, becomeMember, readAddressFlags } from "./membership.js
 export const init: Action = async (invocation) => {
   const request = readRequest(invocation.flags);
   const node = await invocation.connectNode();
-  const response = await becomeMember(node, () =>
-    node.call(LocalNodeService.init, request, invocation.settings.longTimeoutMs),
-  );
-  if (invocation.settings.format === "json") {
-    printJson(invocation, response);
-    return undefined;
-  }
+  const call = () => node.call(LocalNodeService.init, request, invocation.settings.longTimeoutMs);
+  // Only a member can force a new cluster, so its membership is never the reason for a refusal.
+  const response = await (request.forceNewCluster ? call() : becomeMember(node, call));
+  if (invocation.settings.format === "json") printJson(invocation, response);
+  else printAnswer(invocation, response);
+  const loadBalancer = parseDriverChoice(request.spec?.annotations?.labels[DRIVER_LABEL]);
+  if (request.forceNewCluster && loadBalancer)
+    await waitForSwitch(invocation, await invocation.connect(), loadBalancer);
+  return undefined;
+};
+
+function printAnswer(invocation: Invocation, response: InitClusterResponse): void {
   const { nodeId, managerAddr, workerJoinToken, unlockKey, notes } = response;
   for (const note of notes) invocation.terminal.writeError(`${note}\n`);
   invocation.terminal.write(
@@ -38,8 +45,7 @@ export const init: Action = async (invocation) => {
       "To add a manager to this swarm, run 'tsctl join-token manager' and follow the instructions.\n\n",
   );
   if (unlockKey !== "") invocation.terminal.write(unlockAdvice(unlockKey));
-  return undefined;
-};
+}
 
 /** Defines `tsctl init` and its flags. */
 export const INIT_COMMAND: CommandDefinition = {

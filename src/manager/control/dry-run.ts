@@ -13,6 +13,7 @@ import { checkReadOnlySocket } from "../manager-support.js";
 import { checkSteps } from "../pre-start/step-checks.js";
 import type { ControlContext } from "./context.js";
 import { checkReferences } from "./services.js";
+import { checkAlgorithm } from "./validation/load-balancing.js";
 import { checkNetworkConflicts, checkNetworkSpec } from "./validation/network-spec.js";
 import { checkConfigSpec, checkSecretSpec } from "./validation/payload.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
@@ -58,6 +59,7 @@ function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: C
   checkServiceSpec(service.spec!, clusterPorts, read.get("service", service.id)?.spec);
   checkSteps(read, service.id, service.spec!, nodeId);
   checkReadOnlySocket(read, service.id, service.spec!, nodeId);
+  checkAlgorithm(read, service.id, service.spec!, nodeId);
   const spec = checkReferences(service.id, service.spec!, read);
   read.put("service", { ...service, spec, endpoint: undefined });
 }
