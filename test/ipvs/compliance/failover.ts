@@ -1,12 +1,13 @@
 /** Tests where connections go when a backend stops or cannot be reached. */
 import { readFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import { AF } from "../../../ipvs/family.js";
+import { AF, type Family } from "../../../ipvs/family.js";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { ConntrackSocket } from "../../../native-bindings/conntrack/index.js";
 import { Conversation, codeOf, outcome, UdpCaller, until } from "./clients.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
 import type { FamilyFixture } from "./family-fixture.js";
+import type { TestHost } from "./test-network.js";
 import { openTrafficBed } from "./traffic.js";
 
 export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: FamilyFixture): void {
@@ -29,11 +30,7 @@ export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: F
 
       const reconnect = client.cutOff(WEB[0]);
       const pending = outcome(client, VIP, 80);
-      await until("the SYN is tracked", async () => {
-        await setImmediate();
-        using connections = client.inside(() => ConntrackSocket.open());
-        return connections.entries({ family: AF[family] }).some(({ tcpState }) => tcpState === TCP_SYN_SENT);
-      });
+      await untilSynIsTracked(client, family);
       shop.apply(draining);
       shop.apply(unreachable);
       const repeated = client.inside(repeatedSyns);
@@ -73,8 +70,16 @@ export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: F
 /** TCP_CONNTRACK_SYN_SENT of include/uapi/linux/netfilter/nf_conntrack_tcp.h. */
 const TCP_SYN_SENT = 1;
 
+export function untilSynIsTracked(balancer: TestHost, family: Family): Promise<void> {
+  return until("the SYN is tracked", async () => {
+    await setImmediate();
+    using connections = balancer.inside(() => ConntrackSocket.open());
+    return connections.entries({ family: AF[family] }).some(({ tcpState }) => tcpState === TCP_SYN_SENT);
+  });
+}
+
 /** Counts the SYNs that the thread's namespace has sent again. */
-function repeatedSyns(): number {
+export function repeatedSyns(): number {
   const [names = "", values = ""] = readFileSync("/proc/thread-self/net/netstat", "utf8").split("\n");
   return Number(values.split(" ")[names.split(" ").indexOf("TCPSynRetrans")]);
 }

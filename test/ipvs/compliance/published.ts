@@ -4,6 +4,7 @@ import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.j
 import { inNamespace, writeSysctl } from "../../../netns/index.js";
 import { ask, Conversation, codeOf, outcome, spread, UdpCaller } from "./clients.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
+import { repeatedSyns, untilSynIsTracked } from "./failover.js";
 import { FAMILY_FIXTURES } from "./family-fixture.js";
 import { type TestHost, TestNetwork } from "./test-network.js";
 
@@ -94,6 +95,24 @@ export function publishedTests(declare: Declare, driver: DriverUnderTest): void 
       t.true(["ECONNRESET", "EPIPE", "END"].includes(codeOf(await t.throwsAsync(conversation.say("two")))));
     }
   });
+
+  check(
+    "a SYN that an unreachable backend has not answered goes to another one when it is repeated",
+    async (t, mesh) => {
+      mesh.apply(published([WEB[0]]));
+      mesh.ingress.cutOff(WEB[0]);
+      const pending = outcome(mesh.client, INGRESS, 8080);
+      await untilSynIsTracked(mesh.ingress, "ip");
+      const destinations = [
+        { address: WEB[0], weight: 0, isUnreachable: true },
+        { address: WEB[1], weight: 1 },
+      ];
+      mesh.apply(published([], { destinations }));
+      const repeated = mesh.client.inside(repeatedSyns);
+      t.is(await pending, "web-2");
+      t.true(mesh.client.inside(repeatedSyns) - repeated <= 1, "no SYN is lost after the change");
+    },
+  );
 
   check("a port that is taken back is refused", async (t, mesh) => {
     mesh.apply(published([WEB[0]]));
