@@ -175,7 +175,7 @@ scenario(
 );
 
 const SIZE = rounds(50, 1000);
-/** Each member of a thousand has a push/pull in every 180 s, and its first within 30 s: this overstates their traffic. */
+/** The run takes 90 s. Each member begins a push/pull in it, though one of a thousand does so every 180 s: this overstates the traffic. */
 const DEATHS = 4;
 const DEATH_INTERVAL_MS = 20_000;
 
