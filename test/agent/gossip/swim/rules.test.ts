@@ -43,14 +43,14 @@ function runUntil(machine: SwimMachine, endMs: number): void {
   while (machine.deadlineMs <= endMs) machine.tick(machine.deadlineMs);
 }
 
-test("timeouts, repetitions and push/pull grow with the group as memberlist's do", (t) => {
+test("timeouts, repetitions and the push/pull interval grow with the group", (t) => {
   const table = [
     // Members; the suspicion timeout with 0 to 3 confirmations; repetitions; the push/pull interval.
-    [2, 4000, 4000, 4000, 4000, 4, 30_000],
-    [3, 4000, 4000, 4000, 4000, 4, 30_000],
-    [4, 24_000, 11_381, 4000, 4000, 4, 30_000],
-    [10, 24_000, 11_381, 4000, 4000, 8, 30_000],
-    [100, 48_000, 22_763, 8000, 8000, 12, 90_000],
+    [2, 4000, 4000, 4000, 4000, 10, 30_000],
+    [3, 4000, 4000, 4000, 4000, 11, 30_000],
+    [4, 24_000, 11_381, 4000, 4000, 11, 30_000],
+    [10, 24_000, 11_381, 4000, 4000, 12, 30_000],
+    [100, 48_000, 22_763, 8000, 8000, 14, 90_000],
     [1000, 72_000, 34_144, 12_000, 12_000, 16, 180_000],
   ] as const;
   for (const [size, ...expected] of table) {

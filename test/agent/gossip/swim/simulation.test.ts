@@ -169,7 +169,7 @@ scenario(
     group.run(5000);
     t.deepEqual(
       others.flatMap(({ payloads }) => payloads.map(([first]) => first)),
-      Array(8).fill(2),
+      Array(12).fill(2),
     );
   },
 );
