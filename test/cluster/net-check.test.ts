@@ -58,12 +58,16 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     );
     const again = `while :; do ip netns exec ${ingress} sysctl -qw ${settings.join(" ")}; sleep 0.1; done`;
     const defaults = cluster.spawn("host2", ["sh", "-c", again]);
-    await cluster.until("a late segment ends connections", async () => (await found(cluster, PORT)).length > 0);
+    // The agent keeps restoring the settings, so a single check may find them correct.
+    let reset: readonly string[] = [];
+    await cluster.until("a late segment ends connections", async () => {
+      reset = await found(cluster, PORT);
+      return reset.length > 0;
+    });
     t.deepEqual(
-      (await found(cluster, PORT)).map((text) => text.replace(/: sysctl .*/, "")),
+      reset.map((text) => text.replace(/: sysctl .*/, "")),
       ["beside host2 to host2: a late TCP segment resets connections"],
     );
-    // The agent keeps restoring the settings, so a single check may find them correct.
     let halfClosed = "";
     await cluster.until("half-closed connections are forgotten early", async () => {
       halfClosed = (await found(cluster, "half-closed connections on network ingress")).join("\n");
