@@ -28,7 +28,9 @@ export async function isAnswered(
       // Sending fails where this host's own firewall drops the datagram.
       const send = () => udp.send(datagram, port, address, (error) => error && resolve(false));
       udp.on("error", () => resolve(false));
-      timers.push(setInterval(send, REPEAT_INTERVAL_MS), setTimeout(resolve, timeoutMs, false));
+      // Timers run before sockets are read, where a busy agent may have the answer waiting.
+      const giveUp = () => setImmediate(resolve, false);
+      timers.push(setInterval(send, REPEAT_INTERVAL_MS), setTimeout(giveUp, timeoutMs));
       send();
     });
   } finally {

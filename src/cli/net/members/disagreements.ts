@@ -104,6 +104,6 @@ function whyAbsent(node: NodeView): string | undefined {
 }
 
 function packetsOf(kind: PathKind, dataPathPort: number): string {
-  if (kind === PathKind.PATH_IPSEC) return "IP protocol 50 (ESP)";
+  if (kind === PathKind.PATH_IPSEC) return "ESP";
   return `UDP ${kind === PathKind.PATH_WIREGUARD ? wireguardPort(dataPathPort) : dataPathPort}`;
 }
