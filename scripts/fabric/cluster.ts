@@ -452,6 +452,7 @@ export class Cluster {
     if (isRunning && this.nodeId(name) !== "")
       await new NodeClient(this.nodeSocketOf(name)).leave(true).catch(() => {});
     await this.stopDaemon(name);
+    await this.engines.settled();
     if (readdirSync(stateDir).some((entry) => entry !== "tswarmd.pid")) this.leave(name);
   }
 

@@ -9,6 +9,7 @@ export class HostEngines {
   readonly #settings: EngineSettings | undefined;
   readonly #starts = new Map<string, Promise<Engine>>();
   readonly #engines = new Map<string, Engine>();
+  readonly #powerFailures: Promise<void>[] = [];
 
   /** @param settings the content of daemon.json; undefined for hosts without engines */
   constructor(directory: string, settings: EngineSettings | undefined) {
@@ -80,7 +81,14 @@ export class HostEngines {
 
   /** Simulates a power failure of a host; {@link Engine.restart} starts its engine again. */
   async powerOff(name: string): Promise<void> {
-    await this.#engines.get(name)?.powerOff();
+    const failure = this.#engines.get(name)?.powerOff();
+    if (failure) this.#powerFailures.push(failure);
+    await failure;
+  }
+
+  /** Resolves when no {@link powerOff} is in progress, which would kill a command that is started on its host. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#powerFailures);
   }
 
   /** Removes all engines, including those that are still starting. */
