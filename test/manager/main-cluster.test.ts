@@ -1,4 +1,5 @@
 /** Tests the manager executable as a member of a cluster. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,7 +7,7 @@ import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { type KnownManager, ManagerLaunch } from "../../scripts/fabric/manager-launch.js";
-import { until } from "../../scripts/fabric/poll.js";
+import { LoadAwareDeadline, until } from "../../scripts/fabric/poll.js";
 import { MANAGER } from "../../scripts/fabric/programs.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -105,13 +106,13 @@ class Place {
 
   /** Runs a change, retrying on version conflicts and while there is no leader. */
   async update<T>(change: () => Promise<T>): Promise<T> {
-    const giveUpAt = Date.now() + PATIENCE_MS;
+    const deadline = new LoadAwareDeadline(PATIENCE_MS);
     for (;;) {
       try {
         return await change();
       } catch (error) {
         const { code } = error as { code: status };
-        if ((code !== status.UNKNOWN && code !== status.UNAVAILABLE) || Date.now() > giveUpAt) throw error;
+        if ((code !== status.UNKNOWN && code !== status.UNAVAILABLE) || deadline.isOver) throw error;
       }
     }
   }

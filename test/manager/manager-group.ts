@@ -1,26 +1,55 @@
 /** Several managers in this process, over loopback, each with a disk in memory that outlives it. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Client, type Metadata, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
+import { Semaphore } from "../../src/agent/concurrency.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Cluster, Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { LocalManagerService } from "../../src/api/generated/tswarm/v1/manager.js";
+import { getOrAdd } from "../../src/collections/get-or-add.js";
 import { Manager } from "../../src/manager/manager.js";
 import type { ManagerOptions } from "../../src/manager/manager-options.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
+import { ownLoopbackAddress } from "../loopback-address.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
 import { admit, agentIdentity, LONG_LIVED, sign } from "./admitted-nodes.js";
 import { FakeAgent } from "./fake-agent.js";
 import { nodeId } from "./test-cluster.js";
 
-const PATIENCE_MS = 60_000;
-const POLL_INTERVAL_MS = 10;
+/** This limit only catches calls that hang: several groups may share one thread on a busy machine. */
+const CALL_TIMEOUT_MS = 240_000;
 // The election timeout is long enough that a busy machine does not trigger elections.
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
+
+/** The settings for a test whose agents send no heartbeats, so that they are not declared down however long it takes. */
+export const WITHOUT_HEARTBEATS = { heartbeatPeriodMs: 3_600_000 };
+
+/**
+ * The tests of a file share one thread. With a dozen groups in it on a busy machine, no connection between two managers is ready within Raft's
+ * two seconds, so only a few tests run at once.
+ */
+const turns = new Semaphore(3);
+const testsInTurn = new WeakMap<ExecutionContext, Promise<void>>();
+
+/** Waits for the test's turn, which lasts until its teardown. */
+function takeTurn(t: ExecutionContext): Promise<void> {
+  const begin = (begun: () => void) =>
+    void turns.run(
+      () =>
+        new Promise<void>((over) => {
+          t.teardown(over);
+          begun();
+        }),
+    );
+  return getOrAdd(testsInTurn, t, () => new Promise<void>(begin));
+}
 
 /** The host of one manager. It holds the state that survives the manager's restarts. */
 export class ManagerHost {
@@ -30,6 +59,7 @@ export class ManagerHost {
   readonly logged: string[] = [];
   readonly #clients: Client[] = [];
   #manager: Manager | undefined;
+  readonly #ip = ownLoopbackAddress();
   #port = 0;
   #isBegun = false;
   removed = false;
@@ -61,7 +91,7 @@ export class ManagerHost {
   }
 
   get address(): string {
-    return `127.0.0.1:${this.#port}`;
+    return `${this.#ip}:${this.#port}`;
   }
 
   async start(options: Partial<ManagerOptions> = {}): Promise<void> {
@@ -108,7 +138,7 @@ export class ManagerHost {
     request: Request,
     metadata?: Metadata,
   ): Promise<Response> {
-    const settings = { timeoutMs: PATIENCE_MS, ...(metadata ? { metadata } : {}) };
+    const settings = { timeoutMs: CALL_TIMEOUT_MS, ...(metadata ? { metadata } : {}) };
     return callUnary(this.#client(), method, request, settings);
   }
 
@@ -146,6 +176,7 @@ export class ManagerGroup {
     count: number,
     settings: Partial<ManagerOptions> = {},
   ): Promise<ManagerGroup> {
+    await takeTurn(t);
     const group = new ManagerGroup(settings);
     t.teardown(() => group.#end());
     await group.add().start();
@@ -199,6 +230,21 @@ export class ManagerGroup {
     return this.running.filter((host) => host !== leader);
   }
 
+  /** Makes a manager the leader. A transfer has one election timeout, which a busy machine can miss; there may then be another leader, or none. */
+  async transferLeadership(to: ManagerHost): Promise<void> {
+    const passing = [status.DEADLINE_EXCEEDED, status.UNAVAILABLE, status.FAILED_PRECONDITION];
+    await until(`manager ${to.number} leads`, async () => {
+      const from = await this.leader();
+      if (from === to) return true;
+      await from
+        .call(LocalManagerService.transferLeadership, { nodeId: to.nodeId })
+        .catch((error: { code: status }) => {
+          if (!passing.includes(error.code)) throw error;
+        });
+      return false;
+    });
+  }
+
   async agent(number: number, host: ManagerHost): Promise<FakeAgent> {
     const id = nodeId(number);
     const { store } = (await this.leader()).manager;
@@ -224,14 +270,10 @@ export class ManagerGroup {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    const giveUpAt = Date.now() + PATIENCE_MS;
-    while (!holds()) {
-      if (Date.now() > giveUpAt) {
-        const logs = this.hosts.flatMap(({ number, logged }) => logged.map((line) => `${number}: ${line}`));
-        throw new Error(`it never came to this: ${what}\n${logs.join("\n")}`);
-      }
-      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
-    }
+    await until(what, holds).catch((error: Error) => {
+      const logs = this.hosts.flatMap(({ number, logged }) => logged.map((line) => `${number}: ${line}`));
+      throw new Error([error.message, ...logs].join("\n"), { cause: error });
+    });
   }
 
   async #end(): Promise<void> {

@@ -10,7 +10,7 @@ import {
 import { LocalManagerService } from "../../src/api/generated/tswarm/v1/manager.js";
 import { losesQuorumText } from "../../src/manager/membership/removable.js";
 import { NOBODY } from "../../src/raft/core/member-id.js";
-import { ManagerGroup, type ManagerHost } from "./manager-group.js";
+import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "./manager-group.js";
 import { nodeId, processService } from "./test-cluster.js";
 
 const create = async (host: ManagerHost, name: string, replicas = 0) =>
@@ -69,8 +69,7 @@ test("each manager's status is in the store: who leads, who can be reached", asy
 });
 
 test("the leader goes: another takes over, its loops run there, and agents are not disturbed", async (t) => {
-  // The period is long because this test's agent sends no heartbeats.
-  const group = await ManagerGroup.start(t, 3, { heartbeatPeriodMs: 3_600_000 });
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
   const [one, two] = await group.followers();
   const leader = await group.leader();
   const agent = await group.agent(9, one!);
@@ -107,7 +106,7 @@ test("the leader goes: another takes over, its loops run there, and agents are n
 });
 
 test("a new leader does not reallocate what its predecessor allocated", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
   const [first] = await group.followers();
   for (let number = 1; number <= 3; number++) await group.agent(number, first!);
   const spec = NetworkSpec.fromPartial({ annotations: { name: "shop" } });
@@ -125,10 +124,8 @@ test("a new leader does not reallocate what its predecessor allocated", async (t
     );
   await group.until("all have their addresses", () => allocated(first!, 9));
   for (let round = 1; round <= 2; round++) {
-    const leader = await group.leader();
     const [next] = await group.followers();
-    await leader.call(LocalManagerService.transferLeadership, { nodeId: next!.nodeId });
-    await group.until("it leads", () => next!.manager.isLeading);
+    await group.transferLeadership(next!);
     for (const name of ["x", "y"]) await first!.call(ControlService.createService, { spec: web(`${name}${round}`) });
     await group.until("the new ones have theirs", () => allocated(first!, 9 + 6 * round));
   }

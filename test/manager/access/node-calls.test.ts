@@ -17,7 +17,7 @@ import { AgentLinkService, type AgentMessage, type ManagerMessage } from "../../
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
-import { ManagerGroup, type ManagerHost } from "../manager-group.js";
+import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager-group.js";
 import { nodeId } from "../test-cluster.js";
 
 /** A task whose commands echo, or write without end, as their first word says. */
@@ -140,7 +140,7 @@ async function refusal(work: Promise<unknown>): Promise<readonly [number, string
 }
 
 test("any manager proxies a call to any node, and large streams arrive complete in both directions", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
   const [one, two] = await group.followers();
   const { id, task } = await node(t, group, 9, one!);
   const call = exec(t, two!, id, ["echo", "x"]);
@@ -165,7 +165,7 @@ test("any manager proxies a call to any node, and large streams arrive complete 
 });
 
 test("a command ends when its caller disconnects, and a call ends when its node or the leader is lost", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
   const [one, two] = await group.followers();
   const { id, task, stop } = await node(t, group, 9, one!);
   const left = exec(t, two!, id, ["echo"]);
@@ -185,7 +185,7 @@ test("a command ends when its caller disconnects, and a call ends when its node 
 });
 
 test("a slow reader applies backpressure to the writer, and little is buffered", async (t) => {
-  const group = await ManagerGroup.start(t, 1);
+  const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
   const { id, task } = await node(t, group, 9, group.hosts[0]!);
   const call = exec(t, group.hosts[0]!, id, ["endless"]);
   await group.until("it runs", () => call.outputs.length > 1);
@@ -202,7 +202,7 @@ test("a slow reader applies backpressure to the writer, and little is buffered",
 });
 
 test("calls that cannot be taken are refused with the reason", async (t) => {
-  const group = await ManagerGroup.start(t, 1);
+  const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
   const [host] = group.hosts;
   const { id } = await node(t, group, 9, host!);
   const older = await node(t, group, 8, host!, false);
@@ -214,8 +214,11 @@ test("calls that cannot be taken are refused with the reason", async (t) => {
     status.UNIMPLEMENTED,
     "node host8 runs an older tswarm without this feature: upgrade it",
   ]);
-  const open = Array.from({ length: 64 }, () => exec(t, host!, id, ["echo"]));
-  await group.until("all run", () => open.every(({ outputs }) => outputs.length > 0));
+  // One after the other, since a node has ten seconds to take each call.
+  for (let count = 1; count <= 64; count++) {
+    const { outputs } = exec(t, host!, id, ["echo"]);
+    await group.until(`${count} run`, () => outputs.length > 0);
+  }
   t.deepEqual(await outcome(id), [
     status.RESOURCE_EXHAUSTED,
     "64 requests to node host9 are already in progress: try again later",
@@ -223,7 +226,7 @@ test("calls that cannot be taken are refused with the reason", async (t) => {
 });
 
 test("a node answers the calls that it was told of, and no others", async (t) => {
-  const group = await ManagerGroup.start(t, 1);
+  const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
   const [host] = group.hosts;
   const told = await node(t, group, 9, host!);
   const other = await node(t, group, 8, host!);
@@ -245,7 +248,7 @@ test("a node answers the calls that it was told of, and no others", async (t) =>
 });
 
 test("a worker runs no command in tasks of others, and sees nothing of them", async (t) => {
-  const group = await ManagerGroup.start(t, 1);
+  const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
   const victim = await node(t, group, 9, group.hosts[0]!);
   const { client } = await node(t, group, 8, group.hosts[0]!);
   for (const { path } of Object.values(TaskAccessService)) {

@@ -1,8 +1,10 @@
 /** Tests certificates with several managers: any of them accepts requests, one signs, and all follow a root rotation. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import test from "ava";
+import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
 import { CAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -115,7 +117,7 @@ test("three managers and their nodes complete a root rotation across a leader ch
   const hasTurned = (shown: { readonly certificatePem: string; readonly rootPem: string }) =>
     tlsInfoOf(shown).certIssuerPublicKey.equals(publicKeyDer);
   await group.until("all managers have turned", () => group.hosts.every((host) => hasTurned(shownBy(host))));
-  await leader.manager.raft!.transferLeadership();
+  await group.transferLeadership((await group.followers())[0]!);
   const nobodyFails = async () => {
     for (const agent of agents) {
       await agent.settled();
@@ -133,10 +135,10 @@ test("three managers and their nodes complete a root rotation across a leader ch
   };
   await group.leader();
   await group.followers();
-  const giveUpAt = Date.now() + 60_000;
+  const deadline = new LoadAwareDeadline(60_000);
   const cluster = () => group.running.map((host) => host.cluster!.rootCa!);
   while (cluster().some(({ rootRotation }) => rootRotation !== undefined)) {
-    if (Date.now() > giveUpAt) throw new Error(group.hosts.flatMap(({ logged }) => logged).join("\n"));
+    if (deadline.isOver) throw new Error(group.hosts.flatMap(({ logged }) => logged).join("\n"));
     await nobodyFails();
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

@@ -6,7 +6,6 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { LocalManagerService } from "../../../src/api/generated/tswarm/v1/manager.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup, type ManagerHost } from "../manager-group.js";
 import { nodeId, processService } from "../test-cluster.js";
@@ -87,10 +86,8 @@ test("leadership moves: no session ends, and what is asked for then runs", async
   await group.until("six run", () => running(group.hosts[0]!, web).length === 6);
   const before = running(group.hosts[0]!, web).map(({ id }) => id);
   for (let round = 1; round <= 2; round++) {
-    const leader = await group.leader();
     const [next] = await group.followers();
-    await leader.call(LocalManagerService.transferLeadership, { nodeId: next!.nodeId });
-    await group.until("it leads", () => next!.manager.isLeading);
+    await group.transferLeadership(next!);
     const more = await create(next!, `more${round}`, 6);
     await group.until("the new ones run", () => running(next!, more).length === 6);
   }

@@ -5,7 +5,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
-import { ManagerGroup, type ManagerHost } from "../manager-group.js";
+import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager-group.js";
 import { nodeId, processService } from "../test-cluster.js";
 import { LogAgent, line } from "./log-agent.js";
 import { Reading } from "./reading.js";
@@ -17,7 +17,7 @@ function reader(t: ExecutionContext, host: ManagerHost, serviceId: string): Read
 }
 
 test("log streams are forwarded to the leader by any manager, and end when the leader is lost", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
   const leader = await group.leader();
   const [one, other] = await group.followers();
   await group.agent(9, leader);
@@ -51,7 +51,7 @@ test("log streams are forwarded to the leader by any manager, and end when the l
 });
 
 test("a worker cannot read logs, and nobody without a certificate can listen for them", async (t) => {
-  const group = await ManagerGroup.start(t, 1);
+  const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
   const leader = await group.leader();
   await group.agent(9, leader);
   const { store } = leader.manager;

@@ -16,6 +16,7 @@ import type { TransportLimits } from "../../../src/raft/transport/limits.js";
 import { RaftServices } from "../../../src/raft/transport/raft-services.js";
 import type { TransportHandler } from "../../../src/raft/transport/transport.js";
 import { SERVER_OPTIONS, widenWindows } from "../../../src/rpc/transport-options.js";
+import { ownLoopbackAddress } from "../../loopback-address.js";
 
 export interface HandlerCalls {
   readonly received: Message[];
@@ -75,17 +76,18 @@ export async function startMember(t: ExecutionContext, id: string, options: Memb
   });
   if (!options.isNotRunning) services.setHandler(handler);
   const credentials = options.credentials?.server ?? ServerCredentials.createInsecure();
+  const ip = ownLoopbackAddress();
   const start = async (port: number) => {
     const server = new Server(SERVER_OPTIONS);
     for (const name of options.serves ?? (["transport", "raft"] as const)) {
       server.addService(services[name].definition, services[name].implementation);
     }
-    const bound = await listen(server, port, credentials);
+    const bound = await listen(server, `${ip}:${port}`, credentials);
     if (options.windowBytes) widenWindows(server, options.windowBytes);
     return { server, port: bound };
   };
   let { server, port } = await start(0);
-  const address = `127.0.0.1:${port}`;
+  const address = `${ip}:${port}`;
   const transport = new GrpcTransport({ id, address }, handler, {
     credentials: () => options.credentials?.channel ?? ChannelCredentials.createInsecure(),
     log,
@@ -117,7 +119,7 @@ export async function serve(
 ): Promise<string> {
   const server = new Server(SERVER_OPTIONS);
   for (const { definition, implementation } of services) server.addService(definition, implementation);
-  const port = await listen(server, 0, ServerCredentials.createInsecure());
+  const port = await listen(server, "127.0.0.1:0", ServerCredentials.createInsecure());
   t.teardown(() => server.forceShutdown());
   return `127.0.0.1:${port}`;
 }
@@ -128,9 +130,9 @@ export function openClient(t: ExecutionContext, address: string): Client {
   return client;
 }
 
-function listen(server: Server, port: number, credentials: ServerCredentials): Promise<number> {
+function listen(server: Server, address: string, credentials: ServerCredentials): Promise<number> {
   return new Promise((resolve, reject) => {
-    server.bindAsync(`127.0.0.1:${port}`, credentials, (error, bound) => (error ? reject(error) : resolve(bound)));
+    server.bindAsync(address, credentials, (error, bound) => (error ? reject(error) : resolve(bound)));
   });
 }
 

@@ -1,8 +1,10 @@
 /** Runs Debian's cfssl as an external CA that holds the root key and accepts only cluster members as clients. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import type { ExecutionContext } from "ava";
+import { LoadAwareDeadline } from "../../../../scripts/fabric/poll.js";
 import type { NodeCertificate } from "../../../../src/security/node-certificate/node-certificate.js";
 import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { OpenSsl, P256 } from "../../../security/pki/openssl.js";
@@ -94,9 +96,9 @@ export class CfsslServer {
   }
 
   async #untilItListens(what: string): Promise<void> {
-    const giveUpAt = Date.now() + PATIENCE_MS;
+    const deadline = new LoadAwareDeadline(PATIENCE_MS);
     while (!(await this.#listens())) {
-      if (Date.now() > giveUpAt || this.#child.exitCode !== null) throw new Error(`cfssl (${what}): ${this.#said}`);
+      if (deadline.isOver || this.#child.exitCode !== null) throw new Error(`cfssl (${what}): ${this.#said}`);
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }
   }
