@@ -132,8 +132,14 @@ test.serial(
       left.kill("SIGKILL");
       await cluster.until("it went with who asked for it", () => !isSleeping(9998));
 
-      const lost = run(cluster, follower, "exec", "web", "sh", "-c", "echo begun; exec sleep 9997");
-      await cluster.until("it sleeps", () => isSleeping(9997));
+      const cut = tsctl(cluster, follower, "exec", "web", "sh", "-c", "echo begun; exec sleep 9997");
+      cut.stdin.end();
+      const lost = outcomeOf(cut);
+      let hasBegun = false;
+      cut.stdout.once("data", () => {
+        hasBegun = true;
+      });
+      await cluster.until("its output has arrived, and it sleeps", () => hasBegun && isSleeping(9997));
       await cluster.stopDaemon("host3", "SIGKILL");
       t.deepEqual(await lost, {
         status: 1,

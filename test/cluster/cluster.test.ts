@@ -112,13 +112,12 @@ test.serial("a published port answers on every node, through scaling, killing, t
         throw error;
       }
     });
-    t.deepEqual(
+    // A node removes a sandbox after it has reported the end of the task.
+    await cluster.until("no sandbox stays", () =>
       execFileSync("ip", ["netns", "ls"], { encoding: "utf8" })
         .split("\n")
         .filter((line) => line.includes("-sbx-") && cluster.hosts.some((host) => belongsTo(cluster, host.name, line)))
-        .filter((line) => !line.includes("-sbx-ingress")),
-      [],
-      "no sandbox stays",
+        .every((line) => line.includes("-sbx-ingress")),
     );
   });
 });

@@ -1,10 +1,12 @@
 /** Health checks and secrets with real daemons and real commands. */
-import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import test from "ava";
 import { readAnswers } from "../../scripts/demo/answers.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { contentsOf, everythingIn } from "../security/secrets-search.js";
 import { running, type TaskRow, tasks, withCluster } from "./with-cluster.js";
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
@@ -109,7 +111,7 @@ test.serial("a secret is where a live task needs it, in memory, and gone with th
     t.false(existsSync("/run/secrets/pw"));
 
     // The secret appears in no file except the task's own output.
-    const holders = filesBelow(cluster.directory).filter((path) => readFileSync(path).includes(PASSWORD));
+    const holders = filesBelow(cluster.directory).filter((path) => contentsOf(path).includes(PASSWORD));
     t.deepEqual(holders, [output()!]);
     t.false(cluster.logs().includes(PASSWORD));
     const shown = ["inspect", "ls"].map((verb) =>
@@ -125,19 +127,25 @@ test.serial("a secret is where a live task needs it, in memory, and gone with th
     await cluster.until("the task and its mounts are gone", () => cluster.taskProcesses("host2").length === 0);
     t.is(cluster.control(["secret", "rm", "password"]), "password\n");
     await cluster.until("its output is removed", () => output() === undefined);
-    const left = filesBelow(cluster.directory).filter((path) => readFileSync(path).includes(PASSWORD));
+    const left = filesBelow(cluster.directory).filter((path) => contentsOf(path).includes(PASSWORD));
     t.deepEqual(left, []);
   });
 });
 
+/** Lists the files of a folder in which daemons create and remove files meanwhile. */
 function filesBelow(folder: string): readonly string[] {
-  return execFileSync("find", [folder, "-type", "f"], { encoding: "utf8" }).trim().split("\n").filter(existsSync);
+  return everythingIn(folder).flatMap(({ path, kind }) => (kind === "file" ? [path] : []));
 }
 
 /** Returns those of the processes that have a secrets file system mounted. */
 function mountedBy(pids: readonly number[]): readonly number[] {
   return pids.filter((pid) => {
-    if (!readdirSync("/proc").includes(String(pid))) return false;
-    return readFileSync(`/proc/${pid}/mountinfo`, "utf8").includes(" /run/secrets ");
+    try {
+      return readFileSync(`/proc/${pid}/mountinfo`, "utf8").includes(" /run/secrets ");
+    } catch (error) {
+      // A process that has ended has no mounts: EINVAL until it is reaped.
+      if (["EINVAL", "ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
+      throw error;
+    }
   });
 }

@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { killIfThere } from "../../scripts/fabric/host-processes.js";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
-import { tasks, withCluster } from "./with-cluster.js";
+import { heartbeatSeconds, tasks, withCluster } from "./with-cluster.js";
 
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 
@@ -149,7 +149,7 @@ test.serial(
       const nobody = await once("service", "logs", "nosuch");
       t.deepEqual([nobody.status, nobody.stderr], [1, "tsctl: no such service or task: nosuch\n"]);
 
-      cluster.control(["update", "--dispatcher-heartbeat", "2s"]);
+      cluster.control(["update", "--dispatcher-heartbeat", `${heartbeatSeconds()}s`]);
       await cluster.stopDaemon("host3", "SIGKILL");
       await cluster.until("host3 is down", () => nodeState(cluster, "host3") === "down", 60_000);
       const partial = await once("service", "logs", "--format", "json", "web");

@@ -1,6 +1,6 @@
 /** Tests a manager whose machine is cloned, as virtual machines are, while the original keeps running. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, cpSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { DAEMON } from "../../scripts/fabric/programs.js";
@@ -20,6 +20,18 @@ interface NodeRow {
   readonly message: string;
 }
 
+/** @returns false when the running daemon has renamed or removed a file meanwhile */
+function copyLive(from: string, to: string): boolean {
+  rmSync(to, { recursive: true, force: true });
+  try {
+    cpSync(from, to, { recursive: true, filter: (path) => !path.endsWith("tswarmd.pid") });
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+    throw error;
+  }
+}
+
 test("a cloned machine is rejected and can leave, while the original stays the node; both are named", async (t) => {
   t.timeout(300_000);
   const { hosts, directory } = new DaemonHosts(t, "copy", 4);
@@ -37,7 +49,7 @@ test("a cloned machine is rejected and can leave, while the original stays the n
   await until("the third manager is there", () => row()?.managerStatus === "reachable" && row().status === "ready");
 
   // Copy the state folder, as cloning the disk would.
-  cpSync(third.stateDir, copy.stateDir, { recursive: true, filter: (path) => !path.endsWith("tswarmd.pid") });
+  await until("the state folder is copied", () => copyLive(third.stateDir, copy.stateDir));
   const wrapper = join(directory, "copy.sh");
   writeFileSync(wrapper, WRAPPER);
   chmodSync(wrapper, 0o755);

@@ -4,10 +4,11 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   chmodSync,
-  createWriteStream,
+  closeSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -52,11 +53,10 @@ export class DaemonHost {
   async start(...more: readonly string[]): Promise<void> {
     mkdirSync(this.stateDir, { recursive: true });
     const [program, ...args] = inNamespaceCommand(this.host.namespace, [this.program, ...this.#flags, ...more]);
-    const child = spawn(program!, args, { stdio: ["ignore", "pipe", "pipe"] });
-    const log = createWriteStream(this.logFile, { flags: "a" });
-    child.stdout.pipe(log, { end: false });
-    child.stderr.pipe(log, { end: false });
-    this.#process = child;
+    // The daemon writes to the file itself, so its log is complete when it has exited.
+    const log = openSync(this.logFile, "a");
+    this.#process = spawn(program!, args, { stdio: ["ignore", log, log] });
+    closeSync(log);
     await until(`the daemon on ${this.host.name} answers`, async () => {
       if (!this.isRunning) return true;
       return succeeds(this.node.info());

@@ -1,6 +1,8 @@
 /** Runs docker as a user does, and checks its output and exit code. */
+
 import { execFile } from "node:child_process";
 import type { ExecutionContext } from "ava";
+import { LoadAwareDeadline } from "../../scripts/fabric/poll.js";
 
 interface Outcome {
   readonly status: number;
@@ -65,11 +67,11 @@ export class DockerCliUser {
 
   /** Repeats a command until its output matches. */
   async until(command: string, wanted: RegExp): Promise<void> {
-    const endMs = Date.now() + LIMIT_MS;
+    const deadline = new LoadAwareDeadline(LIMIT_MS);
     for (;;) {
       const { stdout, stderr } = await this.#run(command);
       if (wanted.test(stdout)) return;
-      if (Date.now() > endMs) throw new Error(`docker ${command} does not print ${wanted}: ${stdout}${stderr}`);
+      if (deadline.isOver) throw new Error(`docker ${command} does not print ${wanted}: ${stdout}${stderr}`);
       await new Promise((wake) => setTimeout(wake, POLL_INTERVAL_MS));
     }
   }

@@ -1,12 +1,14 @@
 /** The set-up of tests with containers: a real engine on a host of its own, an image and a network namespace. All of it is removed afterwards. */
+
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Engine, type EngineSettings } from "../../../scripts/fabric/engine.js";
 import { HostFabric } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { installRuntime, runtimePath } from "../../../src/agent/engine/oci-runtime.js";
 import type { TaskSandbox } from "../../../src/agent/runtime/contract.js";
 import { DockerExecutor, type DockerExecutorOptions } from "../../../src/agent/runtime/docker/docker-executor.js";
@@ -18,6 +20,18 @@ export const IMAGE = "bed:1";
 
 type Fields = Parameters<typeof ContainerSpec.fromPartial>[0];
 type TaskFields = Parameters<typeof Task.fromPartial>[0];
+
+/** The bit of SIGTERM in the signal masks of /proc. */
+const SIGTERM_BIT = 1n << 14n;
+
+/** Waits until a container's shell has set its trap for SIGTERM. Before that it ignores the signal, as every first process does. */
+export function untilTrapped(pid: number): Promise<void> {
+  return until("the shell traps SIGTERM", () => {
+    // Until it becomes the shell, the process is runc, which has handlers of its own.
+    const [, caught = "0"] = /^Name:\tsh\n.*^SigCgt:\t(\w+)/ms.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+    return (BigInt(`0x${caught}`) & SIGTERM_BIT) !== 0n;
+  });
+}
 
 export class EngineBed {
   readonly nodeId = randomBytes(8).toString("hex");

@@ -73,10 +73,8 @@ test("what a check leaves behind is killed when it has ended", async (t) => {
   const health = task.healthCheck()!;
   t.teardown(() => health.close());
   for (let round = 0; round < 3; round++) t.is((await health.check(never())).status, 0);
-  t.deepEqual(
-    bed.pids(task.id).filter((pid) => commandLine(pid).startsWith("sleep 604")),
-    [],
-  );
+  // A process that was killed may take a moment to end.
+  await until(() => !bed.pids(task.id).some((pid) => commandLine(pid).startsWith("sleep 604")));
 });
 
 test("a check that writes without end is read, and only the first of it is kept", async (t) => {

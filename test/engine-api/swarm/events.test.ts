@@ -65,20 +65,23 @@ for (const [version, accept, type] of TYPES) {
 
 test("the stream reports a new service, and ends at its until time", async (t) => {
   const { cluster, user } = await startApi(t);
-  const until = String(Math.ceil(Date.now() / 1000) + 3);
-  const stream = user.ask("GET /events", { query: { until, filters: '{"type":["service"]}' } });
-  // A reader cannot tell when the watch has started.
-  let isOver = false;
-  void stream.then(() => {
-    isOver = true;
-  });
-  for (let at = 0; !isOver; at++) {
-    await cluster.createService(processService(`web${at}`, 0));
-    await new Promise((wake) => setTimeout(wake, 200));
-  }
-  const lines = String((await stream).body)
-    .trimEnd()
-    .split("\n");
+  let created = 0;
+  const eventsWithin = async (seconds: number) => {
+    const until = String(Math.ceil(Date.now() / 1000) + seconds);
+    const stream = user.ask("GET /events", { query: { until, filters: '{"type":["service"]}' } });
+    // A reader cannot tell when the watch has started.
+    let isOver = false;
+    void stream.then(() => {
+      isOver = true;
+    });
+    while (!isOver) {
+      await cluster.createService(processService(`web${created++}`, 0));
+      await new Promise((wake) => setTimeout(wake, 200));
+    }
+    return String((await stream).body);
+  };
+  // On a busy machine, a short stream may end before its watch has started.
+  const lines = ((await eventsWithin(2)) || (await eventsWithin(20))).split("\n");
   t.like(JSON.parse(lines[0]!), { Type: "service", Action: "create", scope: "swarm" });
   t.deepEqual((await user.ask("GET /events", { query: { until: "1" } })).body, Buffer.alloc(0) as never);
 });

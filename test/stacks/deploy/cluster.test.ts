@@ -93,7 +93,9 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
       "secret shop_key.2 created",
       "service shop_web updated",
     ]);
-    t.is(cluster.control(["service", "logs", "--raw", "shop_web"]), "first\nsecond\n");
+    const written = () => cluster.control(["service", "logs", "--raw", "shop_web"]);
+    await cluster.until("the new task has written", () => written().includes("second"));
+    t.is(written(), "first\nsecond\n");
 
     // A failure names the service, the task and its last output, and the whole stack is rolled back.
     const broken = `

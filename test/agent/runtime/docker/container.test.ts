@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { sandboxesFolder } from "../../../../src/agent/engine/container-files.js";
 import type { TaskController } from "../../../../src/agent/runtime/contract.js";
-import { EngineBed } from "../engine-bed.js";
+import { EngineBed, untilTrapped } from "../engine-bed.js";
 
 let bed: EngineBed;
 test.before(async (t) => {
@@ -35,7 +35,8 @@ function check(title: string, body: (t: ExecutionContext) => Promise<void>): voi
 async function begin(fields: Parameters<EngineBed["task"]>[0] = { args: OBEDIENT }, limits = {}): Promise<Running> {
   const controller = bed.agent().controller(bed.task(fields, { spec: { resources: { limits } } }));
   await controller.prepare(never, () => {});
-  const { containerId } = await controller.start(bed.sandbox);
+  const { containerId, pid } = await controller.start(bed.sandbox);
+  if (fields.args === OBEDIENT) await untilTrapped(pid);
   return { controller, id: containerId! };
 }
 

@@ -7,7 +7,7 @@ import { type TaskController, TaskError } from "../../../../src/agent/runtime/co
 import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { slowTest } from "../../../slow-test.js";
-import { EngineBed } from "../engine-bed.js";
+import { EngineBed, untilTrapped } from "../engine-bed.js";
 import { ContainerWorker } from "./container-worker.js";
 import { EngineProxy } from "./engine-proxy.js";
 
@@ -139,7 +139,8 @@ slowTest("status 500 for read requests does not change the state of tasks", asyn
   const ended = controller.wait();
   let refused = 0;
   proxy.trouble = (request) => (/^GET .*\/json/.test(request) && ++refused < 5 ? "error" : undefined);
-  bed.docker("exec", containerId!, "touch", "/end");
+  // The container may end, and kill the command, before that has exited.
+  bed.docker("exec", "--detach", containerId!, "touch", "/end");
   t.deepEqual(await ended, { code: 3 });
   t.true(refused >= 5);
   await controller.remove();
@@ -168,7 +169,9 @@ function task() {
 async function begin(t: ExecutionContext, executor: DockerExecutor): Promise<TaskController> {
   const controller = executor.controller(task());
   await controller.prepare(never, () => {});
-  t.true((await controller.start(bed.sandbox)).pid > 0);
+  const { pid } = await controller.start(bed.sandbox);
+  t.true(pid > 0);
+  await untilTrapped(pid);
   return controller;
 }
 

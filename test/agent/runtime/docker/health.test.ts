@@ -9,6 +9,8 @@ import { EngineBed } from "../engine-bed.js";
 
 const never = new AbortController().signal;
 const IMAGE = "checked:1";
+/** An image that is healthy from the start, since two checks may fail before a test has created the file. */
+const GOOD_IMAGE = "checked:good";
 const MILLISECOND = 1e6;
 /** A health check that passes once the file /good exists. */
 const OWN_CHECK = {
@@ -22,7 +24,9 @@ let bed: EngineBed;
 test.before(async (t) => {
   t.timeout(300_000);
   bed = await EngineBed.start({ "live-restore": true });
-  await bed.engine.load(makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], Healthcheck: OWN_CHECK } }));
+  const config = { Cmd: ["sleep", "1000000"], Healthcheck: OWN_CHECK };
+  await bed.engine.load(makeImage({ tags: [IMAGE], config }));
+  await bed.engine.load(makeImage({ tags: [GOOD_IMAGE], config, files: { "/good": Buffer.alloc(0) } }));
 });
 test.after.always(async () => bed?.remove());
 
@@ -86,8 +90,7 @@ slowTest("the test NONE switches the image's check off, and a task's own takes i
 });
 
 slowTest("a container that is paused, or has ended, is not unhealthy", async (t) => {
-  const { monitor, run, controller } = await begin(t);
-  run("touch /good");
+  const { monitor, controller } = await begin(t, { image: GOOD_IMAGE });
   await monitor!.healthy;
   let isUnhealthy = false;
   void monitor!.unhealthy.then(() => {
@@ -105,8 +108,7 @@ slowTest("a container that is paused, or has ended, is not unhealthy", async (t)
 });
 
 slowTest("health checks continue when a restarted engine no longer runs them", async (t) => {
-  const { monitor, run } = await begin(t);
-  run("touch /good");
+  const { monitor, run } = await begin(t, { image: GOOD_IMAGE });
   await monitor!.healthy;
   await bed.engine.restart();
   run("rm /good");
