@@ -4,12 +4,13 @@ import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
+import { BUILD } from "../../src/host/installation.js";
 import { answersAt, answersTo, running } from "../cluster/with-cluster.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { missingProbe } from "../kernel/probes.js";
 import { inTaskOf, virtualIp } from "./request-load.js";
 
-const BUSYBOX = join(import.meta.dirname, "../../busybox/bin/busybox");
+const BUSYBOX = join(BUILD, "busybox/bin/busybox");
 const SETTING = { hosts: ["host1", "host2"], clients: ["client"], timeoutMs: 240_000 };
 /** A daemon that restarts on a busy machine must not lose its tasks. */
 const NEVER_DOWN = ["--dispatcher-heartbeat", "10m"];
@@ -72,7 +73,7 @@ function untilLogged(cluster: Cluster, host: string, line: RegExp): Promise<void
   return cluster.until(`${host} logs ${line}`, () => line.test(logOf(cluster, host)));
 }
 
-/** Changes the cluster's driver while a client holds a connection, which must end with its next packet rather than hang. */
+/** Changes the cluster's driver while a client holds a connection, which must go on or end with its next packet, but not hang. */
 async function change(t: ExecutionContext, cluster: Cluster, driver: string): Promise<void> {
   const changed = join(cluster.directory, `changed-to-${driver}`);
   const script = `exec 2>&1 3<>/dev/tcp/${cluster.host("host1").address}/8080; echo open
@@ -131,7 +132,7 @@ kernelTest.serial(
       await untilLogged(cluster, "host2", /this node uses the load balancer nftables, not the cluster's ipvs/);
       await untilAnsweredBy(cluster, 2);
 
-      cluster.control([...PATIENT, "update", "--load-balancer", "nftables"]);
+      await change(t, cluster, "nftables");
       if (missingProbe(["ipvs"])) {
         refusal(t, cluster, ["init", "--force-new-cluster", "--load-balancer", "ipvs"], /the kernel has no IPVS/);
       }
@@ -153,7 +154,11 @@ kernelTest.serial(
       await begin(cluster, "ipvs");
       t.deepEqual(driversOf(cluster), ["ipvs", "ipvs"]);
       await untilLogged(cluster, "host2", /runs as a worker/);
-      t.notRegex(logOf(cluster, "host2"), /load balancer nftables|is now/, "a node that joins begins with the driver");
+      t.notRegex(
+        logOf(cluster, "host2"),
+        /load balancer (nftables|is now)/,
+        "a node that joins begins with the driver",
+      );
       deploy(cluster, "--load-balancer-algorithm", "least-connections");
       const taskIds = () => ["web", "probe"].flatMap((name) => running(cluster, name).map(({ id }) => id));
       const before = taskIds();
