@@ -140,7 +140,9 @@ export function openConnection(
   const batched = batches?.over(channel);
   const where = formatSocketAddress(absolute);
   const explained = async (error: unknown): Promise<ClientError | "now" | undefined> => {
-    const isNotListening = error instanceof ConnectError && (error.code === "ENOENT" || error.code === "ECONNREFUSED");
+    // A daemon that holds the socket for swarmctl, while its node has no manager, disconnects other clients.
+    const isNotListening =
+      error instanceof ConnectError && ["ENOENT", "ECONNREFUSED", "ECONNRESET"].includes(error.code);
     return isNotListening ? whyAway?.() : undefined;
   };
   const failed = async (error: unknown, path: string, timeoutMs: number): Promise<unknown> => {

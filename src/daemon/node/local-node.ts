@@ -26,6 +26,7 @@ import { managerAddress } from "../flag-values.js";
 import { joinCluster } from "../identity/join-cluster.js";
 import type { LocalNodeHost } from "../local-api/local-node-service.js";
 import { nodeInfo } from "../local-api/node-info.js";
+import { isSwarmdSocket, waitForSwarmctl } from "../local-api/swarmctl-wait.js";
 import type { NodeContext } from "../manager/node-manager.js";
 import { withoutAbsent } from "../options.js";
 import {
@@ -61,6 +62,8 @@ export class LocalNode implements LocalNodeHost {
   /** The node while it enters a cluster, which may still fail. */
   #entering: ClusterNode | undefined;
   #isPending = false;
+  /** Frees the control socket, which the daemon may hold while the node is in no cluster. */
+  #freeControlSocket: () => void = () => {};
   #onPlanned: () => void = () => {};
   /** Resolves once the node knows from its state folder whether it is a member: callers may be faster than the start. */
   readonly #planned = new Promise<void>((resolve) => {
@@ -105,7 +108,7 @@ export class LocalNode implements LocalNodeHost {
     if (isMarkedJoining(state.path)) this.#cleanUp(membership);
     const plan = planStart(flags.start, { path: state.path, membership, hasManagerLog: state.hasManagerLog });
     this.#onPlanned();
-    if (plan.kind === "wait") return;
+    if (plan.kind === "wait") return this.#waitForSwarmctl();
     if (plan.kind === "init") return void (await this.#init(this.#initByFlags()));
     if (plan.kind === "join") return void (await this.#join(this.#joinByFlags(plan.addresses, plan.tokenFile)));
     const settings = this.#settingsOf(flags.addresses, plan.membership.settings);
@@ -113,8 +116,26 @@ export class LocalNode implements LocalNodeHost {
     await this.#resume({ ...plan, membership: resumed });
   }
 
+  /** On a node that was started like swarmd, lets the first call of swarmctl initialize a cluster. */
+  async #waitForSwarmctl(): Promise<void> {
+    const { state, sockets, log } = this.#context;
+    if (!isSwarmdSocket(sockets.control, state.path)) return;
+    const init = () =>
+      this.#serialize(async () => {
+        if (this.#node) return;
+        log("swarmctl has called: initializing a cluster, as swarmd does");
+        await this.#ready(this.#init(this.#initByFlags()));
+      });
+    try {
+      this.#freeControlSocket = await waitForSwarmctl(sockets.control, init, log);
+    } catch (error) {
+      log(`swarmctl cannot initialize a cluster: ${(error as Error).message}`, "warning");
+    }
+  }
+
   /** Stops the agent and the manager; tasks keep running. */
   async stop(): Promise<void> {
+    this.#freeControlSocket();
     await (this.#node ?? this.#entering)?.stop();
   }
 
@@ -233,6 +254,7 @@ export class LocalNode implements LocalNodeHost {
   /** Enters a cluster as a new node. When that fails, everything that it has left is removed. */
   async #enterCluster(membership: Membership, enter: (node: ClusterNode) => Promise<void>): Promise<void> {
     const { state, log } = this.#context;
+    this.#freeControlSocket();
     const node = new ClusterNode(this.#context, membership);
     this.#isPending = true;
     this.#entering = node;
