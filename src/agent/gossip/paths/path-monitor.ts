@@ -12,6 +12,9 @@ export const ROUND_MS = 250;
 const QUICK_MS = 50;
 /** The most probes of one round through paths that work. With more paths than that, they take turns. */
 const ROUTINE_PROBES = 10;
+/** With more paths than this, rounds shrink in proportion, down to the minimum: so many nodes together still probe each one often. */
+const MANY_PATHS = 100;
+const MIN_ROUTINE_PROBES = 2;
 /** The most probes of one round through paths that are not used, to see whether they are back. */
 const RECOVERY_PROBES = 5;
 /** The most probes of one step through paths that are in doubt or rumoured to be broken. */
@@ -129,7 +132,9 @@ export class PathMonitor {
     const due = new Set(this.#urgent(entries, inDoubt, nowMs));
     if (nowMs >= this.#roundDueMs) {
       this.#roundDueMs = nowMs + ROUND_MS;
-      for (const entry of entries.filter(({ health }) => health.isUsed).slice(0, ROUTINE_PROBES)) due.add(entry);
+      const share = Math.min(1, MANY_PATHS / entries.length);
+      const routine = Math.max(MIN_ROUTINE_PROBES, Math.round(ROUTINE_PROBES * share));
+      for (const entry of entries.filter(({ health }) => health.isUsed).slice(0, routine)) due.add(entry);
       for (const entry of entries.filter(({ health }) => !health.isUsed).slice(0, RECOVERY_PROBES)) due.add(entry);
     }
     this.#steppedMs = nowMs;

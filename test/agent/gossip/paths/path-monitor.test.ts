@@ -151,9 +151,9 @@ test("a sandbox that cannot send says nothing about other nodes", (t) => {
   t.deepEqual(world.run(MINUTE_MS).story, []);
 });
 
-test("a thousand nodes cost 40 probes a second, and a rumour finds the dead one in about a second", (t) => {
+test("a thousand nodes cost 8 probes a second, and a rumour finds the dead one in about a second", (t) => {
   const world = new World(nodes(1000)).run(30_000);
-  t.is(Math.round(world.probes / 30), 40);
+  t.is(Math.round(world.probes / 30), 8);
   world.dead.add("n100");
   world.monitor.rumour("n100");
   t.true(world.untilChange() <= 900);
@@ -174,11 +174,11 @@ test("rumours about every node take none out, and hide no death", (t) => {
 });
 
 test("a node that is cut off from hundreds leaves them all, at a bounded rate", (t) => {
-  const world = new World(nodes(300)).run(10_000);
+  const world = new World(nodes(300)).run(30_000);
   world.delayOf = () => undefined;
   world.probes = 0;
-  t.is(world.run(20_000).changes.length, 300);
-  t.true(world.probes / 20 <= 260, `${world.probes / 20} probes a second`);
+  t.is(world.run(30_000).changes.length, 300);
+  t.true(world.probes / 30 <= 260, `${world.probes / 30} probes a second`);
   t.is(world.monitor.report(world.nowMs).broken.length, 256);
 });
 
