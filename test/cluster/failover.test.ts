@@ -1,4 +1,4 @@
-/** Tests that load balancers and DNS leave dead tasks and unreachable nodes, with both drivers. No manager runs meanwhile, so none can help. */
+/** Tests that load balancers and DNS leave dead tasks and unreachable nodes, with both drivers. The manager is frozen meanwhile, so it cannot help. */
 
 import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
 import { passed } from "../../scripts/fabric/poll.js";
@@ -51,6 +51,10 @@ for (const driver of ["nftables", "ipvs"] as const) {
 
         await cluster.powerOff(H3);
         await rotation.until([H1], [H1]);
+
+        cluster.continueManager(H1);
+        await cluster.until("host3 is down", () => /host3 +Down/.test(cluster.outcome(["node", "ls"]).stdout));
+        t.is(await ask(held), "ECONNRESET");
       });
     },
   );

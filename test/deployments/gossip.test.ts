@@ -6,7 +6,7 @@ import { listenTcp, openNamespace } from "../../netns/index.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
 import { GOSSIP_PORT } from "../../src/agent/gossip/group.js";
-import { ask, Rotation } from "../cluster/rotation.js";
+import { Rotation } from "../cluster/rotation.js";
 import { withCluster } from "../cluster/with-cluster.js";
 
 const [H1, H2, H3] = ["host1", "host2", "host3"];
@@ -59,10 +59,9 @@ test.serial(
       await cluster.startDaemon(H3);
       await cluster.until("host3 warns", () => /^host3: .*TCP port 7946 is in use/m.test(cluster.logs()));
       const rotation = await deploy(cluster);
-      await cluster.until("gossip takes both for dead", () => {
-        const { stdout } = cluster.outcome(["net", "members", H1]);
-        return [H2, H3].every((host) => new RegExp(`^${host} .*dead`, "m").test(stdout));
-      });
+      await cluster.until("gossip takes neither for alive", () =>
+        /^host1 +0\/\d alive +2\/2 reachable/m.test(cluster.outcome(["net", "members"]).stdout),
+      );
       await rotation.until(ALL, ALL);
       cluster.block(H3, { port: VXLAN_PORT });
       await t.notThrowsAsync(rotation.until([H1, H2], [H1, H2]));
@@ -85,14 +84,3 @@ test.serial(
     });
   },
 );
-
-test.serial("a connection to a host without power is reset once the node is down", async (t) => {
-  await withCluster(t, "gd", SETTING, async (cluster) => {
-    const rotation = await deploy(cluster);
-    const held = await rotation.hold(H1, H3);
-    t.teardown(() => void held.destroy());
-    await cluster.powerOff(H3);
-    t.is(await ask(held), "ECONNRESET");
-    t.regex(cluster.control(["node", "ls"]), /host3 +Down/);
-  });
-});

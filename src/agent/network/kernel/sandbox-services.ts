@@ -28,6 +28,8 @@ export interface SandboxServicesOptions {
 export class SandboxServices {
   readonly #options: SandboxServicesOptions;
   readonly #services: NamespaceServices;
+  /** The list that the driver was given last. */
+  #applied: readonly VirtualService[] | undefined;
 
   constructor(options: SandboxServicesOptions) {
     this.#options = options;
@@ -69,7 +71,8 @@ export class SandboxServices {
 
   /** Writes what changed. The thread must be inside the sandbox. */
   apply(): void {
-    this.#options.balancer?.apply(this.#services.list);
+    this.#options.balancer?.apply(this.list);
+    this.#applied = this.list;
   }
 
   /** Compares the kernel's state and repairs it. The thread must be inside the sandbox. */
@@ -77,7 +80,8 @@ export class SandboxServices {
     const { balancer } = this.#options;
     if (!balancer) return;
     const drifted = balancer.observe(this.#services.list).some((item) => item.state !== "present");
-    if (drifted) balancer.apply(this.#services.list);
+    // A backend of weight 0 may be in no table, so its removal shows no drift; but its connections have to end.
+    if (drifted || (this.list.length > 0 && this.list !== this.#applied)) this.apply();
   }
 
   #networkIds(): readonly string[] {
