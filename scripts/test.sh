@@ -14,6 +14,7 @@ TSWARM_TEST_RUN="run-$$-$(date +%s)"
 work="$(mktemp -d "$PWD/build/run-XXXXXX")"
 TSWARM_KERNEL_RECORDS="$work/records"
 export TSWARM_TEST_RUN TSWARM_KERNEL_RECORDS
+export TEST_SEED="${TEST_SEED:-1}"
 mkdir "$TSWARM_KERNEL_RECORDS"
 trap 'rm -rf "$work"' EXIT
 

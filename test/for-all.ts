@@ -1,5 +1,6 @@
 /** Property tests: a failure reports the smallest counterexample that fast-check finds. */
 import fc from "fast-check";
+import "./seed.js";
 
 type Values = [unknown, ...unknown[]];
 type Arbitraries<Ts extends Values> = { [K in keyof Ts]: fc.Arbitrary<Ts[K]> };

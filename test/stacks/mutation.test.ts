@@ -7,6 +7,7 @@ import { parse, stringify } from "yaml";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import { StackFileError } from "../../src/stacks/compose/node.js";
 import { PROJECT } from "../sources.js";
+import "../seed.js";
 
 const FOLDER = join(PROJECT, "test/stacks/files/docker");
 const FILES = readdirSync(FOLDER)

@@ -7,6 +7,7 @@ import { versionOf } from "../../src/store/change.js";
 import { StoreError } from "../../src/store/errors.js";
 import type { Store } from "../../src/store/store.js";
 import { contents, newReplica } from "./replicas.js";
+import "../seed.js";
 
 const service = (id: string, name = id) => Service.fromPartial({ id, spec: { annotations: { name } } });
 const task = (id: string, slot = 0) => Task.fromPartial({ id, slot });

@@ -7,6 +7,7 @@ import { HistoryError } from "../../src/store/errors.js";
 import type { Store } from "../../src/store/store.js";
 import { KINDS, type Kind } from "../../src/store/tables.js";
 import { contents, newReplica, type Replica, stream } from "./replicas.js";
+import "../seed.js";
 
 const KIND_NAMES = ["task", "service", "node", "secret"] as const;
 const change = fc.record({

@@ -10,6 +10,7 @@ import { MemoryProposer } from "../../src/store/proposer.js";
 import { MAX_CHANGES_PER_COMMIT, Store } from "../../src/store/store.js";
 import { INDEXES } from "../../src/store/tables.js";
 import { ManualClock, seededBytes } from "../manager/manual-clock.js";
+import "../seed.js";
 
 const service = (id: string, name = id) => Service.fromPartial({ id, spec: { annotations: { name } } });
 const task = (id: string, fields: Parameters<typeof Task.fromPartial>[0] = {}) => Task.fromPartial({ id, ...fields });

@@ -10,6 +10,7 @@ import { randomNumbers } from "../../native-bindings/mutate.js";
 import { MUTANTS } from "../../soak.js";
 import { anyMessage } from "./arbitraries.js";
 import { firstOf, query, shopNames } from "./sandbox.js";
+import "../../seed.js";
 
 test("mutated messages end in a message or a DnsFormatError, and never upset the resolver", (t) => {
   const originals = fc.sample(anyMessage, { numRuns: 300, seed: 20 }).map(encodeMessage);

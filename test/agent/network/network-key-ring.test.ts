@@ -8,6 +8,7 @@ import {
   withAnnouncements,
   withDistributed,
 } from "../../../src/agent/network/encryption/network-key-ring.js";
+import { SEED } from "../../seed.js";
 import { KeySimulation } from "./key-simulation.js";
 
 const keys = (...times: readonly number[]): readonly NetworkKey[] =>
@@ -104,11 +105,10 @@ for (const settings of [
   { nodes: 3, steps: 3000, turnEveryMs: 1_200_000, burst: 5, hasJoins: false },
 ]) {
   test(`each of ${settings.nodes} nodes can read at every moment what the others send, with turns of up to ${settings.burst} keys`, (t) => {
-    const seed = Number(process.env.KEY_SEED ?? Math.floor(Math.random() * 2 ** 32));
-    const simulation = new KeySimulation(seed, settings);
-    t.is(simulation.run(), undefined, `seed ${seed}`);
+    const simulation = new KeySimulation(SEED, settings);
+    t.is(simulation.run(), undefined, `seed ${SEED}`);
     const { turns, restarts, cuts, pairs } = simulation.counts;
     t.true(turns > 3 && restarts > 0 && cuts > 0 && pairs > settings.steps);
-    t.deepEqual(simulation.settle(), Array(settings.nodes).fill(3), `seed ${seed}: old keys stay`);
+    t.deepEqual(simulation.settle(), Array(settings.nodes).fill(3), `seed ${SEED}: old keys stay`);
   });
 }

@@ -8,6 +8,7 @@ import type { StoreReader } from "../../../src/store/tables.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { Ledger } from "./ledger.js";
 import { attachmentTask, DOCKER, end, network, ports, service, TSWARM, task, World } from "./world.js";
+import "../../seed.js";
 
 const KINDS = [
   ...([

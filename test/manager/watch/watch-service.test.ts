@@ -26,6 +26,7 @@ import { WIRE_KINDS } from "../../../src/store/encoding/object-kinds.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";
+import "../../seed.js";
 
 const CREATE = 1;
 const UPDATE = 2;

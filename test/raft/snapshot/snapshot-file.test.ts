@@ -7,6 +7,7 @@ import { LogDamagedError } from "../../../src/raft/storage/log-storage.js";
 import { MemoryDisk } from "../disk/memory-disk.js";
 import type { MemoryFile } from "../disk/memory-file.js";
 import { snapshotAt, testKeyRing } from "../storage/log-contents.js";
+import "../../seed.js";
 
 const keyRing = testKeyRing(1);
 const NAME = "0000000000000007-0000000000000002.snap";
