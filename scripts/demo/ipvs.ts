@@ -25,15 +25,19 @@ export async function showIpvs(shop: Shop): Promise<void> {
   const show = (...words: readonly string[]) => {
     const command = [...inside, ...words];
     const output = cluster.run(name, command);
-    stage.command(name, command, output);
+    // The end of a long rule is its target, so no line is cut.
+    stage.command(name, command, "");
+    stage.say(output.trimEnd());
     return output;
   };
-  await tsctl(shop, ["net", "inspect", "web"]);
+  const inspect = ["net", "inspect", "web"];
+  await cluster.until("every node has programmed web", () => cluster.outcome([...inspect, "--exit-code"]).status === 0);
+  await tsctl(shop, inspect);
   const services = show("ipvsadm", "-ln");
   // Where the kernel has nf_tables, the marks are in a map there. Otherwise they are in iptables' rules, or in sets that those refer to.
   const hasMap = cluster.run(name, [...inside, "sh", "-c", "nft list tables || true"]).includes(MANGLE_TABLE);
   const rules = hasMap ? show("nft", "list", "table", "ip", MANGLE_TABLE) : show("iptables", "-t", "mangle", "-S");
-  const sets = rules.includes("--match-set") ? show("ipset", "save") : "";
+  const sets = rules.includes("--map-set") ? show("ipset", "save") : "";
   const [, mark, destinations = ""] = /^FWM +(\d+) rr.*\n((?: +->.*\n)+)/m.exec(services) ?? [];
   stage.check(`the fwmark service ${mark} has the three tasks`, destinations.match(/Masq/g)?.length === 3);
   stage.check("the mangle table marks the packets to port 8080", /\b8080\b/.test(rules + sets) && /mark/i.test(rules));
