@@ -10,9 +10,8 @@ export function formIpvsCluster(shop: Shop): Promise<void> {
 
 export async function createWeb(shop: Shop): Promise<void> {
   shop.stage.title("A service with a published port");
-  await tsctl(shop, ["network", "create", "shop"]);
   await tsctl(shop, [
-    ...["service", "create", "--name", "web", "--replicas", "3", "--network", "shop", "--publish", "8080:80"],
+    ...["service", "create", "--name", "web", "--replicas", "3", "--publish", "8080:80"],
     ...["--env", "TASK_NAME={{.Task.Name}}", ...shop.workload.first],
   ]);
 }
@@ -30,9 +29,8 @@ export async function showIpvs(shop: Shop): Promise<void> {
     stage.say(output.trimEnd());
     return output;
   };
-  const inspect = ["net", "inspect", "web"];
-  await cluster.until("every node has programmed web", () => cluster.outcome([...inspect, "--exit-code"]).status === 0);
-  await tsctl(shop, inspect);
+  // In User-Mode Linux, the nodes need longer than the default to read their kernels.
+  await tsctl(shop, ["net", "inspect", "web", "--timeout", "3m"]);
   const services = show("ipvsadm", "-ln");
   // Where the kernel has nf_tables, the marks are in a map there. Otherwise they are in iptables' rules, or in sets that those refer to.
   const hasMap = cluster.run(name, [...inside, "sh", "-c", "nft list tables || true"]).includes(MANGLE_TABLE);

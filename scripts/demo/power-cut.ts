@@ -4,8 +4,8 @@ import { type Affected, outageOf, SteadyLoad, urlsAt } from "../fabric/steady-lo
 import { runningTasks, type Shop, tsctl } from "./shop.js";
 
 const PER_SECOND = 10;
-/** This limit is generous: on an idle machine the others avoid the host after a second. */
-const FAILOVER_LIMIT_MS = 5000;
+/** This limit is generous: on an idle machine the others avoid the host after a second. In User-Mode Linux, all hosts share one slow processor. */
+const FAILOVER_LIMIT_MS = process.env.BED_PROJECT === undefined ? 5000 : 15_000;
 
 export async function cutPower(shop: Shop): Promise<void> {
   const { cluster, stage } = shop;
