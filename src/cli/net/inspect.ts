@@ -14,6 +14,8 @@ import { itemState, tally } from "./drift.js";
 import { readablePlace } from "./readable.js";
 import { renderObservations } from "./render.js";
 
+const MAX_UINT32 = 2 ** 32 - 1;
+
 /** The network or service that `net inspect` shows. */
 interface Target {
   readonly id: string;
@@ -34,7 +36,10 @@ export const inspectNet: Action = async (invocation) => {
   if (isNodeLocal) {
     throw new CommandError(`network ${name} is local to each node: the cluster does not manage its kernel state`);
   }
-  const { nodes } = await connection.call(InspectorService.observe, { requestId: 0, networkId, serviceId });
+  // The manager has to report the nodes that did not respond before the call itself times out.
+  const { waitTimeoutMs } = invocation.settings;
+  const limit = waitTimeoutMs === undefined ? {} : { timeoutMs: Math.min(Math.ceil(waitTimeoutMs * 0.9), MAX_UINT32) };
+  const { nodes } = await connection.call(InspectorService.observe, { requestId: 0, networkId, serviceId, ...limit });
   const sorted = [...nodes].sort((a, b) => byName(a.hostname, b.hostname) || byName(a.nodeId, b.nodeId));
   if (invocation.settings.format === "json") {
     printJson(invocation, sorted.map(observationJson));
@@ -62,7 +67,7 @@ export const NET_INSPECT_COMMAND: CommandDefinition = {
       .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond")
       .addHelpText(
         "after",
-        "\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect shop --exit-code --format json",
+        "\nEach node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect shop --exit-code --format json",
       );
   },
   run: inspectNet,

@@ -15,8 +15,9 @@ import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "./link-service.js";
 
-/** How long a node has to answer. The user waits for the slowest node, so a hung one must not delay the result for long. */
+/** How long a node has to answer by default. The user waits for the slowest node, so a hung one must not delay the result for long. */
 const OBSERVE_TIMEOUT_MS = 5000;
+const MAX_OBSERVE_TIMEOUT_MS = 600_000;
 
 export class Inspector {
   readonly #store: Store;
@@ -48,7 +49,8 @@ export class Inspector {
     const about = { nodeId: node.id, hostname: hostname(node), ...(notes.length > 0 && { brokenPaths: { notes } }) };
     if (node.status?.state === NodeState.DOWN) return { ...about, error: "the node is down", result: undefined };
     try {
-      const result = await this.#links.observe(node.id, request, OBSERVE_TIMEOUT_MS);
+      const timeoutMs = Math.min(request.timeoutMs || OBSERVE_TIMEOUT_MS, MAX_OBSERVE_TIMEOUT_MS);
+      const result = await this.#links.observe(node.id, request, timeoutMs);
       return { ...about, error: result.error, result };
     } catch (error) {
       return { ...about, error: error instanceof Error ? error.message : String(error), result: undefined };

@@ -184,4 +184,14 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
     ],
   );
   t.is(nodes[0]?.result?.items[0]?.key, "vxlan0");
+
+  const limited = cluster.call(InspectorService.observe, {
+    requestId: 0,
+    networkId: "",
+    serviceId: "",
+    timeoutMs: 700,
+  });
+  const passingAgain = setInterval(() => cluster.clock.advance(100), 20);
+  const again = await limited.finally(() => clearInterval(passingAgain));
+  t.is(again.nodes[2]?.error, "no response within 700 ms");
 });
