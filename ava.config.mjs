@@ -44,12 +44,12 @@ const unavailable = existsSync(new URL("../shared/released", import.meta.url))
   : ["build/test/daemon/released-state.test.js"];
 const chosen = process.env.TEST_SERIES;
 
-/** Two tests build a release from the repository's history, which a shallow clone lacks. */
+/** Some tests build a release from the repository's history, which a shallow clone lacks. */
 function soakWithoutHistory() {
   const git = spawnSync("git", ["cat-file", "-e", "b1ce8b26^{commit}"], { cwd: new URL(".", import.meta.url) });
   if (git.status === 0) return [];
   console.log("  - upgrades are not tested: this clone lacks the commit b1ce8b26");
-  return ["!build/test/**/{volume,standalone}-upgrade.test.js"];
+  return ["!build/test/**/{volume,standalone,gossip}-upgrade.test.js"];
 }
 
 /** In `npm test` and `npm run test:unit`, most files share a process with others: see scripts/joined/join-tests.ts. */

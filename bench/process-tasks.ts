@@ -28,7 +28,7 @@ const figures: Figure[] = [];
 
 if (parts.includes("tasks")) await withCluster("t", [], createAndRemove);
 if (parts.includes("node-loss")) {
-  await withCluster("l", [], (cluster, operator) => loseNode(cluster, operator, "default settings", "target ≤ 15"));
+  await withCluster("l", [], (cluster, operator) => loseNode(cluster, operator, "default settings", "target ≤ 7"));
   const quick = ["--heartbeat-period", "1"];
   await withCluster("q", quick, (cluster, operator) =>
     loseNode(cluster, operator, "a heartbeat each second", "target ≤ 5"),

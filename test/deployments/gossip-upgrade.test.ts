@@ -1,0 +1,29 @@
+/** Tests a cluster of the release b1ce8b26, which neither probes nor gossips, while its nodes are upgraded. */
+import test from "ava";
+import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
+import { releasedBuild } from "../cluster/released-build.js";
+import { Rotation } from "../cluster/rotation.js";
+import { running, withCluster } from "../cluster/with-cluster.js";
+
+const [H1, H2, H3] = ["host1", "host2", "host3"];
+const ALL = [H1, H2, H3];
+
+test("new nodes probe old ones, under an old manager too, and the upgrade restarts no task", async (t) => {
+  await withCluster(t, "gv", { hosts: ALL, clients: ["client"], build: releasedBuild() }, async (cluster) => {
+    cluster.control(["network", "create", "shop"]);
+    const rotation = new Rotation(cluster);
+    const taskIds = () => running(cluster, "web").map(({ id }) => id);
+    const before = taskIds();
+    for (const upgraded of [[H2], [H2, H1]]) {
+      await cluster.install(upgraded.at(-1)!);
+      await rotation.until(ALL, ALL);
+      const open = cluster.block(H3, { port: VXLAN_PORT });
+      await rotation.until(upgraded, [H1, H2]);
+      open();
+    }
+    await cluster.install(H3);
+    await rotation.until(ALL, ALL);
+    await cluster.until("all gossip", () => cluster.outcome(["net", "members"]).stdout.match(/2\/2 alive/g)?.length === 3);
+    t.deepEqual(taskIds(), before);
+  });
+});
