@@ -10,7 +10,7 @@ import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { localSockets } from "../src/model/local-sockets.js";
 import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-loss.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";
-import { SwarmPeer } from "./containers/swarm-peer.js";
+import { BESIDE_PEER, SwarmPeer } from "./containers/swarm-peer.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
@@ -24,7 +24,13 @@ if (![count, runs].every((number) => Number.isInteger(number) && number > 0)) {
   process.exit(2);
 }
 
-const cluster = Cluster.prepare({ tag: `b${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, engines: {} });
+const cluster = Cluster.prepare({
+  tag: `b${process.pid % 10000}`,
+  hosts: HOSTS,
+  managers: HOSTS,
+  engines: {},
+  daemonArguments: BESIDE_PEER,
+});
 const leave = () => void cluster.remove().then(() => process.exit(130));
 process.once("SIGINT", leave);
 process.once("SIGTERM", leave);

@@ -12,7 +12,7 @@ import { Cluster } from "../scripts/fabric/cluster.js";
 import { joinTokens } from "../scripts/fabric/control-client.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { localSockets } from "../src/model/local-sockets.js";
-import { PORT, SwarmPeer } from "./containers/swarm-peer.js";
+import { BESIDE_PEER, PORT, SwarmPeer } from "./containers/swarm-peer.js";
 import { eventTimes } from "./engine-api/listeners.js";
 import type { LoadOrder, LoadResult } from "./engine-api/load.js";
 import type { NodesOrder } from "./engine-api/nodes.js";
@@ -35,7 +35,14 @@ const asked = process.argv.slice(2);
 const parts = asked.length > 0 ? ALL.filter((part) => asked.includes(part)) : ALL;
 const figures: Figure[] = [];
 const tag = `a${process.pid % 10000}`;
-const cluster = Cluster.prepare({ tag, hosts: HOSTS, managers: HOSTS, clients: ["client"], engines: {} });
+const cluster = Cluster.prepare({
+  tag,
+  hosts: HOSTS,
+  managers: HOSTS,
+  clients: ["client"],
+  engines: {},
+  daemonArguments: BESIDE_PEER,
+});
 const releaseSignals = removeOnSignal(cluster);
 const ours = localSockets(cluster.socket).docker;
 const loadBefore = loadavg()[0]!;

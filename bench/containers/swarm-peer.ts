@@ -5,6 +5,8 @@ import { EngineClient } from "../../src/agent/engine/engine-client.js";
 /** The port on which Docker's managers listen for nodes. */
 export const PORT = 2399;
 const DATA_PORT = 4790;
+/** The flags of a tswarmd beside it: Docker's gossip port cannot be changed. */
+export const BESIDE_PEER = ["--no-gossip"];
 
 export class SwarmPeer {
   readonly #engines: readonly EngineClient[];

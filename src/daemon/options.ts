@@ -58,6 +58,7 @@ export interface RunFlags {
   readonly managerUnit: string | undefined;
   readonly loadBalancer: LoadBalancerSetting;
   readonly packetFilter: PacketFilterSetting;
+  readonly noGossip?: boolean;
   readonly containers: ContainerSettings;
   /** The address on which metrics are served; undefined when none are. */
   readonly metrics: { readonly host: string; readonly port: number } | undefined;
@@ -175,6 +176,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       `Privileges that containers may request beyond Docker's defaults: ${PRIVILEGES.join(", ")}`,
       privileges,
     )
+    .option("--no-gossip", "Leave port 7946 to another program; tunnels are still probed")
     .option("--no-host-access", "Refuse processes, bind mounts and other task settings that give access to this host")
     .option(
       "--image-gc-high-threshold <percent>",
@@ -298,6 +300,7 @@ function readRunFlags(flags: Flags): RunFlags {
       noHostAccess: flags.hostAccess === false,
       imageThresholds: imageThresholds(flags),
     },
+    noGossip: flags.gossip === false,
     metrics: flags.metricsAddr as RunFlags["metrics"],
     engineApi: {
       isOn: flags.dockerApi !== false,

@@ -67,7 +67,7 @@ function judgePort(problem: string, others: readonly PortHolder[]): Finding {
     return `${GOSSIP_PORT}/${protocol} is in use by ${program}`;
   });
   const remedy = others.some(({ process }) => process?.name === "dockerd")
-    ? 'take this Docker Engine out of its swarm with "docker swarm leave"'
+    ? 'take this Docker Engine out of its swarm with "docker swarm leave", then restart tswarmd'
     : `stop that program, or give it another port; ss -ltunp sport = :${GOSSIP_PORT} shows it`;
   return { name: PORT, state: "warn", reason: [...new Set(uses)].join(", "), remedy };
 }

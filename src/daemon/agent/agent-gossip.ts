@@ -4,11 +4,13 @@ import { GOSSIP_PORT } from "../../agent/gossip/group.js";
 import { Peers, type PeersOptions } from "../../agent/gossip/peers.js";
 import type { MembersView } from "../../agent/probe/members.js";
 import type { EncryptionKey, WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { wireguardPort } from "../../model/data-path.js";
+import type { AgentSettings } from "./agent-options.js";
 
 export interface AgentGossipOptions extends Omit<PeersOptions, "group" | "onUnreachable"> {
   readonly stateDir: string;
-  /** The cluster's other ports, by what uses them. */
-  readonly ports: Readonly<Record<string, number | undefined>>;
+  /** Why the node must leave the gossip port alone. */
+  readonly obstacle: string | undefined;
   /** Called with the address of a manager whose host has stopped answering probes. */
   readonly onManagerUnreachable: (address: string) => void;
 }
@@ -16,19 +18,31 @@ export interface AgentGossipOptions extends Omit<PeersOptions, "group" | "onUnre
 /** The managers' name for the keys of gossip. */
 const GOSSIP_KEYS = "networking:gossip";
 
+/** Returns why a node must not bind the gossip port even while it is free: whatever else needs it would fail if gossip came first. */
+export function gossipObstacle(
+  { noGossip, dataPathPort, managerPort }: Pick<AgentSettings, "noGossip" | "dataPathPort" | "managerPort">,
+  isInDockerSwarm: boolean,
+): string | undefined {
+  if (noGossip) return "tswarmd runs with --no-gossip";
+  const users = {
+    VXLAN: dataPathPort === GOSSIP_PORT,
+    WireGuard: wireguardPort(dataPathPort) === GOSSIP_PORT,
+    "the manager": managerPort === GOSSIP_PORT,
+    "the Docker Engine's own swarm": isInDockerSwarm,
+  };
+  const [user] = Object.entries(users).find(([, needsPort]) => needsPort) ?? [];
+  return user && `port ${GOSSIP_PORT} is left to ${user}`;
+}
+
 export class AgentGossip {
   readonly #options: AgentGossipOptions;
   readonly #group: GossipNode;
   readonly #peers: Peers;
-  /** Why gossip must leave its port alone: a cluster of an earlier release may use it for something else. */
-  readonly #portClash: string | undefined;
   #managers: readonly WeightedPeer[] = [];
 
   constructor(options: AgentGossipOptions) {
-    const { nodeId, tunnelAddress, stateDir, ports, onManagerUnreachable, log } = options;
+    const { nodeId, tunnelAddress, stateDir, onManagerUnreachable, log } = options;
     this.#options = options;
-    const user = Object.keys(ports).find((name) => ports[name] === GOSSIP_PORT);
-    this.#portClash = user && `port ${GOSSIP_PORT} is used by ${user}`;
     const seeds = () => this.tunnelPeers;
     this.#group = new GossipNode({ name: nodeId, address: tunnelAddress, stateDir, seeds, log });
     this.#peers = new Peers({
@@ -53,7 +67,7 @@ export class AgentGossip {
   }
 
   view(): MembersView {
-    const problem = this.#portClash ?? this.#group.problem;
+    const problem = this.#options.obstacle ?? this.#group.problem;
     return { problem, members: this.#group.members(), paths: this.#peers.paths };
   }
 
@@ -71,7 +85,8 @@ export class AgentGossip {
 
   /** Starts. The node's sandboxes and rows of an earlier run must have been restored. */
   async start(): Promise<void> {
-    if (this.#portClash) this.#options.log(`${this.#portClash}, so this node does not gossip`, "warning");
+    const { obstacle, log } = this.#options;
+    if (obstacle) log(`${obstacle}, so this node does not gossip`, "warning");
     else await this.#group.start();
     this.#peers.start();
   }

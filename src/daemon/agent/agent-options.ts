@@ -15,6 +15,7 @@ export interface AgentSettings {
   readonly dataPathPort: number;
   /** The TCP port at which the node listens while it is a manager. */
   readonly managerPort?: number | undefined;
+  readonly noGossip?: boolean | undefined;
   readonly loadBalancer: LoadBalancerSetting;
   /** The cluster's choice, as the node has last heard it. */
   readonly clusterLoadBalancer?: LoadBalancerSetting | undefined;

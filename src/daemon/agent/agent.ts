@@ -56,9 +56,10 @@ import { runtimeName } from "../../model/workload.js";
 import { ipv4PathMtu } from "../../mtu/network-mtu.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import { describeAgent } from "./agent-description.js";
-import { AgentGossip } from "./agent-gossip.js";
+import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
 import { DiskPressure } from "./disk-pressure.js";
+import { isInDockerSwarm } from "./docker-swarm.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
 const RESYNC_INTERVAL_MS = 4000;
@@ -148,11 +149,7 @@ export class Agent {
     });
     this.#gossip = new AgentGossip({
       ...{ nodeId, tunnelAddress: underlay.address, identity: options.identity, stateDir: settings.stateDir, log },
-      ports: {
-        VXLAN: settings.dataPathPort,
-        WireGuard: settings.dataPathPort - 1,
-        "the manager": settings.managerPort,
-      },
+      obstacle: gossipObstacle(settings, isInDockerSwarm()),
       relay: this.#relay,
       networks: () => this.#network.networks,
       tasks: () => this.#network.tasks,

@@ -353,6 +353,7 @@ export class ClusterNode {
       stateDir: state.path,
       hostname: this.hostname,
       dataPathPort: this.dataPathPort,
+      noGossip: flags.noGossip,
       managerPort: parseHostPort(this.#listenAddress)?.port,
       loadBalancer,
       clusterLoadBalancer: this.#membership.settings.clusterLoadBalancer,
