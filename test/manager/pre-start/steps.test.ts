@@ -248,7 +248,7 @@ test("a step that has not begun when its version is rolled back never begins", a
     /step 1 of 1 is waiting: no suitable node/.test(one.status),
   );
   await one.rollBack();
-  await one.cluster.manager.idle();
+  await one.cluster.until("the step is cancelled", () => one.steps.length === 0);
   await one.cluster.join(2);
   await one.cluster.manager.idle();
   t.deepEqual(one.steps, []);
