@@ -96,6 +96,8 @@ export class ServiceReconciler {
     if (!service || !before || !sameTasks(before, service)) this.#needsResync = true;
     else if (atMostOneSetting(service.spec) !== atMostOneSetting(before.spec)) this.#needsResync = true;
     else if (service.jobStatus !== before.jobStatus) this.#needsResync = true;
+    // A pre-start step is cancelled by lowering its job's completions, which begins no new iteration.
+    else if (completionsOf(service) !== completionsOf(before)) this.#needsResync = true;
     // Each update decides anew which slots take part in it, and when one is over, the history that it needed may be deleted.
     else if (lastUpdate(service) !== lastUpdate(before)) this.#needsResync = true;
     else if (updateInProgress(service) !== updateInProgress(before)) this.#needsResync = true;
@@ -330,6 +332,10 @@ export class ServiceReconciler {
     if (state === TaskState.RUNNING) return isCounted || hasOthers;
     return state === TaskState.READY && task.desiredState === TaskState.READY;
   }
+}
+
+function completionsOf({ spec }: Service): number | undefined {
+  return spec?.mode?.$case === "replicatedJob" ? spec.mode.value.totalCompletions : undefined;
 }
 
 /** Keeps only the soonest timer for each key. */
