@@ -17,7 +17,10 @@ for (const [encryption, needs, packets, name] of [
       cluster.control(["network", "create", "--opt", `encryption=${encryption}`, "shop"]);
       const rotation = new Rotation(cluster, []);
       await rotation.until(BOTH, BOTH);
-      cluster.run(H2, ["nft", `table inet closed { chain in { type filter hook input priority 0; ${packets} drop; }; }`]);
+      cluster.run(H2, [
+        "nft",
+        `table inet closed { chain in { type filter hook input priority 0; ${packets} drop; }; }`,
+      ]);
       for (const host of BOTH) await rotation.until([host], [host]);
       await cluster.until("the path is named", () => cluster.outcome(["node", "ls"]).stderr.includes(` by ${name}`));
       t.regex(cluster.control(["net", "members", H1]), /vxlan +reachable/);

@@ -23,7 +23,10 @@ test("new nodes probe old ones, under an old manager too, and the upgrade restar
     }
     await cluster.install(H3);
     await rotation.until(ALL, ALL);
-    await cluster.until("all gossip", () => cluster.outcome(["net", "members"]).stdout.match(/2\/2 alive/g)?.length === 3);
+    await cluster.until(
+      "all gossip",
+      () => cluster.outcome(["net", "members"]).stdout.match(/2\/2 alive/g)?.length === 3,
+    );
     t.deepEqual(taskIds(), before);
   });
 });
