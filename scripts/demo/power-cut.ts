@@ -1,15 +1,18 @@
 /** The step of the demo in which a host loses power while new connections arrive at the others. */
 import { Operator } from "../fabric/operator.js";
 import { type Affected, outageOf, SteadyLoad, urlsAt } from "../fabric/steady-load.js";
-import { runningTasks, type Shop, tsctl } from "./shop.js";
+import { runningTasks, type Shop, type TaskRow, tsctl } from "./shop.js";
 
 const PER_SECOND = 10;
+const REPLICAS = 3;
 /** This limit is generous: on an idle machine the others avoid the host after a second. In User-Mode Linux, all hosts share one slow processor. */
 const FAILOVER_LIMIT_MS = process.env.BED_PROJECT === undefined ? 5000 : 15_000;
 
 export async function cutPower(shop: Shop): Promise<void> {
   const { cluster, stage } = shop;
   const leader = await cluster.untilLeader();
+  // A task that an earlier step is still moving would count as a replacement.
+  await cluster.until("web has settled", () => isSettled(cluster));
   const before = runningTasks(cluster, "web");
   const victim = before.find(({ node }) => node !== leader)?.node;
   if (victim === undefined) throw new Error("all tasks of web run on the leader");
@@ -44,6 +47,12 @@ export async function cutPower(shop: Shop): Promise<void> {
   report("requests failed", failed);
   report("requests were answered only after a second SYN", slow);
   await restorePower(shop, victim);
+}
+
+function isSettled(cluster: Shop["cluster"]): boolean {
+  const rows = JSON.parse(cluster.control(["service", "ps", "web", "--format", "json"])) as readonly TaskRow[];
+  const wanted = rows.filter(({ desiredState }) => desiredState === "running" || desiredState === "ready");
+  return wanted.length === REPLICAS && wanted.every(({ currentState }) => currentState === "running");
 }
 
 async function restorePower({ cluster, stage, workload }: Shop, name: string): Promise<void> {
