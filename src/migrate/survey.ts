@@ -1,0 +1,56 @@
+/** Reads all objects of a cluster whose managers may be Docker's, tswarm's or both. */
+import type {
+  Cluster,
+  Config,
+  Network,
+  Node,
+  Secret,
+  Service,
+  Task,
+} from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Connection } from "../client/connection.js";
+import { ClientError } from "../client/failure.js";
+import {
+  listClusters,
+  listConfigs,
+  listNetworks,
+  listNodes,
+  listSecrets,
+  listServices,
+  listTasks,
+} from "../client/objects.js";
+import { isDockerNode, isTswarmAgent } from "../model/labels/node-labels.js";
+
+/** The program that makes a host a node of the cluster. */
+export type Side = "docker" | "tswarm";
+
+export interface Survey {
+  readonly cluster: Cluster;
+  readonly nodes: readonly Node[];
+  readonly services: readonly Service[];
+  readonly tasks: readonly Task[];
+  readonly networks: readonly Network[];
+  /** The secrets, without their data. */
+  readonly secrets: readonly Secret[];
+  readonly configs: readonly Config[];
+}
+
+export async function takeSurvey(connection: Connection): Promise<Survey> {
+  const [[cluster], nodes, services, tasks, networks, secrets, configs] = await Promise.all([
+    listClusters(connection),
+    listNodes(connection),
+    listServices(connection),
+    listTasks(connection),
+    listNetworks(connection),
+    listSecrets(connection),
+    listConfigs(connection),
+  ]);
+  if (!cluster) throw new ClientError(`the manager at ${connection.address} has no cluster yet`);
+  return { cluster, nodes, services, tasks, networks, secrets, configs };
+}
+
+/** @returns undefined for a node whose agent has never registered */
+export function sideOf({ description }: Node): Side | undefined {
+  if (isTswarmAgent(description)) return "tswarm";
+  return isDockerNode(description) ? "docker" : undefined;
+}

@@ -1,0 +1,46 @@
+/** Provides hosts that have a Docker Engine each and are in no cluster yet, shows their logs when a test fails, and removes them afterwards. */
+import { readFileSync } from "node:fs";
+import type { ExecutionContext } from "ava";
+import { Cluster } from "../../scripts/fabric/cluster.js";
+import { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
+
+const ENGINE_LOG_LINES = 15;
+
+export interface Hosts {
+  readonly hosts: readonly string[];
+  /** Further hosts, without engines. */
+  readonly clients?: readonly string[];
+}
+
+/**
+ * `cluster.startDaemon` makes the first host the manager of a new tswarm cluster, and `cluster.startWaiting` starts a tswarmd that is in none.
+ * @param tag two letters that are unique among the tests
+ */
+export async function withHosts(
+  t: ExecutionContext,
+  tag: string,
+  setting: Hosts,
+  work: (cluster: Cluster, swarm: DockerSwarm) => Promise<void>,
+): Promise<void> {
+  // This timeout is generous because every wait has its own.
+  t.timeout(3_600_000);
+  const cluster = Cluster.prepare({ ...setting, tag: `${tag}${process.pid % 10000}`, engines: {} });
+  try {
+    await cluster.engines.start(cluster.hosts);
+    await work(cluster, new DockerSwarm(cluster)).catch((error: unknown) => {
+      t.log(cluster.logs());
+      for (const name of setting.hosts) t.log(engineLog(cluster, name));
+      throw error;
+    });
+  } finally {
+    await cluster.remove();
+  }
+}
+
+function engineLog(cluster: Cluster, name: string): string {
+  const lines = readFileSync(cluster.engines.of(name).logFile, "utf8").trimEnd().split("\n");
+  return lines
+    .slice(-ENGINE_LOG_LINES)
+    .map((line) => `dockerd on ${name}: ${line}`)
+    .join("\n");
+}
