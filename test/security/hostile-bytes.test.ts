@@ -85,9 +85,13 @@ test("TLS 1.1 is refused, and so is another protocol within TLS", async (t) => {
   });
   t.is(await secured, "ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION");
   t.is(bed.server.counts.refused.handshake, 1);
-  const without = connectTls({ host: "127.0.0.1", port: bed.port, rejectUnauthorized: false });
-  t.is((await untilClosed(without)).length, 0);
-  t.is(bed.server.counts.refused.protocol, 1);
+  const other = connectTls({
+    host: "127.0.0.1",
+    port: bed.port,
+    rejectUnauthorized: false,
+    ALPNProtocols: ["http/1.1"],
+  });
+  t.is((await untilClosed(other)).length, 0);
   t.true(await serves(bed));
 });
 

@@ -182,13 +182,12 @@ function openSession(address: SocketAddress, tls: TlsSettings, timeoutMs: number
     const secure = connectTls({ ...tlsOptions(tls), socket: socket as Socket });
     secure.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, stage)));
     secure.once("secureConnect", () => {
-      if (secure.alpnProtocol !== "h2") return fail(new ConnectError("EPROTO", "it does not support HTTP/2", "tls"));
       const session = connect("https://tswarm", {
         createConnection: () => secure,
         settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
       });
       session.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, "tls")));
-      // The server's settings prove that it speaks HTTP/2.
+      // The server's settings prove that it speaks HTTP/2. ALPN does not: dockerd names no protocol once its certificate or its root has changed.
       session.once("remoteSettings", () => {
         clearTimeout(timer);
         session.setLocalWindowSize(WINDOW_BYTES);

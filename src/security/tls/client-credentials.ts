@@ -69,8 +69,9 @@ function secure(
     });
     secured.once("secureConnect", () => {
       clearTimeout(timer);
-      if (secured.authorized && secured.alpnProtocol === "h2") resolve(secured);
-      else secured.destroy(secured.authorizationError ?? new Error("the peer does not support HTTP/2"));
+      // The negotiated protocol is not checked: only HTTP/2 is offered, and dockerd names none once its certificate or its root has changed.
+      if (secured.authorized) resolve(secured);
+      else secured.destroy(secured.authorizationError);
     });
   });
 }

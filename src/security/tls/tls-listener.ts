@@ -203,6 +203,8 @@ export class TlsListener {
       connection.raw.destroy();
       return;
     }
+    // dockerd offers no protocol once its certificate or its root has changed, and Node's HTTP/2 server closes a socket that names none.
+    socket.alpnProtocol ||= "h2";
     if (socket.alpnProtocol !== "h2") {
       this.#refuse("protocol", peer);
       connection.raw.destroy();
