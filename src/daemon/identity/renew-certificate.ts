@@ -4,7 +4,7 @@ import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { callUnary, openChannel } from "../../rpc/client-call.js";
-import { permissionDenied, StatusError, unavailable } from "../../rpc/status-error.js";
+import { StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../security/pki/csr.js";
@@ -91,7 +91,6 @@ async function renewSwarmKit(
   { role, csr }: RenewalRequest,
   { nodeId, rootPem }: SwarmKitNode,
 ): Promise<IssuedCertificate> {
-  if (role === NodeRole.MANAGER) throw permissionDenied("a tswarm node cannot be a manager in a SwarmKit cluster");
   const request = { role, csr, token: "", availability: 0 };
   await callUnary(client, NodeCAService.issueNodeCertificate, request, { timeoutMs: CALL_TIMEOUT_MS });
   const answer = await callUnary(

@@ -1,6 +1,5 @@
-/** Decides which nodes get a certificate: a new node needs a valid join token, and a renewal needs an accepted node that may have the role. */
+/** Decides which nodes get a certificate: a new node needs a valid join token, and a renewal needs a known node that may have the role. */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   invalidArgument,
@@ -53,15 +52,15 @@ export function roleOfToken(cluster: Cluster | undefined, token: string): NodeRo
   return isWorkers ? NodeRole.WORKER : undefined;
 }
 
-/** Returns why a node may not renew its certificate with a role; undefined when it may. */
+/**
+ * Returns why a node may not renew its certificate with a role; undefined when it may. The membership in the node's spec does not count, as in
+ * SwarmKit: every `docker node update` resets it to PENDING.
+ */
 export function renewalRefusal(read: StoreReader, nodeId: string, role: NodeRole): StatusError | undefined {
   if (isRemoved(read, nodeId)) return permissionDenied(`Permission denied: node ${nodeId} was removed from swarm`);
   const node = read.get("node", nodeId);
   if (!node) return notFound(`node ${nodeId} not found when attempting to renew certificate`);
-  if (node.spec?.membership !== Membership.ACCEPTED) {
-    return permissionDenied(`Permission denied: node ${nodeId} is not accepted into the swarm`);
-  }
-  if (role === NodeRole.MANAGER && node.spec.desiredRole !== NodeRole.MANAGER) {
+  if (role === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER) {
     return permissionDenied(`Permission denied: node ${nodeId} does not have the manager role`);
   }
   return undefined;
