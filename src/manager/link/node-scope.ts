@@ -56,6 +56,7 @@ export function isOwnRow({ rows }: NodeScope, row: Endpoint): boolean {
   const own = rows.get(row.id);
   return (
     own !== undefined &&
+    !row.isDocker &&
     row.kind === own.kind &&
     row.networkId === own.networkId &&
     row.taskId === own.taskId &&
