@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../log/log.js";
-import { type IpRange, parseRange } from "../model/address.js";
+import { addressPoolsOf, type IpRange, parseRange } from "../model/address.js";
 import { PREDEFINED_LABEL, PREDEFINED_NETWORKS, predefinedNetwork } from "../model/node-local-networks.js";
 import { newObjectId, type RandomBytes } from "../store/object-id.js";
 import type { Store } from "../store/store.js";
@@ -74,7 +74,7 @@ export function subnetSources(store: Store): readonly SubnetSource[] {
   const [cluster] = store.view((read) => read.all("cluster"));
   if (!cluster) return [];
   const subnetLength = cluster.subnetSize || SUBNET_LENGTH;
-  const pools = cluster.defaultAddressPool.map((text) => ({ pool: readPool(text), subnetLength }));
+  const pools = addressPoolsOf(cluster).map((text) => ({ pool: readPool(text), subnetLength }));
   return [...pools, { pool: uniqueLocalPool(cluster.id), subnetLength: IPV6_SUBNET_LENGTH }];
 }
 

@@ -5,6 +5,11 @@ import type { Address4, Address6 } from "ip-address";
 /** The pool from which a cluster's networks get their subnets unless it was configured otherwise. */
 export const DEFAULT_ADDRESS_POOL = "10.0.0.0/8";
 
+/** Returns the pools of a cluster. Docker stores none for the default. */
+export function addressPoolsOf(cluster: { readonly defaultAddressPool: readonly string[] }): readonly string[] {
+  return cluster.defaultAddressPool.length > 0 ? cluster.defaultAddressPool : [DEFAULT_ADDRESS_POOL];
+}
+
 export type IpFamily = 4 | 6;
 
 export interface IpAddress {

@@ -1,6 +1,7 @@
 import { Cluster } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { timestampOf } from "../../api/time.js";
 import { clusterName, currentCluster, findCluster } from "../../client/objects.js";
+import { addressPoolsOf } from "../../model/address.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
 import { keysRotatedAtMs } from "../../model/network-encryption.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -70,7 +71,7 @@ function describe(cluster: Cluster, nowMs: number): string {
     [
       "Networks",
       [
-        ["Address pools", cluster.defaultAddressPool.join(", ")],
+        ["Address pools", addressPoolsOf(cluster).join(", ")],
         ["Subnet size", cluster.subnetSize > 0 ? `/${cluster.subnetSize}` : ""],
         ["Data path port", cluster.VXLANUDPPort > 0 ? `${cluster.VXLANUDPPort}/udp` : ""],
         ["Load balancer", driverChoiceOf(cluster.spec)],

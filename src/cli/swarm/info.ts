@@ -5,6 +5,7 @@ import { humanDuration } from "../../api/time.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { currentCluster, listNodes, readManagerStatus } from "../../client/objects.js";
+import { addressPoolsOf } from "../../model/address.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
 import type { Struct } from "../../model/template/values.js";
 import { hasAutolock } from "../cluster/list.js";
@@ -131,7 +132,7 @@ function clusterSections({ cluster, nodes }: ClusterFacts): Section[] {
     ["ClusterID", cluster.id],
     ["Managers", String(countOfManagers(nodes))],
     ["Nodes", String(nodes.length)],
-    ["Default Address Pool", cluster.defaultAddressPool.join(" ")],
+    ["Default Address Pool", addressPoolsOf(cluster).join(" ")],
     ["SubnetSize", String(cluster.subnetSize)],
     ["Data Path Port", String(cluster.VXLANUDPPort)],
     ["Load Balancer", loadBalancerText(nodes, driverChoiceOf(cluster.spec))],

@@ -70,8 +70,10 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
     },
     runtimes: runtimes.flatMap(({ name, problem }) => (problem === undefined ? [name] : [])),
     plugins: [
+      // Docker's scheduler looks for the drivers of the predefined networks too.
       { type: "Network", name: "overlay" },
-      ...(agent.noHostAccess ? [NO_HOST_ACCESS] : []),
+      { type: "Network", name: "bridge" },
+      agent.noHostAccess ? NO_HOST_ACCESS : { type: "Network", name: "host" },
       ...runtimes.flatMap(({ plugins }) => plugins),
     ],
     generic: runtimes.flatMap(({ generic }) => generic ?? []),

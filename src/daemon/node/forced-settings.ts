@@ -1,7 +1,9 @@
 /** What an init with `--force-new-cluster` changes in the cluster that it takes over: the settings that the user has given, and no others. */
+
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
+import { addressPoolsOf } from "../../model/address.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { ManagerClient } from "../manager/manager-client.js";
 
@@ -16,7 +18,7 @@ const MAX_TRIES = 5;
 export function checkFixedSettings(request: InitClusterRequest, cluster: Cluster | undefined): void {
   const fixed = [
     ["--data-path-port", request.dataPathPort, cluster?.VXLANUDPPort],
-    ["--default-addr-pool", request.defaultAddrPool.join(), cluster?.defaultAddressPool.join()],
+    ["--default-addr-pool", request.defaultAddrPool.join(), cluster && addressPoolsOf(cluster).join()],
     ["--default-addr-pool-mask-length", request.defaultAddrPoolMaskLength, cluster?.subnetSize],
   ] as const;
   for (const [flag, given, present] of fixed) {

@@ -69,9 +69,14 @@ export class AddressPool {
   }
 
   /** Restores the pool of an earlier leader; see {@link OffsetPool.restore}. */
-  restore(spare: string, nowMs: number): void {
+  restore(spare: string | undefined, nowMs: number): void {
     this.#offsets.restore(spare, nowMs);
     this.#outOfRangeQuarantineEndMs = nowMs + ADDRESS_QUARANTINE_MS;
+  }
+
+  /** See {@link OffsetPool.finishRestore}. */
+  finishRestore(): void {
+    this.#offsets.finishRestore();
   }
 
   /**

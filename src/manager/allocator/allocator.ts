@@ -107,6 +107,7 @@ export class Allocator implements Reconciler {
       this.#restore("task", task.id, () => this.#tasks.restore(task));
       this.#resyncTask(task);
     }
+    this.#pools.finishRestore();
   }
 
   noticed(events: readonly StoreEvent[]): boolean {

@@ -15,7 +15,7 @@ import {
 } from "../../model/address.js";
 import { AddressPool } from "./address-pool.js";
 import { AllocationError } from "./allocation-error.js";
-import { readVni, spareBySubnet, VNI_OPTION, withSpare } from "./network-record.js";
+import { readVni, readVnis, spareBySubnet, spareOf, VNI_OPTION, withSpare } from "./network-record.js";
 import { SubnetPool, type SubnetSource } from "./subnet-pool.js";
 import { VxlanIds } from "./vxlan-ids.js";
 
@@ -34,7 +34,8 @@ export interface TakeOptions {
 
 interface NetworkPool {
   readonly name: string;
-  readonly vni: number;
+  /** Docker gives a network one VXLAN id for each subnet. */
+  readonly vnis: readonly number[];
   readonly pools: readonly AddressPool[];
   /** The families of the network's pools. */
   readonly families: readonly IpFamily[];
@@ -56,19 +57,28 @@ export class NetworkPools {
    * @throws AllocationError when another network has them
    */
   restore(network: Network, nowMs: number): void {
-    const vni = readVni(network.driverState?.options);
-    if (vni === undefined) throw new AllocationError(`network ${nameOf(network)} has no VXLAN ID`);
-    this.#vnis.restore(vni);
+    const written = readVnis(network.driverState?.options);
+    if (written.length === 0) throw new AllocationError(`network ${nameOf(network)} has no VXLAN ID`);
     const spare = spareBySubnet(network);
+    const vnis: number[] = [];
     try {
-      for (const pool of this.#open(network, network.ipam?.configs ?? [], vni)) {
-        pool.restore(spare.get(formatRange(pool.subnet)) ?? "", nowMs);
+      for (const vni of written) {
+        this.#vnis.restore(vni);
+        vnis.push(vni);
+      }
+      for (const pool of this.#open(network, network.ipam?.configs ?? [], vnis)) {
+        pool.restore(spareOf(network) === "" ? undefined : (spare.get(pool.text) ?? ""), nowMs);
       }
     } catch (error) {
       this.#subnets.release(network.id);
-      this.#vnis.release(vni);
+      for (const vni of vnis) this.#vnis.release(vni);
       throw error;
     }
+  }
+
+  /** Ends the restoration, when all addresses that are held have been claimed. */
+  finishRestore(): void {
+    for (const { pools } of this.#networks.values()) for (const pool of pools) pool.finishRestore();
   }
 
   /**
@@ -84,7 +94,7 @@ export class NetworkPools {
     const vni = chosen ?? this.#vnis.take();
     try {
       const configs = wantedConfigs(network).map((config) => this.#complete(network, config, avoided));
-      for (const pool of this.#open(network, configs, vni)) pool.begin();
+      for (const pool of this.#open(network, configs, [vni])) pool.begin();
       const driver = network.spec?.ipam?.driver ?? { name: "default", options: {} };
       const allocated = {
         ...network,
@@ -104,16 +114,13 @@ export class NetworkPools {
     if (!network) return;
     this.#networks.delete(networkId);
     this.#subnets.release(networkId);
-    this.#vnis.release(network.vni);
+    for (const vni of network.vnis) this.#vnis.release(vni);
   }
 
   /** The spare addresses of a network as text, which must be written together with whatever is allocated from it. */
   spareOf(networkId: string): string {
-    let text = "";
-    for (const pool of this.#networks.get(networkId)?.pools ?? []) {
-      if (pool.spare !== "") text += `${text === "" ? "" : ";"}${pool.text}=${pool.spare}`;
-    }
-    return text;
+    // An empty list is written too, because a missing one tells the next leader that it may choose.
+    return (this.#networks.get(networkId)?.pools ?? []).map(({ text, spare }) => `${text}=${spare}`).join(";");
   }
 
   /**
@@ -226,7 +233,7 @@ export class NetworkPools {
    * Creates the address pools of a network.
    * @param configs complete configurations; their subnets are claimed here unless the network holds them already
    */
-  #open(network: Network, configs: readonly IPAMConfig[], vni: number): readonly AddressPool[] {
+  #open(network: Network, configs: readonly IPAMConfig[], vnis: readonly number[]): readonly AddressPool[] {
     const name = nameOf(network);
     const pools = configs.map((config) => {
       const subnet = readRange(config.subnet, name);
@@ -241,7 +248,7 @@ export class NetworkPools {
       const own = pools.filter(({ subnet }) => subnet.family === family);
       if (own.length === 1) only[family] = own[0]!;
     }
-    this.#networks.set(network.id, { name, vni, pools, families, only });
+    this.#networks.set(network.id, { name, vnis, pools, families, only });
     return pools;
   }
 

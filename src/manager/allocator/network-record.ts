@@ -21,8 +21,17 @@ export function readVni(options: Readonly<Record<string, string>> | undefined): 
   const text = options?.[VNI_OPTION];
   if (text === undefined || text === "") return undefined;
   const vni = Number(text.split(",")[0]);
-  if (!Number.isInteger(vni) || vni < 1 || vni >= 2 ** 24) throw new AllocationError(`"${text}" is not a VXLAN ID`);
+  if (!isVni(vni)) throw new AllocationError(`"${text}" is not a VXLAN ID`);
   return vni;
+}
+
+/** Reads all VXLAN ids of a network; Docker gives it one for each subnet. */
+export function readVnis(options: Readonly<Record<string, string>> | undefined): readonly number[] {
+  return [...new Set((options?.[VNI_OPTION] ?? "").split(",").map(Number).filter(isVni))];
+}
+
+function isVni(value: number): boolean {
+  return Number.isInteger(value) && value >= 1 && value < 2 ** 24;
 }
 
 /** What is stored in a network that is local to the nodes: its driver's name, and no subnet. Docker's engines want the empty IPAM. */
@@ -30,7 +39,7 @@ export function nodeLocalRecord(driver: string): Pick<Network, "ipam" | "driverS
   return { driverState: { name: driver, options: {} }, ipam: { driver: { name: "", options: {} }, configs: [] } };
 }
 
-/** The spare addresses as they were written; "" when there are none. */
+/** The spare addresses as they were written; "" when there is no list, as Docker's leaders leave it. */
 export function spareOf(network: Network): string {
   return network.ipam?.driver?.options[SPARE_OPTION] ?? "";
 }

@@ -42,6 +42,8 @@ export class OffsetPool {
   #cursor = 0;
   /** How many spare offsets were wanted, and how many were found, when they were last chosen. */
   #chosen = { wanted: 0, found: 0 };
+  /** Whether the earlier leader kept no list, or allocated from it without shortening it. Docker's leaders know none. */
+  #lacksList = false;
 
   /**
    * Creates a pool in which all offsets but the excluded ones are free.
@@ -73,16 +75,22 @@ export class OffsetPool {
   }
 
   /**
-   * Restores the pool of an earlier leader. The offsets that are held are claimed afterwards.
-   * @param spare the spare offsets as they were written; a text that cannot be parsed counts as none
+   * Restores the pool of an earlier leader. The offsets that are held are claimed afterwards, and {@link finishRestore} comes last.
+   * @param spare the spare offsets as they were written, undefined when no list was; a text that cannot be parsed counts as an empty list
    */
-  restore(spare: string, nowMs: number): void {
+  restore(spare: string | undefined, nowMs: number): void {
     this.#quarantinedUntilMs = nowMs + ADDRESS_QUARANTINE_MS;
-    const written = OffsetRanges.parse(spare, this.size);
+    this.#lacksList = spare === undefined;
+    const written = OffsetRanges.parse(spare ?? "", this.size);
     if (!written || written.count > MAX_SPARE) return;
     for (const [first, last] of written.ranges) {
       if (this.#taken.nextPresent(first, last + 1) === undefined) this.#addSpare([first, last]);
     }
+  }
+
+  /** Where the earlier leader left no usable list, counts the upper half of the free offsets as spare: Docker allocates from below, so it used them last. */
+  finishRestore(): void {
+    if (this.#lacksList) this.#chooseSpare();
   }
 
   /**
@@ -104,6 +112,7 @@ export class OffsetPool {
    * @throws AllocationError when it is in use already
    */
   claim(offset: number): void {
+    this.#lacksList ||= this.#spare.has(offset);
     if (this.#taken.has(offset)) {
       if (this.#spare.delete(offset)) this.#spareText = undefined;
       else if (!this.#quarantined.delete(offset)) throw new AllocationError("the address is already in use");

@@ -76,6 +76,8 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
   if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
+  // tswarm's agents list the drivers of the predefined networks for Docker's scheduler, but create no other networks with them.
+  if (plugin.type === "Network" && plugin.name !== "overlay" && isTswarmAgent(description)) return false;
   return !description?.engine || isAmong(plugin, description.engine.plugins);
 }
 

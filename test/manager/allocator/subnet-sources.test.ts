@@ -6,9 +6,9 @@ import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";
 
-async function sourcesOf(id: string) {
+async function sourcesOf(id: string, pools = { defaultAddressPool: ["10.0.0.0/8", "172.20.0.0/16"], subnetSize: 25 }) {
   const store = new Store(new MemoryProposer(), new ManualClock());
-  const cluster = Cluster.fromPartial({ id, defaultAddressPool: ["10.0.0.0/8", "172.20.0.0/16"], subnetSize: 25 });
+  const cluster = Cluster.fromPartial({ id, ...pools });
   await store.update((tx) => tx.create("cluster", cluster));
   return subnetSources(store).map(({ pool, subnetLength }) => ({
     pool,
@@ -23,4 +23,8 @@ test("networks are cut from the cluster's pools, and from unique local addresses
   t.regex(six!.text, /\/48 \/64$/);
   t.is((await sourcesOf("cluster1"))[2]?.text, six?.text, "every leader finds the same");
   t.not((await sourcesOf("cluster2"))[2]?.text, six?.text);
+});
+
+test("a cluster of Docker's without pools has the default one", async (t) => {
+  t.is((await sourcesOf("cluster1", { defaultAddressPool: [], subnetSize: 0 }))[0]?.text, "10.0.0.0/8 /24");
 });
