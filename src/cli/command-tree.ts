@@ -17,6 +17,7 @@ import { COMPLETION_GROUP } from "./completion/commands.js";
 import { CONTEXT_GROUP } from "./context/commands.js";
 import { DEBUG_GROUP } from "./debug/commands.js";
 import { IMAGE_GROUP } from "./image/commands.js";
+import { MIGRATE_GROUP } from "./migrate/commands.js";
 import { NET_GROUP } from "./net/commands.js";
 import { NETWORK_GROUP } from "./network/commands.js";
 import { NODE_GROUP } from "./node/commands.js";
@@ -29,7 +30,7 @@ import { VOLUME_GROUP } from "./volume/commands.js";
 
 /** The top-level commands, by their headings in the help. */
 const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
-  "Swarm:": SWARM_ENTRIES,
+  "Swarm:": [...SWARM_ENTRIES, MIGRATE_GROUP],
   "Cluster:": [
     NODE_GROUP,
     SERVICE_GROUP,

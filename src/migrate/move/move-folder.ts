@@ -1,0 +1,121 @@
+/** Keeps what a move must remember across a crash, in the folder `migration` of tswarmd's state directory. */
+import { mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import type { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { ClientError } from "../../client/failure.js";
+import { replaceFileSync } from "../../security/at-rest/replace-file.js";
+import type { Side } from "../survey.js";
+import type { Step } from "./steps.js";
+
+/** What the node was like before its move, and how far the move has come. */
+export interface MoveRecord {
+  readonly goal: Side;
+  readonly nodeId: string;
+  /** Whether the host is the cluster's only one, so that it moves by an import of Docker's state. */
+  readonly isOnlyHost: boolean;
+  readonly wasManager: boolean;
+  readonly availability: Availability;
+  /** The worker that manages the cluster while its only manager moves. */
+  readonly standInId?: string;
+  /** The managers' addresses, "HOST:PORT" each. */
+  readonly managers: readonly string[];
+  /** The roots that the node trusted, in PEM. */
+  readonly rootPem: string;
+  /** The cluster's UDP port of the overlays; 0 for the default. */
+  readonly dataPathPort: number;
+  /** How many tasks ran, by the ids of the services that had one on this node. */
+  readonly running: Readonly<Record<string, number>>;
+  /** The step that was begun last. It is for people: what remains to be done follows from the state of the host and the cluster. */
+  readonly step?: Step;
+}
+
+/** What a host takes from one side to the other: a worker's certificate in PEM, and the addresses that it was told to use, or "". */
+export interface SavedIdentity {
+  readonly certificate: string;
+  readonly key: string;
+  readonly rootCa: string;
+  readonly listenAddr: string;
+  readonly advertiseAddr: string;
+  readonly dataPathAddr: string;
+}
+
+/** What the only host of a swarm needs to go back, beside the copy of Docker's folder. */
+export interface SavedSwarm {
+  /** The swarm's specification, as the engine's API has it. */
+  readonly spec: unknown;
+  /** A digest for each object of the cluster as it was imported, by its kind and name. */
+  readonly objects?: Readonly<Record<string, string>>;
+}
+
+export class MoveFolder {
+  readonly path: string;
+
+  constructor(stateDir: string) {
+    this.path = join(stateDir, "migration");
+  }
+
+  /** The copy of the engine's folder `swarm`, on a host that was the only one of its swarm. */
+  get dockerState(): string {
+    return join(this.path, "docker-swarm");
+  }
+
+  /** Keeps other moves out until this process ends. @throws ClientError while another one runs */
+  async lock(): Promise<void> {
+    const { tryLock } = await import("../../../native-bindings/libc.js");
+    mkdirSync(this.path, { recursive: true, mode: 0o700 });
+    if (tryLock(openSync(join(this.path, "lock"), "a", 0o600))) return;
+    throw new ClientError('another "tsctl migrate" is moving this host: "tsctl migrate status" shows its step');
+  }
+
+  record(): MoveRecord | undefined {
+    return this.#read("move.json");
+  }
+
+  saveRecord(record: MoveRecord): void {
+    this.#write("move.json", record);
+  }
+
+  identity(): SavedIdentity | undefined {
+    return this.#read("identity.json");
+  }
+
+  saveIdentity(identity: SavedIdentity): void {
+    this.#write("identity.json", identity);
+  }
+
+  swarm(): SavedSwarm | undefined {
+    return this.#read("swarm.json");
+  }
+
+  saveSwarm(swarm: SavedSwarm): void {
+    this.#write("swarm.json", swarm);
+  }
+
+  /** Removes the copy of Docker's folder. Its description goes first, since that says that the copy is whole. */
+  removeSwarm(): void {
+    for (const path of [join(this.path, "swarm.json"), this.dockerState])
+      rmSync(path, { recursive: true, force: true });
+  }
+
+  /** Ends the move. The node's side has its own copy of the identity by now. */
+  finish(): void {
+    for (const name of ["identity.json", "move.json"]) rmSync(join(this.path, name), { force: true });
+  }
+
+  #read<Content>(name: string): Content | undefined {
+    const path = join(this.path, name);
+    try {
+      return JSON.parse(readFileSync(path, "utf8")) as Content;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      // The message of a syntax error quotes the file, which may hold a key.
+      throw new ClientError(
+        error instanceof SyntaxError ? `${path} is damaged: restore or remove it` : (error as Error).message,
+      );
+    }
+  }
+
+  #write(name: string, content: unknown): void {
+    replaceFileSync(join(this.path, name), `${JSON.stringify(content, null, 2)}\n`);
+  }
+}

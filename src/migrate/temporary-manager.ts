@@ -1,0 +1,80 @@
+/**
+ * Gives a move a manager's rights while its own node has none. The cluster issues a certificate for the manager join token, to a new node that never
+ * runs and never joins Raft. The request names the moving node, so that such nodes can be recognized even if the command was killed at once.
+ */
+import { NodeCAService } from "../api/generated/docker/swarmkit/v1/ca.js";
+import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { IssuanceStatus_State as Issuance, NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { Connection } from "../client/connection.js";
+import { ClientError } from "../client/failure.js";
+import { listNodes } from "../client/objects.js";
+import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
+import { CsrError, makeCsr, readCsr } from "../security/pki/csr.js";
+import { ORGANIZATIONAL_UNIT } from "../security/pki/distinguished-name.js";
+import { parseCertificatePem } from "../security/pki/parse-certificate.js";
+
+const NAME_PREFIX = "tsctl migrate ";
+/** SwarmKit answers the request for the status only when it has signed. */
+const ISSUE_TIMEOUT_MS = 30_000;
+
+/** @returns the id of the node whose move this node serves; undefined for an ordinary node */
+export function movedBy({ description, certificate }: Node): string | undefined {
+  if (description?.engine || !certificate?.csr.length) return undefined;
+  try {
+    const { commonName = "" } = readCsr(certificate.csr).subject;
+    return commonName.startsWith(NAME_PREFIX) ? commonName.slice(NAME_PREFIX.length) : undefined;
+  } catch (error) {
+    if (error instanceof CsrError) return undefined;
+    throw error;
+  }
+}
+
+export function nodeIdOf({ certificatePem }: NodeCertificate): string {
+  return parseCertificatePem(certificatePem).subject.commonName ?? "";
+}
+
+/**
+ * @param connection verifies the manager by `rootPem`, and presents no certificate
+ * @param nodeId the node that moves
+ * @throws ClientError
+ */
+export async function issueTemporaryManager(
+  connection: Connection,
+  { token, nodeId, rootPem }: { readonly token: string; readonly nodeId: string; readonly rootPem: string },
+): Promise<NodeCertificate> {
+  const { csrPem, keyPem } = makeCsr({ commonName: NAME_PREFIX + nodeId });
+  const request = { role: NodeRole.MANAGER, csr: Buffer.from(csrPem), token, availability: Availability.DRAIN };
+  const issued = await connection.call(NodeCAService.issueNodeCertificate, request);
+  const { status, certificate } = await connection.call(
+    NodeCAService.nodeCertificateStatus,
+    { nodeId: issued.nodeId },
+    ISSUE_TIMEOUT_MS,
+  );
+  if (status?.state !== Issuance.ISSUED || !certificate) {
+    throw new ClientError(`the cluster has issued no certificate: ${status?.err || "no reason given"}`);
+  }
+  const certificatePem = certificate.certificate.toString();
+  if (parseCertificatePem(certificatePem).subject.organizationalUnit !== ORGANIZATIONAL_UNIT[NodeRole.MANAGER]) {
+    throw new WorkerTokenError(issued.nodeId);
+  }
+  return { certificatePem, keyPem, rootPem };
+}
+
+/** Both tokens look alike, so only the cluster's answer tells them apart. */
+export class WorkerTokenError extends ClientError {
+  constructor(nodeId: string) {
+    super(
+      `this is the worker join token: use that of "docker swarm join-token manager"; the attempt has left the unused node ${nodeId}, which the next move of this host removes`,
+    );
+  }
+}
+
+/** Removes the temporary nodes of a node's moves. The caller's own is the last, since its certificate is void afterwards. */
+export async function removeTemporaryManagers(connection: Connection, nodeId: string, ownId: string): Promise<void> {
+  const others = (await listNodes(connection)).filter((node) => movedBy(node) === nodeId && node.id !== ownId);
+  for (const id of [...others.map((node) => node.id), ownId]) {
+    await connection.call(ControlService.removeNode, { nodeId: id, force: true });
+  }
+}
