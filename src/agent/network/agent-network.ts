@@ -108,7 +108,9 @@ export class AgentNetwork implements TaskNetwork {
     this.#subscribe();
     dataPlane.followNetworkKey((lamportTime) => this.#announceKey(lamportTime));
     this.#report(await dataPlane.change({ kind: "restored" }));
-    await Promise.all([...this.#tasks.values()].map(({ task }) => this.#addNames(task)));
+    // A task whose sandbox was refused must not keep the agent from serving the others.
+    const failed = ({ id }: LocalTask, error: Error) => this.#report([{ place: id, text: error.message }]);
+    await Promise.all(this.tasks.map((task) => this.#addNames(task).catch((error: Error) => failed(task, error))));
   }
 
   async stop(): Promise<void> {

@@ -13,6 +13,7 @@ import {
 } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import type { Log } from "../../log/log.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
 import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
@@ -199,7 +200,7 @@ export class LinkService {
     this.#ingressId = read.all("network").find((network) => network.spec?.ingress)?.id;
     for (const service of read.all("service")) this.#serviceChanged(service);
     // A node that has never connected has published nothing.
-    const alive = read.all("node").filter(({ status }) => status && status.state !== NodeState.DOWN);
+    const alive = read.all("node").filter((node) => node.status && !lacksRows(node));
     this.#machine.expect(alive.map(({ id }) => id));
   }
 
@@ -208,11 +209,11 @@ export class LinkService {
       if (event.action === "remove") this.#machine.serviceChanged(event.object.id, []);
       else this.#serviceChanged(event.object);
     } else if (event.kind === "node") {
-      if (event.action === "remove" || isNewlyDown(event.object, event.previous)) {
+      if (event.action === "remove" || (lacksRows(event.object) && !lacksRows(event.previous))) {
         this.#machine.nodeGone(event.object.id);
         this.#options.paths?.forget(event.object.id);
         // A link that is still open must begin anew, so that its agent publishes all its rows again.
-        this.#close(event.object.id, unavailable(`node ${event.object.id} is marked down`));
+        this.#close(event.object.id, unavailable(`node ${event.object.id} is marked down, or is Docker's`));
       } else if (event.previous?.attachments !== event.object.attachments && this.#links.has(event.object.id)) {
         this.#staleScopes.add(event.object.id);
       }
@@ -333,8 +334,9 @@ export class LinkService {
   }
 }
 
-function isNewlyDown(node: Node, previous: Node | undefined): boolean {
-  return node.status?.state === NodeState.DOWN && previous?.status?.state !== NodeState.DOWN;
+/** Returns whether the relay has no rows of a node. One that returns to Docker keeps its id and its addresses, and gossips rows of its own for them. */
+function lacksRows(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.DOWN || isDockerNode(node?.description);
 }
 
 const encoded = new WeakMap<ManagerMessage, Buffer>();

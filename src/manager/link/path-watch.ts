@@ -5,6 +5,7 @@ import type { BrokenPath, PathReport } from "../../api/generated/tswarm/v1/link.
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import type { Log } from "../../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Registrar } from "../dispatcher/registrar.js";
@@ -82,7 +83,7 @@ export class PathWatch {
     this.#arm();
   }
 
-  /** Forgets a node that is down or removed. */
+  /** Forgets a node that is down, removed or Docker's. */
   forget(nodeId: string): void {
     this.#hosts.forget(nodeId);
     this.#reports.delete(nodeId);
@@ -129,8 +130,9 @@ export class PathWatch {
   }
 }
 
+/** Docker's nodes do not count: they have no link, and a report about one concerns the agent that it had before. */
 function isUp(node: Node | undefined): node is Node {
-  return node !== undefined && node.status?.state !== NodeState.DOWN;
+  return node !== undefined && node.status?.state !== NodeState.DOWN && !isDockerNode(node.description);
 }
 
 function nameOf(node: Node | undefined): string {

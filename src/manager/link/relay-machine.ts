@@ -1,6 +1,6 @@
 /**
  * The relay machine passes endpoint rows between agents. It is a pure state machine: links, subscriptions and rows go in, messages come out.
- * Rows belong to the node that published them and outlive its link; they are removed when the node is down or removed.
+ * Rows belong to the node that published them and outlive its link; they are removed when the node is down, removed or Docker's.
  */
 import type {
   Endpoint,
@@ -145,7 +145,7 @@ export class ManagerRelayMachine {
     }
   }
 
-  /** Removes everything that a node has published, because it is down or removed. Its link, if there is one, must begin anew. */
+  /** Removes everything that a node has published, because it is down, removed or Docker's. Its link, if there is one, must begin anew. */
   nodeGone(nodeId: string): void {
     this.#expected.delete(nodeId);
     this.linkDown(nodeId);

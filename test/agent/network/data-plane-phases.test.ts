@@ -8,6 +8,7 @@ import type { KernelPort } from "../../../src/agent/network/kernel/kernel-port.j
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
+import { endpoint, update } from "./rows.js";
 
 const TASK: LocalTask = {
   id: "one",
@@ -73,7 +74,7 @@ function planeOver(t: ExecutionContext) {
     forgetUdpFlows: () => {},
   };
   const options = {
-    nodeId: "node",
+    nodeId: "thisnode",
     stateDir: folder,
     vxlanPort: 4789,
     underlayMtu: 1500,
@@ -137,4 +138,32 @@ test("other nodes may use a key once the kernel receives with it, and not before
   refused.pop();
   t.deepEqual(plane.flush(), []);
   t.is(plane.receivingKey, 2);
+});
+
+test("a task with the address of another one is refused until that has gone", (t) => {
+  const { plane, held } = planeOver(t);
+  const attachments = [{ networkId: "n1", addressPrefix: "10.0.1.4/24" }];
+  const start = (id: string) => {
+    plane.take({ kind: "task", task: { ...TASK, id, attachments } });
+    return plane.flush().map(({ place }) => place);
+  };
+  plane.take({ kind: "networks", networks: [{ ...ENCRYPTED, encryption: undefined }] });
+  plane.take({ kind: "restored" });
+  t.deepEqual([start("one"), start("two"), [...held], plane.isDirty], [[], ["two"], ["one"], false]);
+  plane.take({ kind: "task-gone", taskId: "one" });
+  t.deepEqual([start("two"), [...held]], [[], ["two"]]);
+});
+
+test("the ingress sandbox rewrites every client's address while one of Docker's nodes is on its network", (t) => {
+  const { plane } = planeOver(t);
+  const sourceAfter = (...change: Parameters<typeof update>) => {
+    plane.take({ kind: "rows", update: update(...change) });
+    plane.flush();
+    return plane.wanted.sandboxRules("ingress").find(({ key }) => key === "mesh/source")?.match.source;
+  };
+  plane.take({ kind: "networks", networks: [{ ...ENCRYPTED, encryption: undefined, ingress: true }] });
+  plane.take({ kind: "ingress", ingress: { networkId: "n1", addressPrefix: "10.0.1.2/24" } });
+  plane.take({ kind: "restored" });
+  t.is(sourceAfter({ endpoints: [endpoint({ id: "theirs", isDocker: true })] }), undefined);
+  t.is(sourceAfter({ removedEndpointIds: ["theirs"] }), "172.31.0.0/16");
 });

@@ -195,3 +195,23 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
   const again = await limited.finally(() => clearInterval(passingAgain));
   t.is(again.nodes[2]?.error, "no response within 700 ms");
 });
+
+test("the rows of a node that returns to Docker are removed, and no row waits for that node", async (t) => {
+  const cluster = await TestCluster.start(t, 2);
+  const net = await cluster.createNetwork("net");
+  const tasks = await everywhere(cluster, "all", net.id);
+  const [staying, returning] = [new TestLink(t, cluster, 1), new TestLink(t, cluster, 2)];
+  const [kept, dropped] = [1, 2].map((number) => rowOf(tasks.get(nodeId(number))!, net.id));
+  for (const link of [staying, returning]) link.subscribe(net.id);
+  returning.publish(dropped!);
+  await cluster.until("the other node has the row", () => staying.endpoints.has(dropped!.id));
+  returning.stop();
+  const agent = cluster.agents[1]!;
+  agent.more = { engine: { engineVersion: "28.5.2" } };
+  await agent.start();
+  await cluster.pass(1000);
+  await cluster.until("the row is gone", () => !staying.endpoints.has(dropped!.id));
+  staying.publish(kept!);
+  await cluster.until("a row is acknowledged", () => staying.applied.has(`${kept!.id}@1`));
+  t.deepEqual([...staying.endpoints.keys()], [kept!.id]);
+});

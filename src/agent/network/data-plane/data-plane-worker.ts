@@ -101,8 +101,11 @@ function start(): void {
     post({ kind: "network-key", lamportTime });
   };
 
-  const reportAlgorithms = () => {
-    const lines = missingAlgorithms(plane.wanted.rows.services.values(), kernel.facts).map(({ text }) => text);
+  const reportUnused = () => {
+    const lines = [
+      ...missingAlgorithms(plane.wanted.rows.services.values(), kernel.facts).map(({ text }) => text),
+      ...plane.ignoredRows.map((text) => `data plane: ignoring a row of ${text}`),
+    ];
     for (const line of lines) if (!missingLines.has(line)) post({ kind: "log", line });
     missingLines = new Set(lines);
   };
@@ -114,7 +117,7 @@ function start(): void {
     announceKey();
     lastFlush = performance.now();
     post({ kind: "done", sequence, problems });
-    reportAlgorithms();
+    reportUnused();
     if (problems.length > 0) scheduleRetry();
   };
 
@@ -197,7 +200,7 @@ function start(): void {
         flush();
         report(plane.followLoadBalancer(message.choice));
         post({ kind: "switched", facts: facts() });
-        reportAlgorithms();
+        reportUnused();
         if (plane.isDirty) scheduleRetry();
         return;
       case "teardown":

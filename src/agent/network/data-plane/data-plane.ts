@@ -8,7 +8,6 @@
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted } from "../../../../overlay/wanted.js";
-import type { RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
@@ -17,8 +16,10 @@ import { type TunnelNeeds, usesWireguard } from "../encryption/tunnel-wanted.js"
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { KernelPort, OverlayScope } from "../kernel/kernel-port.js";
 import { SandboxServices } from "../kernel/sandbox-services.js";
+import type { LocalTask } from "../local-task.js";
 import { changedUdpPorts, sameRules, stillWanted } from "../rules/host-rule-changes.js";
 import { INGRESS_SANDBOX, ingressAttachment } from "../wanted/node-wanted.js";
+import { RowFilter } from "../wanted/row-filter.js";
 import { ServiceMarks } from "../wanted/service-marks.js";
 import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
 import { WantedState } from "../wanted/wanted-state.js";
@@ -33,7 +34,7 @@ import { DirtyState } from "./dirty-state.js";
 
 export class DataPlane {
   readonly wanted: WantedState;
-  readonly #nodeId: string;
+  readonly #rows: RowFilter;
   readonly #kernel: KernelPort;
   readonly #marks = new ServiceMarks();
   readonly #shared: SharedDestinations;
@@ -51,9 +52,11 @@ export class DataPlane {
   #localNetworks: ReadonlyMap<string, number> = new Map();
   #dirty = new DirtyState();
   #receivingKey = 0;
+  /** The tasks that were refused since the last flush. */
+  readonly #refusals: DataPlaneProblem[] = [];
 
   constructor(options: DataPlaneOptions, kernel: KernelPort, addresses: GatewayAddresses, keys: NetworkKeyStore) {
-    this.#nodeId = options.nodeId;
+    this.#rows = new RowFilter(options);
     this.#kernel = kernel;
     this.#encrypted = new EncryptedNetworks(kernel.ipsec);
     this.wanted = new WantedState(options, kernel, addresses, keys);
@@ -64,10 +67,13 @@ export class DataPlane {
   take(change: DataPlaneChange): void {
     switch (change.kind) {
       case "rows":
-        this.#takeRows(change.update);
+        this.#rows.take(change.update);
         return;
       case "networks":
-        for (const facts of change.networks) this.wanted.networks.set(facts.id, facts);
+        for (const facts of change.networks) {
+          this.wanted.networks.set(facts.id, facts);
+          this.#rows.reconsider(facts.id);
+        }
         return;
       case "networks-gone":
         for (const id of change.networkIds) this.wanted.networks.delete(id);
@@ -80,11 +86,7 @@ export class DataPlane {
         if (change.namespacePath !== undefined || change.files) {
           this.#containerChanges.set(change.task.id, { ...this.#containerChanges.get(change.task.id), ...change });
         }
-        this.wanted.setTask(change.task);
-        this.#touchSandbox(
-          change.task.id,
-          change.task.attachments.map((attachment) => attachment.networkId),
-        );
+        this.#setTask(change.task);
         return;
       case "task-gone":
         this.#removeTask(change.taskId);
@@ -101,17 +103,23 @@ export class DataPlane {
   }
 
   get isDirty(): boolean {
-    return this.#phase === "running" && this.#dirty.any;
+    return this.#phase === "running" && (this.#dirty.any || this.#rows.isStale);
+  }
+
+  /** One line for each row, or part of a row, that is malformed or contradicts another one. */
+  get ignoredRows(): readonly string[] {
+    return this.#rows.ignored;
   }
 
   /** Applies everything that changed since the last call to the kernel. @returns what the kernel refused, which stays dirty */
   flush(): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
+    this.#settle();
     const dirty = this.#dirty;
     this.#dirty = new DirtyState();
     const problems = this.#reconcile(dirty, false);
     if (problems.length > 0) this.#dirty.add(dirty);
-    return problems;
+    return [...this.#refusals.splice(0), ...problems];
   }
 
   /** @deprecated Use {@link resyncNode}. */
@@ -127,6 +135,7 @@ export class DataPlane {
   /** Resyncs the node-wide state: links, FDB and neighbour entries, and the host's rules. */
   resyncNode(): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];
+    this.#settle();
     const dirty = new DirtyState();
     dirty.everything = true;
     return this.#reconcile(dirty, true);
@@ -207,9 +216,16 @@ export class DataPlane {
     return [...this.#encrypted.clear(), ...this.#attempt("host", () => this.#kernel.tunnel?.trim(undefined, true))];
   }
 
-  #takeRows(update: RowUpdate): void {
+  /** Takes the tasks and rows that have arrived into the wanted state, as far as they contradict nothing. */
+  #settle(): void {
+    for (const { taskId, text, before } of this.wanted.conflicts()) {
+      if (before) this.#setTask(before);
+      else this.#removeTask(taskId);
+      this.#refusals.push({ place: taskId, text });
+    }
+    if (!this.#rows.isStale) return;
     const gatewaysBefore = this.wanted.meshGateways();
-    const change = this.wanted.rows.apply(update, (endpoint) => endpoint.nodeId === this.#nodeId);
+    const change = this.wanted.rows.apply(this.#rows.settle(this.wanted.rows, this.wanted.networks));
     this.#shared.forget(change.serviceKeys);
     for (const key of change.serviceKeys) this.#dirty.serviceKeys.add(key);
     for (const networkId of change.networkIds) this.#dirty.networkIds.add(networkId);
@@ -255,6 +271,14 @@ export class DataPlane {
       shared: this.#shared,
       rows: this.wanted.rows,
     });
+  }
+
+  #setTask(task: LocalTask): void {
+    this.wanted.setTask(task);
+    this.#touchSandbox(
+      task.id,
+      task.attachments.map(({ networkId }) => networkId),
+    );
   }
 
   #removeTask(taskId: string): void {

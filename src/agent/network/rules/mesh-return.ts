@@ -13,7 +13,8 @@
  * mark is 0. A route alone would not be enough, because a client's LAN may use the addresses of a network.
  *
  * A task's sandbox needs one rule and one route for each node. Beyond {@link RETURN_NODES_MAX} nodes the ingress sandboxes rewrite
- * the source instead: the mesh keeps working, but tasks see the address of the ingress sandbox instead of the client's.
+ * the source instead: the mesh keeps working, but tasks see the address of the ingress sandbox instead of the client's. They do the
+ * same while one of Docker's nodes is on the ingress network, since its tasks have no such routes.
  */
 
 import type { PacketRule } from "../../../../netns/packet-filter/rules.js";

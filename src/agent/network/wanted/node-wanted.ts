@@ -4,6 +4,7 @@ import { BLACKHOLE_INDEX, decryptedNamespace, ENCRYPTED_SOURCE_PORT } from "../.
 
 import { IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
 import { macFromAddress } from "../../../../overlay/mac-address.js";
+import { ETHERNET_MTU } from "../../../../overlay/mtu.js";
 import type {
   GatewayBridge,
   NodeWanted,
@@ -106,7 +107,7 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
     vni: facts.vni,
     gatewayPrefix: facts.gatewayPrefix,
     ...(hasIpv6 && { gatewayPrefix6: facts.gatewayPrefix6! }),
-    mtu: linkMtu(facts, state.underlayMtu, peerPathMtus(facts.id, state.nodeId, rows), hasIpv6),
+    mtu: overlayLinkMtu(facts, state, rows, hasIpv6),
     vxlanPort: state.vxlanPort,
     ...(state.tunnelAddress === undefined ? {} : { tunnelSource: state.tunnelAddress }),
     ...(facts.encryption === "ipsec" && {
@@ -117,6 +118,14 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
     ...(facts.encryption === "wireguard" && { underlay: tunnelNamespace(state.nodeId) }),
     remotes: remoteEndpoints(facts.id, state.nodeId, rows, hasIpv6),
   };
+}
+
+/** Docker's nodes assume Ethernet's MTU on every path, and a link drops frames above its own. So beside them, this node assumes the same. */
+function overlayLinkMtu(facts: NetworkFacts, state: NodeNetworkState, rows: RowTable, hasIpv6: boolean): number {
+  for (const { isDocker } of rows.endpointsOf(facts.id).values()) {
+    if (isDocker) return linkMtu(facts, ETHERNET_MTU, [], hasIpv6);
+  }
+  return linkMtu(facts, state.underlayMtu, peerPathMtus(facts.id, state.nodeId, rows), hasIpv6);
 }
 
 function* peerPathMtus(networkId: string, nodeId: string, rows: RowTable): Iterable<number> {

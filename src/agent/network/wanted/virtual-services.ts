@@ -1,5 +1,6 @@
 /** Computes the services that a namespace balances, as pure functions of the rows. */
 import type { Destination, VirtualService } from "../../../../ipvs/load-balancer.js";
+import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
@@ -40,11 +41,13 @@ function isDestination(endpoint: Endpoint): boolean {
 function weighted(backends: readonly Endpoint[], family: "address" | "address6"): Destination[] {
   const isActive = ({ state }: Endpoint): boolean => state === EndpointState.ENDPOINT_ACTIVE;
   const hasAlternative = backends.some((backend) => isActive(backend) && !backend.isUnreachable);
-  return backends.map((backend) =>
-    hasAlternative && backend.isUnreachable
-      ? { address: backend[family], weight: 0, isUnreachable: true }
-      : { address: backend[family], weight: isActive(backend) ? 1 : 0 },
-  );
+  return backends
+    .slice(0, DESTINATIONS_MAX)
+    .map((backend) =>
+      hasAlternative && backend.isUnreachable
+        ? { address: backend[family], weight: 0, isUnreachable: true }
+        : { address: backend[family], weight: isActive(backend) ? 1 : 0 },
+    );
 }
 
 /**

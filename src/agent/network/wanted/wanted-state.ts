@@ -26,8 +26,10 @@ import {
   ingressAttachment,
   interfaceNames,
   interfaceNamesOf,
+  type NodeNetworkState,
   nodeWanted,
 } from "./node-wanted.js";
+import { taskConflicts } from "./task-conflicts.js";
 import { transportProtocol } from "./virtual-services.js";
 
 /** The capabilities of the kernel that influence the wanted state. */
@@ -46,6 +48,8 @@ export class WantedState {
   readonly #options: DataPlaneOptions;
   readonly #traits: KernelTraits;
   readonly #addresses: GatewayAddresses;
+  /** The tasks that {@link conflicts} has not seen as they are now, each with what it has seen. */
+  readonly #changedTasks = new Map<string, LocalTask | undefined>();
 
   constructor(options: DataPlaneOptions, traits: KernelTraits, addresses: GatewayAddresses, keys: NetworkKeyStore) {
     this.#options = options;
@@ -60,6 +64,7 @@ export class WantedState {
   }
 
   setTask(task: LocalTask): void {
+    if (!this.#changedTasks.has(task.id)) this.#changedTasks.set(task.id, this.tasks.get(task.id));
     this.tasks.set(task.id, task);
     if (hasExternalAccess(task, this.networks)) this.#addresses.take(task.id);
   }
@@ -77,26 +82,15 @@ export class WantedState {
   }
 
   node(): NodeWanted {
-    return nodeWanted(
-      {
-        nodeId: this.#options.nodeId,
-        bridge: {
-          name: this.#options.bridgeName,
-          addressPrefix: this.#addresses.bridgePrefix,
-          mtu: this.#options.underlayMtu,
-          isolated: this.#traits.canIsolatePorts(),
-        },
-        hasIpv6: this.#traits.facts.hasIpv6,
-        vxlanPort: this.#options.vxlanPort,
-        ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
-        underlayMtu: this.#options.underlayMtu,
-        networks: this.networks,
-        tasks: this.tasks,
-        ...(this.ingress ? { ingress: this.ingress } : {}),
-        gatewayAddresses: this.#addresses.bySandbox,
-      },
-      this.rows,
-    );
+    return nodeWanted(this.#nodeState, this.rows);
+  }
+
+  /** Returns why tasks that were set since the last call cannot have their sandboxes, with what each was before. */
+  conflicts(): readonly { readonly taskId: string; readonly text: string; readonly before?: LocalTask }[] {
+    const changed = new Map([...this.#changedTasks].filter(([id]) => this.tasks.has(id)));
+    this.#changedTasks.clear();
+    const refused = taskConflicts(this.#nodeState, changed);
+    return [...refused].map(([taskId, text]) => ({ taskId, text, before: changed.get(taskId) }));
   }
 
   /**
@@ -144,14 +138,34 @@ export class WantedState {
     return facts !== undefined && carriesIpv6(facts, { hasIpv6: this.#traits.facts.hasIpv6, underlayMtu });
   }
 
-  /** Returns the addresses of all ingress sandboxes as text: when it changes, tasks of the mesh answer through other gateways. */
+  /** Returns the addresses of all ingress sandboxes as text: when it changes, tasks of the mesh answer by other paths. */
   meshGateways(): string {
     if (!this.ingress) return "";
-    let text = "";
+    let text = this.#keepsClientAddress() ? "" : "source NAT;";
     for (const endpoint of this.rows.endpointsOf(this.ingress.networkId).values()) {
       if (endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY) text += `${endpoint.address} ${endpoint.mac};`;
     }
     return text;
+  }
+
+  get #nodeState(): NodeNetworkState {
+    return {
+      nodeId: this.#options.nodeId,
+      bridge: {
+        name: this.#options.bridgeName,
+        addressPrefix: this.#addresses.bridgePrefix,
+        mtu: this.#options.underlayMtu,
+        isolated: this.#traits.canIsolatePorts(),
+      },
+      hasIpv6: this.#traits.facts.hasIpv6,
+      vxlanPort: this.#options.vxlanPort,
+      ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
+      underlayMtu: this.#options.underlayMtu,
+      networks: this.networks,
+      tasks: this.tasks,
+      ...(this.ingress ? { ingress: this.ingress } : {}),
+      gatewayAddresses: this.#addresses.bySandbox,
+    };
   }
 
   get #ipsecState(): IpsecState {
@@ -196,8 +210,14 @@ export class WantedState {
       overlayAddress: bareAddress(this.ingress.addressPrefix),
       gatewayInterface: names.gateway!,
       gatewaySubnet: this.#addresses.subnet,
-      keepClientAddress: keepsClientAddress(ingressGateways(this.rows.endpointsOf(this.ingress.networkId).values())),
+      keepClientAddress: this.#keepsClientAddress(),
     });
+  }
+
+  #keepsClientAddress(): boolean {
+    const endpoints = [...this.rows.endpointsOf(this.ingress?.networkId ?? "").values()];
+    // Docker's tasks answer a client's own address through their default route, past the ingress sandbox.
+    return !endpoints.some(({ isDocker }) => isDocker) && keepsClientAddress(ingressGateways(endpoints));
   }
 
   #meshPorts() {

@@ -1,0 +1,48 @@
+/**
+ * Finds the new tasks that cannot exist beside a node's others, so that they alone fail. A Docker leader reuses VNIs and addresses at once, while their
+ * earlier holders may still be stopping. Pure.
+ */
+import { describeProblem } from "../../../../overlay/errors.js";
+import { wantedProblems } from "../../../../overlay/validation.js";
+import type { LocalTask } from "../local-task.js";
+import { RowTable } from "../rows/row-table.js";
+import { type NodeNetworkState, nodeWanted } from "./node-wanted.js";
+
+const NO_ROWS = new RowTable();
+
+/**
+ * @param changed the tasks of `state` that are new or have changed, in the order of their arrival, each with what it was before
+ * @returns why each refused task is refused, by its id
+ */
+export function taskConflicts(
+  state: NodeNetworkState,
+  changed: ReadonlyMap<string, LocalTask | undefined>,
+): ReadonlyMap<string, string> {
+  const refused = new Map<string, string>();
+  if (changed.size === 0 || problemOf(state) === undefined) return refused;
+  let tasks = new Map(state.tasks);
+  for (const [id, before] of changed) {
+    if (before) tasks.set(id, before);
+    else tasks.delete(id);
+  }
+  // Then no task is to blame.
+  if (problemOf({ ...state, tasks }) !== undefined) return refused;
+  for (const id of changed.keys()) {
+    const more = new Map(tasks).set(id, state.tasks.get(id)!);
+    const problem = problemOf({ ...state, tasks: more });
+    if (problem === undefined) tasks = more;
+    else refused.set(id, problem);
+  }
+  return refused;
+}
+
+function problemOf(state: NodeNetworkState): string | undefined {
+  try {
+    const [problem] = wantedProblems(nodeWanted(state, NO_ROWS), state.nodeId);
+    return problem && describeProblem(problem);
+  } catch (error) {
+    // An address or an MTU from which nothing can be derived.
+    if (error instanceof RangeError) return error.message;
+    throw error;
+  }
+}
