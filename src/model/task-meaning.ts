@@ -3,11 +3,11 @@
  * module gives each meaning one form, in which specifications are compared. The form is never stored. The module is pure.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { ContainerSpec, EndpointSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import type { ContainerSpec, EndpointSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { HealthConfig, type Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE } from "./policy-defaults.js";
-import { processRuntime, readWorkload } from "./workload.js";
+import { containerOf, processRuntime, readWorkload } from "./workload.js";
 
 const meanings = new WeakMap<TaskSpec, TaskSpec>();
 
@@ -35,6 +35,30 @@ export function isSameTask(a: TaskSpec | undefined, b: TaskSpec | undefined): bo
 
 export function isSameEndpoint(a: EndpointSpec | undefined, b: EndpointSpec | undefined): boolean {
   return isDeepStrictEqual(unlessEmpty(a), unlessEmpty(b));
+}
+
+/**
+ * Returns a specification in which each part of the task that means what it did is written as it was stored. Docker's managers compare forms, and
+ * would replace the tasks otherwise.
+ */
+export function withStoredForm(spec: ServiceSpec, stored: ServiceSpec | undefined): ServiceSpec {
+  if (!spec.task || !stored?.task) return spec;
+  const [now, before] = [meaningOf(spec.task), meaningOf(stored.task)];
+  const task = keepingSame(spec.task, stored.task, now, before);
+  const [container, known] = [containerOf(task), containerOf(stored.task)];
+  // New credentials alone replace no task under Docker either.
+  const value = container && known && keepingSame(container, known, containerOf(now)!, containerOf(before)!);
+  return {
+    ...spec,
+    task: value ? { ...task, runtime: { $case: "container", value } } : task,
+    endpoint: isSameEndpoint(spec.endpoint, stored.endpoint) ? stored.endpoint : spec.endpoint,
+  };
+}
+
+function keepingSame<M extends object>(message: M, stored: M, meaning: M, storedMeaning: M): M {
+  const keys = Object.keys({ ...message, ...stored }) as (keyof M)[];
+  const same = keys.filter((key) => isDeepStrictEqual(meaning[key], storedMeaning[key]));
+  return { ...message, ...Object.fromEntries(same.map((key) => [key, stored[key]])) };
 }
 
 /** As {@link meaningOf}, for a container. */

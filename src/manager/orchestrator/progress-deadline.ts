@@ -3,8 +3,9 @@
  * as "90s" or "1h30m"; "0" means forever.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PROGRESS_DEADLINE_LABEL } from "../../model/labels/spec-labels.js";
 
-export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
+export { PROGRESS_DEADLINE_LABEL };
 /** Ten minutes, which is also the default `progressDeadlineSeconds` of a Kubernetes Deployment. */
 export const DEFAULT_PROGRESS_DEADLINE_MS = 600_000;
 

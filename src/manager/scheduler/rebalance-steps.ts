@@ -6,6 +6,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, timestampMs } from "../../api/time.js";
+import { REBALANCE_LABEL } from "../../model/labels/spec-labels.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
@@ -19,9 +20,7 @@ import { evict } from "./eviction.js";
 import type { Move } from "./rebalance.js";
 import { type Strategy, strategyOf } from "./strategy.js";
 
-/** A label of services: with the value "auto", a service is rebalanced whenever nodes are added. */
-export const REBALANCE_LABEL = "tswarm.rebalance";
-export { MOVED_FROM };
+export { MOVED_FROM, REBALANCE_LABEL };
 
 export const UPDATING = "an update is in progress";
 export const UPDATE_PAUSED = "its update is paused";

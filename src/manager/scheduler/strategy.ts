@@ -9,10 +9,10 @@
  */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { STRATEGY_LABEL } from "../../model/labels/spec-labels.js";
 
+export { STRATEGY_LABEL };
 export type Strategy = "spread" | "binpack";
-
-export const STRATEGY_LABEL = "tswarm.placement.strategy";
 
 export function isStrategy(text: string): text is Strategy {
   return text === "spread" || text === "binpack";

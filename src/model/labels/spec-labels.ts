@@ -1,6 +1,6 @@
 /**
- * Labels that carry what SwarmKit's specifications have no field for. All but the label for platforms are set on the container, not on the service,
- * so that a change of them replaces the tasks.
+ * Labels that carry what SwarmKit's specifications have no field for. Those whose change is to replace the tasks are set on the container, and not on
+ * the service.
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 
@@ -34,6 +34,13 @@ export const PRIVILEGE_PLUGIN = "Privilege";
 export type Privilege = "privileged" | "devices" | "gpus";
 /** The plugin of that type of a node that allows devices, and whose engine finds them by their names in the Container Device Interface. */
 export const CDI_DEVICES = "cdi-devices";
+
+/** A label of services: how long an update may go without progress. */
+export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
+/** A label of services and of the cluster: `spread` or `binpack`. */
+export const STRATEGY_LABEL = "tswarm.placement.strategy";
+/** A label of services: with the value "auto", a service is rebalanced whenever nodes are added. */
+export const REBALANCE_LABEL = "tswarm.rebalance";
 
 /** The service label that records platforms chosen by the user, which are not replaced by those of a new image. */
 export const PLATFORMS_LABEL = "tswarm.placement.platforms";

@@ -1,7 +1,7 @@
 /** Reads the flags that tswarm stores as labels of the service, since SwarmKit has no fields for them. */
 
 import type { Command } from "commander";
-import { PLATFORMS_LABEL } from "../../../model/labels/spec-labels.js";
+import { PLATFORMS_LABEL, PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL } from "../../../model/labels/spec-labels.js";
 import { ALGORITHM_LABEL, ALGORITHMS } from "../../../model/load-balancing.js";
 import { PRE_START_LABEL, writePreStart } from "../../../model/pre-start.js";
 import {
@@ -21,8 +21,7 @@ import { parseWords } from "../../values/shell-words.js";
 import { type NamedValues, withChanges } from "./named-values.js";
 import { parsePlatforms, platformText } from "./platforms.js";
 
-export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
-export const STRATEGY_LABEL = "tswarm.placement.strategy";
+export { PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL };
 
 /** Adds the flag that chooses how the scheduler ranks nodes for this service. */
 export function addPlacementStrategyFlag(command: Command): void {

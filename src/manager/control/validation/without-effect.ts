@@ -30,7 +30,8 @@ export function checkEffect(spec: ServiceSpec, stored: Service | undefined, read
   if (fresh !== undefined) throw invalidArgument(fresh);
 }
 
-function problemsOf(spec: ServiceSpec, read: StoreReader): readonly string[] {
+/** Lists the settings that have no effect, each in one line. */
+export function problemsOf(spec: ServiceSpec, read: StoreReader): readonly string[] {
   return [...ofNetworks(spec, read), ...ofAlgorithm(spec), ...ofTask(spec), ...socketProblems(spec)];
 }
 

@@ -1,0 +1,83 @@
+/** Guards a cluster with Docker's managers against the features that they cannot honor; `src/model/docker-limits.ts` lists them. */
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { NetworkSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import { type DockerLimit, networkLimits, serviceLimits } from "../model/docker-limits.js";
+import { isDockerNode } from "../model/labels/node-labels.js";
+import { namesByText } from "../model/load-balancing.js";
+import { failedPrecondition } from "../rpc/status-error.js";
+import type { StoreReader } from "../store/tables.js";
+import { isUnderWay } from "./volumes/move-steps.js";
+import { hostnameOf, MOVES } from "./volumes/records.js";
+
+/** Lists Docker's nodes that are managers, or are about to be. */
+export function dockerManagers(read: StoreReader): readonly Node[] {
+  const isManager = ({ role, spec }: Node) => role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
+  return read.all("node").filter((node) => isManager(node) && isDockerNode(node.description));
+}
+
+/** @param what a feature, as the subject of a sentence @throws StatusError (FAILED_PRECONDITION) while the cluster has a Docker manager */
+export function checkNoDockerManager(read: StoreReader, what: string, effect: string): void {
+  const managers = dockerManagers(read);
+  if (managers.length === 0) return;
+  throw failedPrecondition(
+    `${what} needs tswarm on all managers, because ${effect}: run "tsctl migrate host" on ${namesOf(managers)} first`,
+  );
+}
+
+/**
+ * Refuses what a service newly asks for while a Docker manager could lead.
+ * @param serviceId empty for a new service
+ * @throws StatusError (FAILED_PRECONDITION)
+ */
+export function checkServiceUnderDocker(read: StoreReader, serviceId: string, spec: ServiceSpec): void {
+  refuse(read, newLimits(read, serviceId, spec));
+}
+
+/** Refuses a new network while a Docker manager could lead. @throws StatusError (FAILED_PRECONDITION) */
+export function checkNetworkUnderDocker(read: StoreReader, spec: NetworkSpec): void {
+  refuse(read, networkLimits({ spec }));
+}
+
+/** Reports what a service newly asks for, and Docker's nodes or managers in this cluster will ignore. */
+export function dockerWarnings(read: StoreReader, serviceId: string, spec: ServiceSpec): readonly string[] {
+  return newLimits(read, serviceId, spec).flatMap(({ what, lackedBy, effect, isHarmless }) => {
+    if (!isHarmless) return [];
+    const nodes =
+      lackedBy === "manager"
+        ? dockerManagers(read)
+        : read.all("node").filter(({ description }) => isDockerNode(description));
+    return nodes.length === 0 ? [] : [`${what} is unknown to Docker on ${namesOf(nodes)}: ${effect}`];
+  });
+}
+
+/** Refuses to make one of Docker's nodes a manager while a feature is in use that it cannot honor. @throws StatusError (FAILED_PRECONDITION) */
+export function checkDockerManager(read: StoreReader, node: Node): void {
+  const [use] = harmfulUses(read);
+  if (use) throw failedPrecondition(`node ${hostnameOf(node)} runs Docker, and cannot be a manager while ${use}`);
+}
+
+function* harmfulUses(read: StoreReader): Iterable<string> {
+  const objects = [
+    ...read.all("service").map(({ spec }) => [`service ${spec?.annotations?.name}`, serviceLimits(spec)] as const),
+    ...read.all("network").map((one) => [`network ${one.spec?.annotations?.name}`, networkLimits(one)] as const),
+  ];
+  for (const [object, limits] of objects) {
+    for (const { what, effect, isHarmless } of limits) if (!isHarmless) yield `${object} uses ${what}: ${effect}`;
+  }
+  for (const { volumes } of MOVES.all(read).filter(isUnderWay)) yield `volume ${volumes[0]?.name} is moving`;
+}
+
+function newLimits(read: StoreReader, serviceId: string, spec: ServiceSpec): readonly DockerLimit[] {
+  const known = serviceLimits(read.get("service", serviceId)?.spec).map(({ what }) => what);
+  return serviceLimits(spec).filter(({ what }) => !known.includes(what));
+}
+
+function refuse(read: StoreReader, limits: readonly DockerLimit[]): void {
+  const limit = limits.find(({ isHarmless }) => !isHarmless);
+  if (limit) checkNoDockerManager(read, limit.what, limit.effect);
+}
+
+function namesOf(nodes: readonly Node[]): string {
+  return [...namesByText(nodes.map((node) => [hostnameOf(node), ""])).values()].join();
+}

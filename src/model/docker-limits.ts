@@ -1,0 +1,176 @@
+/**
+ * Lists the features of tswarm that Docker's Swarm mode would ignore, fail on, or run less safely. The Control API, the scheduler and the migration all
+ * read this one list. The module is pure.
+ */
+import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
+import { chosenSocket, isSocketMount, READ_ONLY_SOCKET_LABEL } from "./docker-socket.js";
+import { deniesHostAccess } from "./host-access.js";
+import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
+import { clientCertificates } from "./labels/client-labels.js";
+import {
+  IMAGE_VOLUME_DRIVER,
+  PROGRESS_DEADLINE_LABEL,
+  PULL_LABEL,
+  REBALANCE_LABEL,
+  STRATEGY_LABEL,
+} from "./labels/spec-labels.js";
+import { algorithmOf, driverChoiceOf } from "./load-balancing.js";
+import { encryptionOf } from "./network-encryption.js";
+import { PRE_START_LABEL, stepsOf } from "./pre-start.js";
+import { DNS_STARTING_TASKS_LABEL, DRAIN_TIMEOUT_LABEL, publishesStartingTasks } from "./service-traffic.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting, slotUser, volumeBinding, volumeUses } from "./volume-use.js";
+import { containerOf, runtimeName } from "./workload.js";
+
+export interface DockerLimit {
+  /** The feature, as a noun phrase: "the label tswarm.pre-start". */
+  readonly what: string;
+  /**
+   * Who cannot honor it: a manager when it leads, the node that runs the task, or each node from which the service is called. Docker's scheduler
+   * does not keep tasks off its own nodes, so whatever they lack is not safe under its managers either.
+   */
+  readonly lackedBy: "manager" | "node" | "caller";
+  /** What happens then, as a clause: "Docker's managers skip the steps". */
+  readonly effect: string;
+  /** Whether it is only reported. Everything else is refused while the cluster has a Docker manager. */
+  readonly isHarmless: boolean;
+  /** Set for a pinned volume, which the migration holds in place with a constraint. */
+  readonly volume?: string;
+}
+
+function harmful(lackedBy: DockerLimit["lackedBy"], what: string, effect: string): DockerLimit {
+  return { what, lackedBy, effect, isHarmless: false };
+}
+
+function harmless(lackedBy: DockerLimit["lackedBy"], what: string, effect: string): DockerLimit {
+  return { what, lackedBy, effect, isHarmless: true };
+}
+
+/** Lists the limits of a service itself; its networks have their own. */
+export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
+  return [...ofTask(spec?.task), ...ofLabels(spec), ...ofPlacement(spec)];
+}
+
+/** Lists the limits of a network, which need not have been allocated yet. */
+export function networkLimits(network: Partial<Pick<Network, "spec" | "ipam">>): readonly DockerLimit[] {
+  return [...ofEncryption(network.spec?.driverConfig?.options ?? {}), ...ofAddresses(network)];
+}
+
+export function clusterLimits(spec: ClusterSpec | undefined): readonly DockerLimit[] {
+  const labels = spec?.annotations?.labels ?? {};
+  const limits = [...ofStrategy(labels)];
+  if (driverChoiceOf(spec) === "nftables") {
+    limits.push(harmless("caller", "the load balancer nftables", "Docker's nodes use IPVS"));
+  }
+  for (const { name } of clientCertificates(labels)) {
+    limits.push(harmless("manager", `the client certificate ${name}`, "Docker's managers do not accept it"));
+  }
+  return limits;
+}
+
+/** Lists what a node would lose by returning to Docker. */
+export function nodeLimits(description: NodeDescription | undefined): readonly DockerLimit[] {
+  const effect = "Docker's nodes give tasks any access to the host";
+  return deniesHostAccess(description) ? [harmful("node", "--no-host-access", effect)] : [];
+}
+
+/** Returns the first feature for which Docker's nodes must not run a task; undefined when they may. */
+export function whyNotOnDocker(
+  task: TaskSpec | undefined,
+  networks: readonly (Network | undefined)[],
+): DockerLimit | undefined {
+  const limits = [...ofTask(task), ...networks.flatMap((network) => (network ? networkLimits(network) : []))];
+  return limits.find(({ isHarmless }) => !isHarmless);
+}
+
+const RIGHTS = { privileged: "privileged mode", devices: "access to devices", gpus: "access to GPUs" } as const;
+
+function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
+  if (runtimeName(task) === "process") yield harmful("node", "the process runtime", "Docker's nodes reject such tasks");
+  const container = containerOf(task);
+  if (!container) return;
+  const { labels, mounts } = container;
+  for (const right of wantedPrivileges(readHostPrivileges(labels))) {
+    yield harmful("node", RIGHTS[right], "Docker's nodes start the container without it");
+  }
+  if (chosenSocket(labels) === "read-only" && mounts.some(isSocketMount)) {
+    yield harmful("node", `the label ${READ_ONLY_SOCKET_LABEL}`, "Docker's nodes give the container all rights");
+  }
+  if (mounts.some(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER)) {
+    yield harmful("node", "mounting an image", "Docker's nodes reject such tasks");
+  }
+  if (labels[PULL_LABEL] === "never" || labels[PULL_LABEL] === "missing") {
+    yield harmless("node", `the pull policy ${labels[PULL_LABEL]}`, "Docker's nodes ask the registry for a tag");
+  }
+}
+
+function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
+  const labels = spec?.annotations?.labels ?? {};
+  if (stepsOf(spec).length > 0) {
+    yield harmful("manager", `the label ${PRE_START_LABEL}`, "Docker's managers skip the steps");
+  }
+  if (atMostOneSetting(spec) === true) {
+    yield harmful("manager", `the label ${AT_MOST_ONE_LABEL}=true`, "Docker's managers may start a second task");
+  }
+  if (algorithmOf(spec) !== "round-robin") {
+    yield harmful("caller", `the algorithm ${algorithmOf(spec)}`, "Docker's nodes balance by round robin");
+  }
+  yield* ofStrategy(labels);
+  if (labels[REBALANCE_LABEL] === "auto") {
+    yield harmless("manager", `the label ${REBALANCE_LABEL}`, "Docker's managers do not rebalance");
+  }
+  if (labels[PROGRESS_DEADLINE_LABEL] !== undefined) {
+    yield harmless("manager", `the label ${PROGRESS_DEADLINE_LABEL}`, "Docker's managers wait without a limit");
+  }
+  if (labels[DRAIN_TIMEOUT_LABEL] !== undefined) {
+    yield harmless("node", `the label ${DRAIN_TIMEOUT_LABEL}`, "Docker's nodes drain a task for 2 s");
+  }
+  if (publishesStartingTasks(spec)) {
+    yield harmless("node", `the label ${DNS_STARTING_TASKS_LABEL}`, "Docker's nodes publish only healthy tasks");
+  }
+}
+
+function* ofStrategy(labels: Readonly<Record<string, string>>): Iterable<DockerLimit> {
+  if (labels[STRATEGY_LABEL] !== "binpack") return;
+  yield harmless("manager", "the placement strategy binpack", "Docker's managers spread the tasks");
+}
+
+/** Matches the constraints that name one node. */
+const ONE_NODE = /^\s*node\.(?:id|hostname)\s*==/i;
+/** Matches the constraints with a registry's name of an architecture. Nodes report the kernel's, and only tswarm knows both. */
+const IMAGE_ARCHITECTURE = /^\s*node\.platform\.arch\s*==\s*(?:amd64|arm64)\s*$/i;
+
+function* ofPlacement(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
+  const constraints = spec?.task?.placement?.constraints ?? [];
+  for (const text of constraints.filter((one) => IMAGE_ARCHITECTURE.test(one))) {
+    yield harmful("manager", `the constraint ${text.trim()}`, "Docker's managers know only x86_64 and aarch64");
+  }
+  if (constraints.some((one) => ONE_NODE.test(one))) return;
+  for (const use of volumeUses(slotUser("", spec, 1))) {
+    if (volumeBinding(use, spec) !== "pinned") continue;
+    const effect = "Docker's managers may start the task on an empty volume, unless a constraint names its node";
+    yield { ...harmless("manager", `the pin of volume ${use.name}`, effect), volume: use.name };
+  }
+}
+
+function* ofEncryption(options: Readonly<Record<string, string>>): Iterable<DockerLimit> {
+  const encryption = encryptionOf(options);
+  // Docker looks only at whether the option is there.
+  const isEncryptedByDocker = options.encrypted !== undefined;
+  if (encryption === "wireguard") yield harmful("node", "WireGuard", "Docker's nodes cannot encrypt with it");
+  else if (encryption && !isEncryptedByDocker) {
+    yield harmful("node", "the option encryption without the option encrypted", "Docker's nodes send in the clear");
+  } else if (!encryption && isEncryptedByDocker) {
+    yield harmful("node", `the option encrypted=${options.encrypted}`, "Docker's nodes encrypt whatever its value is");
+  }
+}
+
+function* ofAddresses({ spec, ipam }: Partial<Pick<Network, "spec" | "ipam">>): Iterable<DockerLimit> {
+  // Docker accepts the flag, and allocates no IPv6 subnet for it.
+  const hasIpv6 = spec?.ipv6Enabled && (!ipam || ipam.configs.some(({ subnet }) => subnet.includes(":")));
+  if (hasIpv6) yield harmful("node", "IPv6", "Docker gives services no IPv6 addresses");
+  if (spec?.ipam?.configs.some(({ reserved }) => Object.keys(reserved).length > 0)) {
+    yield harmless("manager", "reserving addresses", "Docker's managers may allocate them");
+  }
+}
