@@ -19,6 +19,7 @@ import {
   listServices,
   listTasks,
 } from "../client/objects.js";
+import { listPins, type Pins } from "../client/volumes/pins.js";
 import { isDockerNode, isTswarmAgent } from "../model/labels/node-labels.js";
 
 /** The program that makes a host a node of the cluster. */
@@ -33,6 +34,8 @@ export interface Survey {
   /** The secrets, without their data. */
   readonly secrets: readonly Secret[];
   readonly configs: readonly Config[];
+  /** The pins and moves of volumes; undefined while the leader is Docker's. */
+  readonly pins?: Pins | undefined;
 }
 
 export async function takeSurvey(connection: Connection): Promise<Survey> {
@@ -46,7 +49,9 @@ export async function takeSurvey(connection: Connection): Promise<Survey> {
     listConfigs(connection),
   ]);
   if (!cluster) throw new ClientError(`the manager at ${connection.address} has no cluster yet`);
-  return { cluster, nodes, services, tasks, networks, secrets, configs };
+  const hasPins = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
+  const pins = hasPins ? await listPins(connection) : undefined;
+  return { cluster, nodes, services, tasks, networks, secrets, configs, pins };
 }
 
 /** @returns undefined for a node whose agent has never registered */
