@@ -23,7 +23,7 @@ const SERIES = {
     .map((name) => `build/test/cluster/${name}.test.js`)
     .concat("build/test/{deployments,interop}/*.test.js", "build/test/packaging/lifecycle.test.js"),
   systems: ["build/test/systems/**/*.test.js"],
-  engines: ["build/test/docker-tools/*.test.js"],
+  engines: ["build/test/{docker-tools,interop-kernel}/*.test.js"],
 };
 /** `npm test` tries a few of their seeds and cases, `npm run soak` many: see test/soak.ts. */
 const DEEPER = [
