@@ -120,7 +120,7 @@ class PathBuilder {
   #canExtend(issuer: ParsedCertificate, path: readonly ParsedCertificate[]): boolean {
     const last = path.at(-1)!;
     if (!issuer.subjectDer.equals(last.issuerDer) || !maySignCertificates(issuer)) return false;
-    if (issuer.subjectKeyId && last.authorityKeyId && !issuer.subjectKeyId.equals(last.authorityKeyId)) return false;
+    if (namesAnotherKey(last, issuer)) return false;
     if (issuer.pathLength !== undefined && issuer.pathLength < path.length - 1) return false;
     const fault = faultOf(issuer, this.#nowMs);
     if (fault) {
@@ -132,6 +132,15 @@ class PathBuilder {
     }
     return hasSigned(issuer, last);
   }
+}
+
+/**
+ * Whether a certificate says that another key than the issuer's has signed it. One that names its own key says nothing: Docker copies that
+ * extension from a root that it cross-signs.
+ */
+function namesAnotherKey({ authorityKeyId, subjectKeyId }: ParsedCertificate, issuer: ParsedCertificate): boolean {
+  if (!authorityKeyId || !issuer.subjectKeyId || subjectKeyId?.equals(authorityKeyId)) return false;
+  return !issuer.subjectKeyId.equals(authorityKeyId);
 }
 
 /** Returns why a certificate cannot be an intermediate or a root; undefined when it can. */

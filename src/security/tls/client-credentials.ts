@@ -2,17 +2,25 @@
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect, type PeerCertificate, type SecureContext, type TLSSocket } from "node:tls";
 import { ConnectingCredentials } from "./channel-connector.js";
+import { crossSignedRootOf } from "./cross-signed-peer.js";
 import type { TicketCache } from "./ticket-cache.js";
 
 /** The name that every manager's certificate carries, however the manager is reached. */
 export const MANAGER_NAME = "swarm-manager";
 /** The time limit of a handshake. It equals the listener's, after which the manager closes the connection anyway. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** OpenSSL's own words for these codes, by which callers recognize a wrong clock. */
+const VALIDITY_ERRORS: Readonly<Record<string, string>> = {
+  CERT_HAS_EXPIRED: "certificate has expired",
+  CERT_NOT_YET_VALID: "certificate is not yet valid",
+};
 
 /** The TLS settings with which a client establishes a connection. */
 export interface ClientTlsSettings {
   readonly context: SecureContext;
   readonly tickets: TicketCache;
+  /** The roots of the context; without them only OpenSSL verifies. */
+  readonly rootPem?: string;
   /** The cluster's id. A manager of another cluster is rejected even when its root is trusted. */
   readonly organization: string | undefined;
 }
@@ -40,22 +48,19 @@ export class VerifyingCredentials extends ConnectingCredentials {
  * Performs the client's TLS handshake and verifies the manager.
  * @param target the server that the socket is connected to; a ticket is used only for the server that issued it
  */
-function secure(
-  socket: Socket,
-  { context, tickets, organization }: ClientTlsSettings,
-  target: string,
-): Promise<TLSSocket> {
+function secure(socket: Socket, settings: ClientTlsSettings, target: string): Promise<TLSSocket> {
+  const { context, tickets } = settings;
   const session = tickets.take(target);
   const secured = connect({
     socket,
     secureContext: context,
     servername: MANAGER_NAME,
     ALPNProtocols: ["h2"],
-    checkServerIdentity: (name, certificate) =>
-      checkServerIdentity(name, certificate) ?? checkCluster(certificate, organization),
+    // Nothing is sent before rejectionOf has checked both the chain and the names.
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
     ...(session ? { session } : {}),
   });
-  secured.on("session", (ticket) => tickets.keep(target, ticket));
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => secured.destroy(new Error("the TLS handshake timed out")), HANDSHAKE_TIMEOUT_MS);
     // This listener stays for as long as the socket exists. Later users of the socket learn of errors when it closes.
@@ -70,10 +75,27 @@ function secure(
     secured.once("secureConnect", () => {
       clearTimeout(timer);
       // The negotiated protocol is not checked: only HTTP/2 is offered, and dockerd names none once its certificate or its root has changed.
-      if (secured.authorized) resolve(secured);
-      else secured.destroy(secured.authorizationError);
+      const rejection = rejectionOf(secured, settings);
+      if (rejection) return void secured.destroy(rejection);
+      // A resumed session repeats OpenSSL's verdict, and has no chain to verify in another way.
+      if (secured.authorized) secured.on("session", (ticket) => tickets.keep(target, ticket));
+      resolve(secured);
     });
   });
+}
+
+/** Returns why the peer is not a manager of the cluster; undefined when it is. */
+function rejectionOf(socket: TLSSocket, { rootPem, organization }: ClientTlsSettings): Error | undefined {
+  if (!socket.authorized && !(rootPem && crossSignedRootOf(socket, { rootPem, nowMs: Date.now() }))) {
+    const code = String(socket.authorizationError);
+    return new Error(
+      VALIDITY_ERRORS[code] ?? `unable to verify the manager's certificate with this cluster's root CA (${code})`,
+    );
+  }
+  // Its names were checked before its ticket was kept.
+  if (socket.isSessionReused()) return undefined;
+  const certificate = socket.getPeerCertificate();
+  return checkServerIdentity(MANAGER_NAME, certificate) ?? checkCluster(certificate, organization);
 }
 
 function checkCluster({ subject }: PeerCertificate, organization: string | undefined): Error | undefined {

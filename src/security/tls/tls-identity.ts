@@ -71,7 +71,7 @@ export class TlsIdentity {
 /** Returns credentials for a node that has the cluster's roots, and no certificate yet. */
 export function verifyingCredentials(rootPem: string): ChannelCredentials {
   const context = createSecureContext({ ca: rootPem, minVersion: MIN_VERSION });
-  const settings = { context, tickets: new TicketCache(), organization: undefined };
+  const settings = { context, tickets: new TicketCache(), rootPem, organization: undefined };
   return new VerifyingCredentials(() => settings);
 }
 
@@ -86,5 +86,5 @@ function versionOf(certificate: NodeCertificate): Version {
   const subject = subjectOf(leaf.toLegacyObject());
   const context = createSecureContext(server);
   const { organization } = subject;
-  return { certificate, subject, server, client: { context, tickets: new TicketCache(), organization } };
+  return { certificate, subject, server, client: { context, tickets: new TicketCache(), rootPem, organization } };
 }

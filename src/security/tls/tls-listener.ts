@@ -11,9 +11,12 @@ import {
   type TLSSocket,
   type Server as TlsServer,
 } from "node:tls";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
 import { type CertificateSubject, subjectOf } from "../../rpc/peer-certificate.js";
 import { AdmissionQueue } from "../admission-queue.js";
+import { ORGANIZATIONAL_UNIT } from "../pki/distinguished-name.js";
+import { crossSignedRootOf } from "./cross-signed-peer.js";
 import {
   type AdmittedConnection,
   type ConnectionLimits,
@@ -60,8 +63,11 @@ interface Connection extends AdmittedConnection {
   readonly raw: Socket;
   readonly stopTimer: () => void;
   certificate?: CertificateSubject;
+  isExpelled?: boolean;
 }
 
+/** A manager may have asked for its own removal, so its connection stays this long for the answer. New calls are refused meanwhile. */
+const LAST_ANSWER_MS = 3000;
 /** Each reason for rejecting connections is logged at most once in this time, so that a flood of connections shows in the log without filling it. */
 const LOG_INTERVAL_MS = 10_000;
 /**
@@ -81,6 +87,8 @@ export class TlsListener {
   readonly #logged = new Map<Refusal, number>();
   readonly #now: () => number;
   readonly #unsubscribe: () => void;
+  /** The last intermediate that was verified in place of OpenSSL. */
+  #crossSignedPem: string | undefined;
   readonly #admissionQueue = new AdmissionQueue<Socket>(HANDSHAKES_PER_TURN, (raw) => {
     if (!raw.destroyed) this.#tls.emit("connection", raw);
   });
@@ -136,8 +144,13 @@ export class TlsListener {
 
   /** Closes the connections of all peers for which `isOut` returns true. */
   expel(isOut: (certificate: CertificateSubject) => boolean): void {
-    for (const { raw, certificate } of [...this.#connections.values()]) {
-      if (certificate && isOut(certificate)) raw.destroy();
+    for (const connection of [...this.#connections.values()]) {
+      const { raw, certificate, isExpelled } = connection;
+      if (!certificate || isExpelled || !isOut(certificate)) continue;
+      connection.isExpelled = true;
+      if (certificate.organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER])
+        this.#endAfter(connection, LAST_ANSWER_MS);
+      else raw.destroy();
     }
   }
 
@@ -228,8 +241,13 @@ export class TlsListener {
    * checked again.
    */
   #problemOf(socket: TLSSocket, { valid_from, valid_to }: PeerCertificate): string | undefined {
-    if (!socket.authorized) return `verification failed: ${String(socket.authorizationError)}`;
     const now = this.#now();
+    if (!socket.authorized) {
+      const { rootPem } = this.#options.identity.current!;
+      const crossSignedPem = crossSignedRootOf(socket, { rootPem, nowMs: now, knownPem: this.#crossSignedPem });
+      if (!crossSignedPem) return `verification failed: ${String(socket.authorizationError)}`;
+      this.#crossSignedPem = crossSignedPem;
+    }
     if (!(now <= Date.parse(valid_to))) return `it expired on ${valid_to}`;
     if (!(now >= Date.parse(valid_from))) return `it is not valid before ${valid_from}`;
     return undefined;
@@ -261,8 +279,10 @@ function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): 
 }
 
 /**
- * Caches the certificate of a socket. gRPC asks the socket for it at each call, and reading a certificate costs more than many calls do.
+ * Caches the verified certificate of a socket. gRPC asks the socket for it at each call, and reading a certificate costs more than many calls do.
  */
 function rememberCertificate(socket: TLSSocket, certificate: PeerCertificate): void {
+  // gRPC ignores the certificate of a socket that OpenSSL has not authorized.
+  socket.authorized = true;
   socket.getPeerCertificate = (() => certificate) as TLSSocket["getPeerCertificate"];
 }
