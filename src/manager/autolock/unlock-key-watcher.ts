@@ -14,6 +14,8 @@ export interface SealedKeys {
   readonly isLocked: boolean;
   /** The cluster's version number of the unlock key. */
   readonly version: number;
+  /** Compares the unlock key itself, since Docker's leader changes it without changing its version. */
+  isSealedWith?(kek: Uint8Array): boolean;
   /** Seals the file again, and seals the log with a new data key from now on, so that nobody who knew the old unlock key can read later entries. */
   reseal(kek: Uint8Array | undefined, version: number): Promise<void>;
 }
@@ -96,7 +98,8 @@ export class UnlockKeyWatcher {
     if (!cluster) return false;
     const wanted = unlockKeyOf(cluster);
     const { isLocked, version } = this.#keys;
-    return wanted ? !isLocked || wanted.lamportTime !== version : isLocked;
+    if (!wanted) return isLocked;
+    return !isLocked || wanted.lamportTime !== version || this.#keys.isSealedWith?.(wanted.key) === false;
   }
 
   #cluster(): Cluster | undefined {

@@ -66,6 +66,7 @@ export function sealedKeys(
     get version() {
       return keys.isLocked === certificate.isSealed ? keys.kekVersion : NO_VERSION;
     },
+    isSealedWith: (kek) => keys.isSealedWith(kek),
     async reseal(kek, version) {
       // The log's keys decide when the manager starts: at each step, the certificate's key opens with the same unlock key, or without one.
       if (certificate.isSealed) await certificate.reseal(undefined);

@@ -78,6 +78,10 @@ export class KeyFile implements KeyRing {
     return this.#kek !== undefined;
   }
 
+  isSealedWith(kek: Uint8Array): boolean {
+    return this.#kek !== undefined && Buffer.compare(this.#kek, kek) === 0;
+  }
+
   get kekVersion(): number {
     return this.#kekVersion;
   }
