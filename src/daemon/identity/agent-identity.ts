@@ -1,15 +1,17 @@
 /**
- * Holds and renews the certificate with which the agent identifies itself to the managers, always a worker's, and requests certificates for
- * the node.
+ * Holds and renews the certificate with which the agent identifies itself to the managers, and requests certificates for the node. The agent
+ * asks for a worker's certificate, but Docker's CA signs by the node's role: on a manager node it may hold a manager's, until a demotion.
  */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { TimerClock } from "../../async/deadline-timer.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
 import { CertificateRenewer } from "../../security/node-certificate/certificate-renewer.js";
 import type { CertificateStore } from "../../security/node-certificate/certificate-store.js";
 import { CertificateFilesError, type NodeCertificate } from "../../security/node-certificate/node-certificate.js";
+import { roleOfOrganizationalUnit } from "../../security/pki/distinguished-name.js";
 import { type ParsedCertificate, parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { TlsIdentity } from "../../security/tls/tls-identity.js";
 import { skipVerifyCredentials } from "../../security/transport.js";
@@ -39,6 +41,9 @@ export class AgentIdentity {
   readonly #options: AgentIdentityOptions;
   readonly #renewer: CertificateRenewer;
   #lastRotation = "";
+  /** The role in the node's object, as it was last received. */
+  #role: NodeRole | undefined;
+  readonly #swarmKitRequests = new KeyedQueue();
   #parsed: { readonly pem: string; readonly facts: ParsedCertificate } | undefined;
 
   /** Creates the identity; renewal begins with {@link start}. @param certificate the certificate that the store holds */
@@ -52,6 +57,7 @@ export class AgentIdentity {
         const issued = await this.#request(NodeRole.WORKER, Buffer.from(csrPem));
         return { certificate: issued.certificate.toString(), rootCa: issued.rootCa.toString() };
       },
+      acceptsEitherRole: true,
       clock: options.clock,
       random: options.random,
       onFailure: (error, retryInMs) => {
@@ -66,6 +72,10 @@ export class AgentIdentity {
       options.log(
         isSame ? "updated the trusted root CA certificates" : `this node's certificate is valid until ${until}`,
       );
+      if (!this.#exceedsRole) return;
+      // It was signed just before a demotion. If the node's role is stale instead, renewing more than once would never end.
+      this.#role = undefined;
+      void this.#renewer.renewNow();
     });
   }
 
@@ -106,8 +116,16 @@ export class AgentIdentity {
     return `this node's certificate has expired (${since}): managers reject it. On a manager node it is renewed once the manager is unlocked and has a leader; on a worker, run "tsctl leave" and join again with a token`;
   }
 
-  /** Renews the certificate when the node's object asks for that. */
-  onNode({ id, certificate }: Node): void {
+  /** Whether a worker holds a manager's certificate, which Docker's managers would honour until it expires. */
+  get #exceedsRole(): boolean {
+    const held = roleOfOrganizationalUnit(this.#facts.subject.organizationalUnit);
+    return this.#role === NodeRole.WORKER && held === NodeRole.MANAGER;
+  }
+
+  /** Renews the certificate when the node's object asks for that, or says that the node was demoted. */
+  onNode({ id, role, certificate }: Node): void {
+    this.#role = role;
+    if (this.#exceedsRole) void this.#renewer.renewNow();
     if (certificate?.status?.state !== Issuance.ROTATE) return;
     // The same request may arrive many times; a new request comes with another certificate.
     const rotation = `${id} ${certificate.certificate.toString("base64")}`;
@@ -135,7 +153,7 @@ export class AgentIdentity {
   #request(role: NodeRole, csr: Buffer): Promise<IssuedCertificate> {
     const { certificatePem, rootPem } = this.certificate;
     const nodeId = parseCertificatePem(certificatePem).subject.commonName ?? "";
-    return renewCertificate(this.#endpoints(), { role, csr }, { nodeId, rootPem });
+    return renewCertificate(this.#endpoints(), { role, csr }, { nodeId, rootPem, requests: this.#swarmKitRequests });
   }
 
   /**

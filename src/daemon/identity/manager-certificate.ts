@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { CERTIFICATE_FILE, ROOT_FILE } from "../../security/node-certificate/certificate-store.js";
 import { tlsInfoOf } from "../../security/node-certificate/node-certificate.js";
+import { checkChain, hasSigned } from "../../security/pki/chain.js";
 import { parseCertificatePem, readCertificates } from "../../security/pki/parse-certificate.js";
 
 export interface PublicCertificate {
@@ -33,15 +34,27 @@ export function readManagerCertificate(folder: string): PublicCertificate | unde
 export function tlsInfoOfNode(agent: PublicCertificate, manager: PublicCertificate | undefined): NodeTLSInfo {
   if (manager) {
     try {
-      const [own, other] = [agent, manager].map(
-        ({ certificatePem }) => parseCertificatePem(certificatePem).notBeforeMs,
-      );
-      if (other! < own! || (other === own && isBehind(manager, agent))) return tlsInfoOf(manager);
+      if (isEarlier(manager, agent)) return tlsInfoOf(manager);
     } catch {
       // An incomplete file is just being written, and is read again later.
     }
   }
   return tlsInfoOf(agent);
+}
+
+function isEarlier(one: PublicCertificate, other: PublicCertificate): boolean {
+  // The chains tell more than the times, which Docker rounds to a minute and each external CA backdates in its own way.
+  const [precedes, follows] = [hasCrossSigned(one, other), hasCrossSigned(other, one)];
+  if (precedes !== follows) return precedes;
+  const [oneMs, otherMs] = [one, other].map(({ certificatePem }) => parseCertificatePem(certificatePem).notBeforeMs);
+  return oneMs! < otherMs! || (oneMs === otherMs && isBehind(one, other));
+}
+
+/** Whether the root that signed one certificate has cross-signed the root of the other, which is therefore its successor. */
+function hasCrossSigned(one: PublicCertificate, other: PublicCertificate): boolean {
+  const [, issuer] = checkChain(one);
+  const [, crossSigned] = readCertificates(other.certificatePem);
+  return crossSigned !== undefined && hasSigned(issuer!, crossSigned);
 }
 
 /**

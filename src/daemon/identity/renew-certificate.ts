@@ -3,6 +3,7 @@ import { type ChannelCredentials, type Client, type ServiceError, status } from 
 import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
+import type { KeyedQueue } from "../../async/keyed-queue.js";
 import { callUnary, openChannel } from "../../rpc/client-call.js";
 import { StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
@@ -33,6 +34,8 @@ export interface SwarmKitNode {
   readonly nodeId: string;
   /** The roots to return, since SwarmKit's managers send none with a certificate; they come from the session. */
   readonly rootPem: string;
+  /** Orders the requests of the node's agent and manager: SwarmKit stores one for each node, and a second one would replace the first. */
+  readonly requests?: KeyedQueue;
 }
 
 /** The timeout of one call: long enough to span an election, after which the next manager is tried. */
@@ -79,7 +82,8 @@ async function renewAt(
     return await callUnary(client, NodeIdentityService.renew, request, { timeoutMs: CALL_TIMEOUT_MS });
   } catch (error) {
     if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
-    return await renewSwarmKit(client, request, node);
+    const renew = () => renewSwarmKit(client, request, node);
+    return await (node.requests?.run(node.nodeId, renew) ?? renew());
   } finally {
     client.close();
   }
@@ -100,7 +104,9 @@ async function renewSwarmKit(
     { timeoutMs: ISSUE_TIMEOUT_MS },
   );
   const { status: issuance, certificate } = answer;
-  if (issuance?.state !== Issuance.ISSUED || !certificate) {
+  // During a root rotation the leader may have asked for the next renewal already.
+  const isSigned = issuance?.state === Issuance.ISSUED || issuance?.state === Issuance.ROTATE;
+  if (!isSigned || !certificate) {
     throw unavailable(`no certificate was issued: ${issuance?.err || "no reason given"}`);
   }
   return { certificate: certificate.certificate, rootCa: Buffer.from(rootPem) };

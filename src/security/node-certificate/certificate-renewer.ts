@@ -15,6 +15,8 @@ export interface CertificateRenewerOptions {
   readonly certificate: NodeCertificate;
   /** Requests a certificate for the same node and role from a manager. The signal is aborted when the answer is no longer needed. */
   readonly request: (csrPem: string, signal: AbortSignal) => Promise<CertificateAnswer>;
+  /** Accepts a certificate of another role than the present one. */
+  readonly acceptsEitherRole?: boolean;
   readonly clock: TimerClock;
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
@@ -180,7 +182,7 @@ export class CertificateRenewer {
     const expected = {
       clusterId: organization,
       nodeId: commonName,
-      role: roleOfOrganizationalUnit(organizationalUnit),
+      role: this.#options.acceptsEitherRole ? undefined : roleOfOrganizationalUnit(organizationalUnit),
     };
     const { csrPem, keyPem } = makeCsr();
     const answer = await unlessAborted(this.#options.request(csrPem, signal), signal);

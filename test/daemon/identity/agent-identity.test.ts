@@ -164,6 +164,22 @@ test("a rotation request causes one renewal, however often it is repeated", asyn
   t.is(asked, 1);
 });
 
+test("a manager's certificate from Docker's CA is accepted, and replaced after a demotion", async (t) => {
+  const authority = new Authority();
+  let role = NodeRole.MANAGER;
+  const address = await serve(t, "127.0.0.1:0", ({ csr }) => signing(authority)({ role, csr }), authority);
+  const { identity, until, lines } = await agent(t, authority, { managers: [address] });
+  identity.start();
+  identity.onNode(Node.fromPartial({ id: NODE, role, certificate: { status: { state: Issuance.ROTATE } } }));
+  await until(/^this node's certificate is valid until /);
+  t.is(identity.tls.subject?.organizationalUnit, "swarm-manager");
+  lines.length = 0;
+  role = NodeRole.WORKER;
+  identity.onNode(Node.fromPartial({ id: NODE, role }));
+  await until(/^this node's certificate is valid until /);
+  t.is(identity.tls.subject?.organizationalUnit, "swarm-worker");
+});
+
 test("new trust roots are adopted, and a certificate that none of them signed is renewed", async (t) => {
   const authority = new Authority();
   const next = makeRootCa(Date.now());

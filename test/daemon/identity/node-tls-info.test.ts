@@ -52,6 +52,13 @@ const rows: readonly (readonly [what: string, agent: Shown, manager: Shown | und
       "agent",
     ],
     ["and the agent knows of it later", certificate(present, 0, "present"), certificate(next, 0, "both"), "agent"],
+    [
+      "the agent has turned, and its CA backdates more",
+      certificate(next, 0, "present"),
+      certificate(present, 5, "present"),
+      "manager",
+    ],
+    ["the manager has turned in that way", certificate(present, 5, "present"), certificate(next, 0, "both"), "agent"],
     ["both have turned", certificate(next, 6, "both"), certificate(next, 5, "both"), "manager"],
   ];
 
