@@ -50,6 +50,11 @@ export function withoutHopByHopKeys(metadata: Metadata): Metadata {
   return copy;
 }
 
+/** Whether another manager has forwarded the call, in its own name or another's. */
+export function wasForwarded({ metadata }: CallContext): boolean {
+  return metadata.get(REDIRECT_KEY).length > 0;
+}
+
 /**
  * Builds the metadata of the upstream call.
  * @param caller whose call it is; undefined when it showed no certificate; "self" when it is to count as a call of this node
