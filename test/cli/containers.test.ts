@@ -43,7 +43,7 @@ control groups: version 2, driver systemd
   t.true(assessEngine(SOCKET, { facts: { ...GOOD, LiveRestoreEnabled: false } }).usable, "it is advice");
   t.false(assessEngine(SOCKET, { facts: { ...GOOD, ServerVersion: "19.03.15" } }).usable);
   const inSwarm = { ...plain, Swarm: { LocalNodeState: "active" } };
-  t.regex(page(SOCKET, { facts: inSwarm }), /live restore: .*: run "docker swarm leave", then enable live-restore$/m);
+  t.regex(page(SOCKET, { facts: inSwarm }), /^live restore: off, as Docker's Swarm mode requires$/m);
 });
 
 test("doctor tells what the daemon has found out about the engine, and knows Podman without it", (t) => {

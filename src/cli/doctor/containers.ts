@@ -55,6 +55,12 @@ export async function askEngine(socketPath: string): Promise<EngineAnswer> {
   }
 }
 
+/** Whether the engine is a node of a swarm of Docker's own. */
+export function isInSwarm(answer: EngineAnswer | undefined): boolean {
+  const state = answer && "facts" in answer ? answer.facts.Swarm?.LocalNodeState : undefined;
+  return !["", "inactive"].includes(state ?? "");
+}
+
 /**
  * Judges whether an engine can run containers.
  * @param socketPath is "off" when the daemon was configured to run no containers
@@ -117,12 +123,11 @@ function containers({ engineProblem }: NodeEngine): ContainerCheck {
 }
 
 /** Checks the engine's live restore, which an engine that is in a swarm of Docker's own does not allow. */
-function liveRestore({ LiveRestoreEnabled, Swarm }: EngineFacts): ContainerCheck {
+function liveRestore(facts: EngineFacts): ContainerCheck {
   const name = "live restore";
-  if (LiveRestoreEnabled) return check(name, "yes", "on: containers keep running when Docker Engine restarts");
+  if (facts.LiveRestoreEnabled) return check(name, "yes", "on: containers keep running when Docker Engine restarts");
   const found = "off: restarting Docker Engine stops containers";
-  const isInSwarm = !["", "inactive"].includes(Swarm?.LocalNodeState ?? "");
-  if (isInSwarm) return check(name, "advice", found, 'run "docker swarm leave", then enable live-restore');
+  if (isInSwarm({ facts })) return check(name, "yes", "off, as Docker's Swarm mode requires");
   return check(
     name,
     "advice",

@@ -9,7 +9,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
-import { askEngine, assessEngine, type ContainerVerdict } from "./containers.js";
+import { askEngine, assessEngine, isInSwarm } from "./containers.js";
 import { containerFinding, type Finding, renderReport } from "./report.js";
 import { runProbes, type SecurityResult } from "./security/probe.js";
 
@@ -32,9 +32,12 @@ export const doctor: Action = async (invocation) => {
   const { checkFirewall, checkGossipFirewall } = await import("./firewall.js");
   const firewall = checkFirewall(info);
   const { checkGossip } = await import("./gossip.js");
-  const gossip = await checkGossip(invocation, info, checkGossipFirewall());
-  const containers = await inspectContainers(info);
-  const security = isPreflight ? await preflight() : await inspectSecurity(invocation, info);
+  const engineSocket = info?.engineSocket || DEFAULT_ENGINE_SOCKET;
+  const engine = engineSocket === "off" ? undefined : await askEngine(engineSocket);
+  const gossip = await checkGossip(invocation, info, checkGossipFirewall(), isInSwarm(engine));
+  // A missing engine, or one that cannot run containers, is not a failure: a node runs processes without one.
+  const containers = assessEngine(engineSocket, engine, info);
+  const security = isPreflight ? await preflight(isInSwarm(engine)) : await inspectSecurity(invocation, info);
   const { checkVolumes } = await import("./volumes.js");
   const volumes = await checkVolumes(invocation, info ? info.controlAvailable : daemon.error === "");
   const failed = security.filter(({ state }) => state === "fail");
@@ -88,9 +91,9 @@ const NOT_INSTALLED = {
   daemon: { socket: "", state: "", error: "not checked before installation" },
 };
 
-async function preflight(): Promise<readonly SecurityResult[]> {
+async function preflight(isSwarmHost: boolean): Promise<readonly SecurityResult[]> {
   const { preflightChecks } = await import("./preflight.js");
-  return preflightChecks();
+  return preflightChecks(isSwarmHost);
 }
 
 interface Host {
@@ -179,12 +182,6 @@ async function inspectDaemon(
     if (!(error instanceof ClientError)) throw error;
     return { info: undefined, daemon: { socket: formatSocketAddress(socket), state: "", error: error.message } };
   }
-}
-
-/** Checks the Docker Engine. A missing engine, or one that cannot run containers, is not a failure: a node runs processes without one. */
-async function inspectContainers(info: NodeInfoResponse | undefined): Promise<ContainerVerdict> {
-  const socketPath = info?.engineSocket || DEFAULT_ENGINE_SOCKET;
-  return assessEngine(socketPath, socketPath === "off" ? undefined : await askEngine(socketPath), info);
 }
 
 async function inspectSecurity(invocation: Invocation, info: NodeInfoResponse | undefined): Promise<SecurityResult[]> {

@@ -10,20 +10,28 @@ import type { Finding } from "./report.js";
 import { type PortHolder, portHolders, processAt } from "./security/processes.js";
 
 const PORT = "gossip port";
+const NOT_MIGRATED: Finding = {
+  name: PORT,
+  state: "pass",
+  reason: `${GOSSIP_PORT} is Docker Swarm's until "tsctl migrate host"`,
+  remedy: "",
+};
 
 /**
  * Checks that the port is tswarmd's or free, and adds what is lost if anything is wrong.
  * @param info the daemon's answer, undefined when it does not answer
  * @param firewall the findings about the host's firewalls
+ * @param isSwarmHost whether the host's engine is in a Docker swarm
  */
 export async function checkGossip(
   invocation: Invocation,
   info: NodeInfoResponse | undefined,
   firewall: readonly Finding[],
+  isSwarmHost = false,
 ): Promise<readonly Finding[]> {
   const findings = [...firewall];
   try {
-    findings.unshift(await checkPort(invocation, info));
+    findings.unshift(isSwarmHost && !info?.nodeId ? NOT_MIGRATED : await checkPort(invocation, info));
   } catch (error) {
     // An older daemon does not gossip, and needs no port.
     if (isUnimplemented(error)) return [];

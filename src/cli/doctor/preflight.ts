@@ -13,19 +13,20 @@ const MANAGER_PORT = 2377;
 const MIN_FREE_BYTES = 1 << 30;
 const STATE_PARENT = "/var/lib";
 
-export async function preflightChecks(): Promise<readonly SecurityResult[]> {
+/** @param isSwarmHost whether the host's engine is in a Docker swarm, which holds the ports until the host is migrated */
+export async function preflightChecks(isSwarmHost = false): Promise<readonly SecurityResult[]> {
   return [
     {
       name: "manager's port",
       describe: `TCP port ${MANAGER_PORT}, on which managers listen`,
-      remedy: `ss -ltnp sport = :${MANAGER_PORT} shows the process that uses it; if that is Docker Swarm, run "docker swarm leave"`,
-      ...(await portIsFree(`TCP port ${MANAGER_PORT}`, listenTcp)),
+      remedy: `ss -ltnp sport = :${MANAGER_PORT} shows the process that uses it; if that is Docker Swarm, run this check as root`,
+      ...(await portIsFree(`TCP port ${MANAGER_PORT}`, listenTcp, isSwarmHost)),
     },
     {
       name: "tunnels' port",
       describe: `UDP port ${DEFAULT_DATA_PATH_PORT}, for overlay network traffic`,
       remedy: `ss -lunp sport = :${DEFAULT_DATA_PATH_PORT} shows the process that uses it; "tsctl init --data-path-port" selects another port`,
-      ...(await portIsFree(`UDP port ${DEFAULT_DATA_PATH_PORT}`, listenUdp)),
+      ...(await portIsFree(`UDP port ${DEFAULT_DATA_PATH_PORT}`, listenUdp, isSwarmHost)),
     },
     {
       name: "disk",
@@ -42,13 +43,14 @@ export async function preflightChecks(): Promise<readonly SecurityResult[]> {
   ];
 }
 
-async function portIsFree(port: string, listen: () => Promise<void>): Promise<SecurityFinding> {
+async function portIsFree(port: string, listen: () => Promise<void>, isSwarmHost: boolean): Promise<SecurityFinding> {
   try {
     await listen();
     return pass(`${port} is free`);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    return code === "EADDRINUSE" ? fail(`${port} is in use`) : unknown(message);
+    if (code !== "EADDRINUSE") return unknown(message);
+    return isSwarmHost ? pass(`${port} is Docker Swarm's until "tsctl migrate host"`) : fail(`${port} is in use`);
   }
 }
 
