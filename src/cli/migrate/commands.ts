@@ -4,5 +4,17 @@ import type { GroupEntry } from "../command-maker.js";
 export const MIGRATE_GROUP: GroupEntry = {
   name: "migrate",
   summary: "Move a running Docker swarm to tswarm, host by host",
-  commands: [],
+  commands: [
+    {
+      usage: "check",
+      summary: "Show what cannot move and what a migration interrupts",
+      details: "Run it on a manager of either kind. It changes nothing, and exits with 1 if something cannot move",
+      load: async () => (await import("./check.js")).MIGRATE_CHECK_COMMAND,
+    },
+    {
+      usage: "status",
+      summary: "Show which hosts have moved, and which is next",
+      load: async () => (await import("./status.js")).MIGRATE_STATUS_COMMAND,
+    },
+  ],
 };

@@ -1,5 +1,6 @@
 /** Computes the minimal update of an existing service. The module is pure. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { heldNode, withHold } from "../../model/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
 import { fieldsOf, type Naming, PARTS, type Part } from "./service-fields.js";
 
@@ -36,10 +37,12 @@ export function replacesTasks(changes: readonly FieldChange[]): boolean {
  */
 export function mergedSpec(
   live: ServiceSpec,
-  wanted: ServiceSpec,
+  written: ServiceSpec,
   naming: Naming,
   keepsReplicas: boolean,
 ): ServiceSpec {
+  // A hold of a migration is in no file, and stays until the migration releases it.
+  const wanted = withHold(written, heldNode(live));
   const scaled = keepsReplicas && live.mode?.$case === wanted.mode?.$case ? { ...wanted, mode: live.mode } : wanted;
   const changed = new Set(changesBetween(live, scaled, naming).map(({ part }) => part));
   const pick = <K extends Part & keyof ServiceSpec>(part: K) => (changed.has(part) ? scaled[part] : live[part]);

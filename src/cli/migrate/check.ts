@@ -1,0 +1,86 @@
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { nodeName } from "../../client/objects.js";
+import { assessHost, assessMigration } from "../../migrate/check/assess.js";
+import { type Finding, isRefusal } from "../../migrate/check/findings.js";
+import { commandFor, SIDE_NAMES } from "../../migrate/move/steps.js";
+import { hostOrder, isUp } from "../../migrate/order.js";
+import type { Side } from "../../migrate/survey.js";
+import type { ThisHost } from "../../migrate/this-host.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, ExitCode } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { thisHost } from "./context.js";
+import { findingLines, indented, proseWidth } from "./findings-text.js";
+import { surveyFrom } from "./look.js";
+import { roleOf, unfinishedMove } from "./status-text.js";
+
+/** Defines `tsctl migrate check`. */
+export const MIGRATE_CHECK_COMMAND: CommandDefinition = {
+  configure: (command) => void command.option("--back", "Check the return to Docker instead"),
+  async run(invocation) {
+    const host = await thisHost(invocation);
+    try {
+      return await check(invocation, host, invocation.flags.back === true ? "docker" : "tswarm");
+    } finally {
+      host.engine.close();
+    }
+  },
+};
+
+async function check(invocation: Invocation, host: ThisHost, goal: Side): Promise<number> {
+  if (host.record) throw new CommandError(unfinishedMove(host.record));
+  if (!host.side) throw new CommandError("this host is in no swarm: run the check on a manager of Docker's swarm");
+  const survey = await surveyFrom(host);
+  if (!survey) {
+    const findings = host.side === goal ? [] : await assessHost(host, goal);
+    if (invocation.settings.format !== "json") print(invocation, findingLines(findings, columnsOf(invocation)));
+    throw new CommandError("this host is a worker, which cannot see the cluster: run the check on a manager");
+  }
+  const findings = await assessMigration(survey, host, goal);
+  const order = hostOrder(survey, goal);
+  const canMove = !findings.some(isRefusal);
+  if (invocation.settings.format === "json") {
+    printJson(invocation, { goal, canMove, findings, order: order.map(nodeName) });
+  } else {
+    print(invocation, reportLines(findings, order, goal, columnsOf(invocation)));
+  }
+  return canMove ? ExitCode.success : ExitCode.failure;
+}
+
+function reportLines(
+  findings: readonly Finding[],
+  order: readonly Node[],
+  goal: Side,
+  columns: number,
+): readonly string[] {
+  const [first] = order;
+  if (!first) return [`All hosts are ${SIDE_NAMES[goal]}'s already.`];
+  const width = proseWidth(columns);
+  const number = (at: number) => `  ${`${at + 1}.`.padStart(`${order.length}.`.length)} `;
+  const hosts = order.flatMap((node, at) =>
+    indented(number(at), `${nodeName(node)} (${roleOf(node)}${isUp(node) ? "" : ", down"})`, width),
+  );
+  const { length: refusals } = findings.filter(isRefusal);
+  const verdict =
+    refusals === 0
+      ? `Nothing prevents the move. Run "${commandFor(goal)}" on ${nodeName(first)}.`
+      : `${refusals === 1 ? "1 problem prevents" : `${refusals} problems prevent`} the move.`;
+  const found = findingLines(findings, columns);
+  return [
+    "Order of the hosts:",
+    ...hosts,
+    "",
+    ...found,
+    ...(found.length > 0 ? [""] : []),
+    ...indented("", verdict, width),
+  ];
+}
+
+function columnsOf({ terminal }: Invocation): number {
+  return terminal.outputColumns() ?? 0;
+}
+
+function print({ terminal }: Invocation, lines: readonly string[]): void {
+  terminal.write(lines.map((line) => `${line}\n`).join(""));
+}

@@ -1,0 +1,68 @@
+/** Formats findings by level, in as few lines as keep them readable. The module is pure. */
+import { getOrAdd } from "../../collections/get-or-add.js";
+import type { Finding } from "../../migrate/check/findings.js";
+import { visible } from "../render/table.js";
+import { wrap } from "../render/wrap.js";
+
+/** Refusals come last, where a long report leaves them on the screen. */
+const HEADINGS: readonly (readonly [Finding["level"], string])[] = [
+  ["interruption", "Interruptions:"],
+  ["warning", "Warnings:"],
+  ["refusal", "Cannot move:"],
+];
+
+/** The report is prose, which is harder to read in longer lines. */
+const MAX_COLUMNS = 80;
+
+/**
+ * Returns the lines of the report, with an empty one between its parts.
+ * @param columns the width of the terminal; 0 when there is none
+ */
+export function findingLines(findings: readonly Finding[], columns: number): readonly string[] {
+  const width = proseWidth(columns);
+  const parts = HEADINGS.flatMap(([level, heading]) => {
+    const groups = grouped(
+      findings.filter((finding) => finding.level === level),
+      level !== "interruption",
+    );
+    const lines = [...groups].flatMap(([subjects, texts]) => [
+      ...indented("  ", subjects, width),
+      ...texts.flatMap((text) => indented("    - ", text, width)),
+    ]);
+    return lines.length === 0 ? [] : ["", heading, ...lines];
+  });
+  return parts.slice(1);
+}
+
+export function proseWidth(columns: number): number {
+  return Math.min(columns || MAX_COLUMNS, MAX_COLUMNS);
+}
+
+/** Wraps a text to the right of a margin. */
+export function indented(margin: string, text: string, width: number): readonly string[] {
+  const lines = wrap(visible(text), width - margin.length, "");
+  return lines.map((line, at) => (at === 0 ? margin : " ".repeat(margin.length)) + line);
+}
+
+/**
+ * Returns the texts by their subjects.
+ * @param isMerged whether a text that several subjects have is given once, under a list such as "services db, web"
+ */
+function grouped(findings: readonly Finding[], isMerged: boolean): ReadonlyMap<string, readonly string[]> {
+  const alike = new Map<string, Finding[]>();
+  for (const finding of findings) {
+    const key = `${isMerged ? kindOf(finding) : finding.subject}\n${finding.text}`;
+    getOrAdd(alike, key, () => []).push(finding);
+  }
+  const groups = new Map<string, string[]>();
+  for (const [first, ...others] of alike.values()) {
+    const kind = kindOf(first!);
+    const names = [first!, ...others].map(({ subject }) => subject.slice(kind.length + 1));
+    getOrAdd(groups, others.length === 0 ? first!.subject : `${kind}s ${names.join(", ")}`, () => []).push(first!.text);
+  }
+  return groups;
+}
+
+function kindOf({ subject }: Finding): string {
+  return subject.split(" ")[0]!;
+}

@@ -1,0 +1,130 @@
+/** Observes what only this host knows, and puts the findings about a move together. It changes nothing. */
+import { readFileSync } from "node:fs";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { LocalNodeService, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
+import { openConnection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { nodeName } from "../../client/objects.js";
+import type { Check } from "../../host/verdict.js";
+import { engineVersionOf } from "../../model/labels/node-labels.js";
+import { TASK_LABEL } from "../../model/labels/spec-labels.js";
+import { localSockets } from "../../model/local-sockets.js";
+import { readWorkload } from "../../model/workload.js";
+import { hostOrder, hostsOf } from "../order.js";
+import { type Side, type Survey, sideOf } from "../survey.js";
+import type { ThisHost } from "../this-host.js";
+import { returnFindings } from "./back.js";
+import { type Finding, warning } from "./findings.js";
+import { hostFindings, type Surroundings } from "./host.js";
+import { type HostContainers, hostInterruptions } from "./interruptions.js";
+import { objectFindings } from "./objects.js";
+import { readinessFindings } from "./readiness.js";
+import { holdFindings, volumeFindings } from "./volumes.js";
+
+export { objectFindings };
+
+/** The newest Docker Engine whose messages were compared with ours, field by field. */
+const KNOWN_ENGINE = "29.7";
+/** It exceeds the daemon's own limit of 30 seconds, so that the daemon gives up first. */
+const PROBE_TIMEOUT_MS = 40_000;
+const ENGINE_CONFIG = "/etc/docker/daemon.json";
+
+/** Assesses the move of this host, now. @throws ClientError when its engine or daemon does not answer */
+export async function assessMove(survey: Survey, host: ThisHost, goal: Side): Promise<readonly Finding[]> {
+  const node = survey.nodes.find(({ id }) => id === host.nodeId);
+  if (!node) throw new ClientError(`the cluster does not know this host's node ${host.nodeId}`);
+  const [ofHost, containers] = await Promise.all([
+    assessHost(host, goal, { survey, node }),
+    containersOf(host, survey),
+  ]);
+  return [...clusterFindings(survey, node, goal), ...ofHost, ...hostInterruptions(survey, node, containers)];
+}
+
+/** Assesses the moves of all hosts that have still to move, as far as this host can. @throws as {@link assessMove} */
+export async function assessMigration(survey: Survey, host: ThisHost, goal: Side): Promise<readonly Finding[]> {
+  const order = hostOrder(survey, goal);
+  if (order.length === 0) return [];
+  const isWaiting = order.some(({ id }) => id === host.nodeId);
+  const findings = isWaiting ? await assessMove(survey, host, goal) : clusterFindings(survey, undefined, goal);
+  const own = findings.filter(({ level }) => level === "interruption");
+  return [
+    ...findings.filter(({ level }) => level !== "interruption"),
+    ...order.flatMap((node) => (node.id === host.nodeId ? own : hostInterruptions(survey, node))),
+  ];
+}
+
+/** Assesses this host alone. @throws as {@link assessMove} */
+export async function assessHost(host: ThisHost, goal: Side, around?: Surroundings): Promise<readonly Finding[]> {
+  const checks = goal === "tswarm" && host.daemon ? await probe(host.daemon) : [];
+  return hostFindings({ ...host, checks, hasSwarmNftables: hasSwarmNftables() }, goal, around);
+}
+
+/** @param moving the host that moves now; undefined when the whole migration is checked */
+function clusterFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Finding[] {
+  return [
+    ...(goal === "tswarm" ? objectFindings(survey) : returnFindings(survey, moving)),
+    ...readinessFindings(survey, moving, goal),
+    ...volumeFindings(survey, moving, goal),
+    ...holdFindings(survey, moving, goal),
+    ...newerEngines(survey),
+  ];
+}
+
+function newerEngines(survey: Survey): readonly Finding[] {
+  const rank = (version: string) => {
+    const [major = 0, minor = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
+    return major * 1000 + minor;
+  };
+  const text = `its engine is newer than Docker ${KNOWN_ENGINE}, so tswarm may drop settings that were added since`;
+  return hostsOf(survey)
+    .filter((node) => sideOf(node) === "docker" && rank(engineVersionOf(node.description)) > rank(KNOWN_ENGINE))
+    .map((node) => warning(`host ${nodeName(node)}`, text));
+}
+
+/** The daemon runs the checks of `tsctl doctor`, since as a systemd unit it may have fewer privileges than root. */
+async function probe({ controlSocket }: NodeInfoResponse): Promise<readonly Check[]> {
+  const daemon = await openConnection(
+    { kind: "unix", path: localSockets(controlSocket).node },
+    { timeoutMs: PROBE_TIMEOUT_MS },
+  );
+  try {
+    return (await daemon.call(LocalNodeService.probeHost, {})).checks as readonly Check[];
+  } finally {
+    daemon.close();
+  }
+}
+
+/** The engine does not report its features. A configuration that cannot be read has none that are known. */
+function hasSwarmNftables(): boolean {
+  try {
+    return JSON.parse(readFileSync(ENGINE_CONFIG, "utf8")).features?.["swarm-nftables"] === true;
+  } catch {
+    return false;
+  }
+}
+
+interface ListedContainer {
+  readonly Id: string;
+  readonly Names: readonly string[] | null;
+  readonly Labels: Readonly<Record<string, string>> | null;
+  readonly Mounts: readonly { readonly Name?: string }[] | null;
+}
+
+/** The name that an engine gives an anonymous volume. */
+const ANONYMOUS = /^[0-9a-f]{64}$/;
+
+async function containersOf({ engine }: ThisHost, { tasks }: Survey): Promise<HostContainers> {
+  const listed = await engine.json<readonly ListedContainer[]>({ path: "/containers/json" }).catch((error: Error) => {
+    throw new ClientError(error.message);
+  });
+  const specs = new Map(tasks.map(({ id, spec }) => [id, spec]));
+  const withImageVolumes = listed.flatMap(({ Labels, Mounts }) => {
+    const taskId = Labels?.[TASK_LABEL] ?? "";
+    const named = readWorkload(specs.get(taskId)).settings.mounts.map(({ source }) => source);
+    return Mounts?.some(({ Name = "" }) => ANONYMOUS.test(Name) && !named.includes(Name)) ? [taskId] : [];
+  });
+  return {
+    names: new Map(listed.map(({ Id, Names }) => [Id, Names?.[0]?.slice(1) ?? Id])),
+    withImageVolumes: new Set(withImageVolumes),
+  };
+}

@@ -1,0 +1,38 @@
+/** Finds what Docker could not run, or would run less safely, once a host has returned to it. The module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { networkName, serviceName } from "../../client/objects.js";
+import { isOnNode, isWanted } from "../../manager/task-life.js";
+import { clusterLimits, type DockerLimit, networkLimits, serviceLimits } from "../../model/docker-limits.js";
+import { hostsOf, isManager } from "../order.js";
+import type { Survey } from "../survey.js";
+import { type Finding, refusal, warning } from "./findings.js";
+
+/**
+ * A manager may become the leader, so everything counts for it. A worker endangers only what runs on it, or is called from it.
+ * @param moving the host that returns now; undefined when all are checked
+ */
+export function returnFindings(survey: Survey, moving: Node | undefined): readonly Finding[] {
+  // The only host returns to the objects that Docker had.
+  if (hostsOf(survey).length === 1) return [];
+  const mayLead = !moving || isManager(moving);
+  const here = survey.tasks.filter((task) => task.nodeId === moving?.id && isWanted(task) && isOnNode(task));
+  const usedHere = new Set(
+    here.flatMap((task) => [task.serviceId, ...task.networks.map(({ network }) => network?.id)]),
+  );
+  const judge = (subject: string, limits: readonly DockerLimit[], isUsedHere: boolean) =>
+    limits.flatMap(({ what, lackedBy, effect, isHarmless, volume }) => {
+      const isConcerned = mayLead || lackedBy === "caller" || (lackedBy === "node" && isUsedHere);
+      // Holds take the place of pins.
+      if (!isConcerned || volume !== undefined) return [];
+      const text = `it uses ${what}, and ${effect}`;
+      const remedy = mayLead || lackedBy === "caller" ? "do without that" : "do without that, or keep it off this host";
+      return [isHarmless ? warning(subject, text) : refusal(subject, `${text}: ${remedy}`)];
+    });
+  return [
+    ...judge("cluster", clusterLimits(survey.cluster.spec), true),
+    ...survey.networks.flatMap((one) => judge(`network ${networkName(one)}`, networkLimits(one), usedHere.has(one.id))),
+    ...survey.services.flatMap((one) =>
+      judge(`service ${serviceName(one)}`, serviceLimits(one.spec), usedHere.has(one.id)),
+    ),
+  ];
+}

@@ -1,0 +1,114 @@
+/** Judges whether this host can be a node of the other side. The module is pure. */
+
+import { runtimePath } from "../../agent/engine/oci-runtime.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
+import { networkName, serviceName } from "../../client/objects.js";
+import { type Check, obstacles } from "../../host/verdict.js";
+import { isOnNode } from "../../manager/task-life.js";
+import { hostAccessOf } from "../../model/host-access.js";
+import { encryptionOf } from "../../model/network-encryption.js";
+import { OCI_RUNTIME } from "../../model/oci-runtime.js";
+import type { Side, Survey } from "../survey.js";
+import type { ThisHost } from "../this-host.js";
+import { type Finding, refusal, warning } from "./findings.js";
+
+export interface HostFacts extends Pick<ThisHost, "engineInfo" | "daemon"> {
+  /** The checks of `tsctl doctor`; none where they were not run. */
+  readonly checks: readonly Check[];
+  /** Whether the engine's configuration allows Swarm mode with the nftables backend. */
+  readonly hasSwarmNftables: boolean;
+}
+
+/** The cluster as far as it matters to a host; a worker cannot see it before its move. */
+export interface Surroundings {
+  readonly survey: Survey;
+  readonly node: Node;
+}
+
+/** The features of the kernel that IPsec needs. */
+const IPSEC = ["esp", "xfrm-interface"];
+/** Failed checks with these needs concern only processes, which a Docker swarm does not have. */
+const FOR_PROCESSES: readonly Check["need"][] = ["process tasks", "limits"];
+
+export function hostFindings(facts: HostFacts, goal: Side, around?: Surroundings): readonly Finding[] {
+  const subject = `host ${facts.engineInfo.Name}`;
+  const { daemon } = facts;
+  if (!daemon) return [refusal(subject, 'tswarmd does not run: install tswarm, or run "systemctl start tswarmd"')];
+  const refusals = goal === "tswarm" ? againstTswarm(facts, daemon, around) : againstDocker(facts, daemon);
+  const warnings = goal === "tswarm" && daemon.noHostAccess && around ? needingHostAccess(around) : [];
+  return [
+    ...[...refusals].map((text) => refusal(subject, text)),
+    ...ofName(facts, daemon, goal, around).map((finding) => ({ ...finding, subject })),
+    ...warnings.map((text) => warning(subject, text)),
+  ];
+}
+
+function* againstTswarm(facts: HostFacts, daemon: NodeInfoResponse, around?: Surroundings): Iterable<string> {
+  const { engineInfo, checks } = facts;
+  if (daemon.nodeId !== "") yield 'tswarmd is a node of a cluster already: run "tsctl leave" first';
+  const runtimes = (engineInfo.Runtimes ?? {}) as Readonly<Record<string, { readonly path?: string }>>;
+  const path = runtimes[OCI_RUNTIME]?.path;
+  if (path !== runtimePath(daemon.stateDir)) {
+    const found =
+      path === undefined ? "is not registered with the Docker Engine" : `is that of another tswarmd, ${path}`;
+    yield `the OCI runtime ${OCI_RUNTIME} ${found}: run "tswarmd engine-setup --state-dir ${daemon.stateDir}"`;
+  }
+  const { DefaultRuntime: name = "runc" } = engineInfo as { readonly DefaultRuntime?: string };
+  if (name !== "runc" && !runtimes[name]?.path) {
+    yield `the engine's default runtime ${name} is a containerd shim: configure it by "path" in daemon.json`;
+  }
+  for (const check of obstacles(checks)) if (!FOR_PROCESSES.includes(check.need)) yield lacking(check, check.need);
+  const encrypted = (around?.survey.networks ?? []).filter(({ spec }) => encryptionOf(spec?.driverConfig?.options));
+  const missing = checks.find(({ name, state }) => IPSEC.includes(name) && state === "no");
+  if (missing && encrypted.length > 0) {
+    yield lacking(
+      missing,
+      `the encrypted network${encrypted.length > 1 ? "s" : ""} ${encrypted.map(networkName).join(", ")}`,
+    );
+  }
+}
+
+function lacking({ name, reason, remedy }: Check, purpose: string): string {
+  return `${name} is needed for ${purpose} (${reason})${remedy && `: ${remedy}`}`;
+}
+
+function* againstDocker({ engineInfo, hasSwarmNftables }: HostFacts, daemon: NodeInfoResponse): Iterable<string> {
+  if (engineInfo.LiveRestoreEnabled) {
+    yield 'Swarm mode refuses live-restore: set "live-restore": false in daemon.json, and run "systemctl reload docker"';
+  }
+  if (engineInfo.FirewallBackend?.Driver.startsWith("nftables") && !hasSwarmNftables) {
+    yield 'Swarm mode refuses the nftables backend: set "firewall-backend": "iptables" in daemon.json, and restart the engine';
+  }
+  if (daemon.noHostAccess) {
+    yield "Docker cannot deny tasks access to the host: restart tswarmd without --no-host-access to accept that";
+  }
+}
+
+/** The two programs may give the node different names, which constraints would notice. */
+function ofName(
+  { engineInfo }: HostFacts,
+  daemon: NodeInfoResponse,
+  goal: Side,
+  around?: Surroundings,
+): readonly Omit<Finding, "subject">[] {
+  const [from, to] = goal === "tswarm" ? [engineInfo.Name, daemon.hostname] : [daemon.hostname, engineInfo.Name];
+  if (from === to) return [];
+  const isNamed = (constraint: string) =>
+    constraint.replaceAll(" ", "").toLowerCase() === `node.hostname==${from.toLowerCase()}`;
+  const users = (around?.survey.services ?? []).filter(({ spec }) => spec?.task?.placement?.constraints.some(isNamed));
+  const text = `the node's name changes from ${from} to ${to}`;
+  if (users.length === 0) return [{ level: "warning", text }];
+  const remedy = goal === "tswarm" ? `start tswarmd with --hostname ${from}` : "constrain them by node.id";
+  return [
+    { level: "refusal", text: `${text}, which ${users.map(serviceName).join(", ")} would not run on: ${remedy}` },
+  ];
+}
+
+function needingHostAccess({ survey, node }: Surroundings): readonly string[] {
+  const tasks = survey.tasks.filter((task) => task.nodeId === node.id && isOnNode(task) && hostAccessOf(task));
+  const names = [...new Set(tasks.map(({ serviceAnnotations }) => serviceAnnotations?.name))];
+  return names.length === 0
+    ? []
+    : [`tswarmd runs with --no-host-access, so these will not run here: ${names.join(", ")}`];
+}

@@ -1,0 +1,174 @@
+/** Predicts what the drain of a host interrupts, from where the tasks run now. The module is pure. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  type Mount,
+  Mount_Type as MountType,
+  RestartPolicy_RestartCondition as RestartCondition,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { durationMs } from "../../api/time.js";
+import { byName, nodeName, serviceName } from "../../client/objects.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { demandOf } from "../../manager/scheduler/demand.js";
+import { ACCEPTED, FilterSet } from "../../manager/scheduler/filters.js";
+import { NodeEntry } from "../../manager/scheduler/node-entry.js";
+import { requirementsOf } from "../../manager/scheduler/requirements.js";
+import { isAttachment, isOnNode, isWanted } from "../../manager/task-life.js";
+import { isJob } from "../../model/service-spec.js";
+import { readWorkload } from "../../model/workload.js";
+import { boundVolumes, pinOf, tasksOf } from "../bound-volumes.js";
+import { nodeToHoldOn } from "../holds.js";
+import { hostsOf } from "../order.js";
+import { type Survey, sideOf } from "../survey.js";
+import { type Finding, interruption } from "./findings.js";
+
+/** What can happen to a service, with the worst first. */
+const EFFECTS = {
+  notRestarted: 'not started again until you update them with --force, since their restart condition is "none"',
+  anonymous: "lose the data in their anonymous volumes",
+  bound: "down until the host is back, because their volumes are there",
+  noRoom: "down until the host is back, because no other host can take them",
+  attempts: "use up a restart attempt, and stay down when none is left",
+  bindMounts: "start on another host, without the files of their bind mounts here",
+  allHere: "down until they have started on another host, because all their replicas are here",
+  jobs: "jobs whose running tasks begin again",
+  fewer: "have fewer replicas until the host is back",
+  global: "global services that have no task here meanwhile",
+  hostPorts: "their host-mode ports are closed here meanwhile",
+} as const;
+type Effect = keyof typeof EFFECTS;
+
+/** Every host has its own files below these paths, which no service keeps its data in. */
+const SYSTEM_PATH = /^\/(?:$|(?:dev|proc|sys|run|tmp|var\/run|var\/log|etc\/(?:localtime|timezone))(?:\/|$))/;
+
+/** What is known of a host only on that host. */
+export interface HostContainers {
+  /** The names of containers by their ids. */
+  readonly names: ReadonlyMap<string, string>;
+  /** The ids of the tasks that have a volume which only their image declares. */
+  readonly withImageVolumes: ReadonlySet<string>;
+}
+
+export function hostInterruptions(survey: Survey, host: Node, containers?: HostContainers): readonly Finding[] {
+  const subject = `host ${nodeName(host)}`;
+  const isAlone = hostsOf(survey).length === 1;
+  const room = new Room(survey, host);
+  const services = new Map<Effect, string[]>();
+  for (const service of survey.services) {
+    const live = tasksOf(survey, service).filter(isLive);
+    const here = live.filter(({ nodeId }) => nodeId === host.id);
+    const [task] = here;
+    if (!task) continue;
+    const effects = [
+      ...(isAlone ? [] : placeEffects(service, here, live, survey, room)),
+      ...restartEffects(task, survey),
+      ...(hasAnonymousVolume(task) || containers?.withImageVolumes.has(task.id) ? ["anonymous" as const] : []),
+    ];
+    for (const effect of effects) getOrAdd(services, effect, () => []).push(serviceName(service));
+  }
+  const texts = (Object.keys(EFFECTS) as Effect[]).flatMap((effect) => {
+    const names = services.get(effect);
+    return names ? [`${EFFECTS[effect]}: ${names.sort(byName).join(", ")}`] : [];
+  });
+  return [
+    ...(isAlone && survey.services.length > 0 ? ["all services are down meanwhile, since it is the only host"] : []),
+    ...texts,
+    ...attachedContainers(survey, host, containers),
+  ].map((text) => interruption(subject, text));
+}
+
+function isLive(task: Task): boolean {
+  return isWanted(task) && isOnNode(task);
+}
+
+function placeEffects(
+  service: Service,
+  here: readonly Task[],
+  live: readonly Task[],
+  survey: Survey,
+  room: Room,
+): readonly Effect[] {
+  const task = here[0]!;
+  const ports = demandOf(task).hostPorts.length > 0 ? ["hostPorts" as const] : [];
+  if (isJob(service.spec)) return ["jobs"];
+  if (service.spec?.mode?.$case === "global") return [live.length === 1 ? "noRoom" : "global", ...ports];
+  const isAllHere = here.length === live.length;
+  const isPinned = boundVolumes(service, survey, task.slot).some(({ name }) => pinOf(survey, name)?.nodeId);
+  if (isPinned || nodeToHoldOn(service, survey) !== undefined) return [isAllHere ? "bound" : "fewer"];
+  const placed = room.place(here, live);
+  if (placed === 0 && isAllHere) return [boundVolumes(service, survey).length > 0 ? "bound" : "noRoom"];
+  return [
+    ...(isAllHere ? ["allHere" as const] : placed < here.length ? ["fewer" as const] : []),
+    ...(placed > 0 && mountsOf(task).some(isBoundData) ? ["bindMounts" as const] : []),
+    ...ports,
+  ];
+}
+
+function restartEffects({ spec, slot, jobIteration }: Task, survey: Survey): readonly Effect[] {
+  const { restart } = spec ?? {};
+  if (restart?.condition === RestartCondition.NONE) return ["notRestarted"];
+  // The new task of a global service is not a restart.
+  if (!restart || (slot === 0 && !jobIteration)) return [];
+  // Only Docker's managers count a drain as an attempt, and without a window they never forget it.
+  const isCounted = survey.nodes.some((node) => node.managerStatus && sideOf(node) === "docker");
+  return isCounted && restart.maxAttempts > 0 && durationMs(restart.window, 0) === 0 ? ["attempts"] : [];
+}
+
+function mountsOf({ spec }: Task): readonly Mount[] {
+  return readWorkload(spec).settings.mounts;
+}
+
+function hasAnonymousVolume(task: Task): boolean {
+  return mountsOf(task).some(
+    ({ type, source }) => type === MountType.VOLUME && (source === "" || /\.Task\.(?:ID|Name)/.test(source)),
+  );
+}
+
+function isBoundData({ type, source, readonly }: Mount): boolean {
+  return type === MountType.BIND && !readonly && !SYSTEM_PATH.test(source);
+}
+
+function attachedContainers(survey: Survey, host: Node, containers: HostContainers | undefined): readonly string[] {
+  const names = survey.tasks.flatMap((task) => {
+    const runtime = task.spec?.runtime;
+    if (task.nodeId !== host.id || !isAttachment(task) || !isLive(task) || runtime?.$case !== "attachment") return [];
+    const id = runtime.value.containerId;
+    return [containers?.names.get(id) ?? id.slice(0, 12)];
+  });
+  if (names.length === 0) return [];
+  const list = [...new Set(names)].sort(byName).join(", ");
+  return [`standalone containers that lose their overlay networks, and must be created anew: ${list}`];
+}
+
+/** The other hosts, which fill up as the tasks of the drained one are placed by the scheduler's filters. */
+class Room {
+  readonly #entries = new Map<string, NodeEntry>();
+
+  constructor(survey: Survey, drained: Node) {
+    for (const node of hostsOf(survey)) {
+      if (node.id === drained.id) continue;
+      const entry = new NodeEntry(node.id, 0, 0);
+      entry.setNode(node);
+      this.#entries.set(node.id, entry);
+    }
+    for (const task of survey.tasks) {
+      if (isOnNode(task)) this.#entries.get(task.nodeId)?.hold(demandOf(task), task.assignedGenericResources, 1);
+    }
+  }
+
+  /** Returns how many of a service's tasks find another host. @param live all tasks of the service */
+  place(tasks: readonly Task[], live: readonly Task[]): number {
+    const wanted = requirementsOf(tasks[0]!, "spread");
+    const filters = new FilterSet(wanted);
+    const maxReplicas = tasks[0]!.spec?.placement?.maxReplicas ?? 0;
+    const counts = new Map<string, number>();
+    for (const { nodeId } of live) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
+    let placed = 0;
+    for (const entry of this.#entries.values()) {
+      for (let count = counts.get(entry.id) ?? 0; placed < tasks.length; count++, placed++) {
+        if (filters.verdict(entry, count, maxReplicas) !== ACCEPTED) break;
+        entry.hold(wanted.demand, entry.chooseGeneric(wanted.generic) ?? [], 1);
+      }
+    }
+    return placed;
+  }
+}

@@ -1,0 +1,84 @@
+/** Checks that the cluster is at rest, and that its managers can do without the one that moves. The module is pure. */
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  RaftMemberStatus_Reachability as Reachability,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { nodeName, serviceName } from "../../client/objects.js";
+import { areHoldsWanted, holdChanges } from "../holds.js";
+import { hostsOf, isManager, isUp } from "../order.js";
+import type { Side, Survey } from "../survey.js";
+import { movedBy } from "../temporary-manager.js";
+import { type Finding, refusal, warning } from "./findings.js";
+
+/** @param moving the host that moves now; undefined when the whole migration is checked */
+export function readinessFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Finding[] {
+  const changes = areHoldsWanted(survey, moving, goal) ? holdChanges(survey, true) : [];
+  const changed = new Set(changes.map(({ service }) => service));
+  const isRotating = survey.cluster.rootCa?.rootRotation !== undefined;
+  return [
+    ...hostsOf(survey).flatMap((node) => ofHost(node, moving, goal)),
+    ...ofOtherMoves(survey, moving?.id),
+    ...ofStandIn(survey, moving),
+    ...(isRotating ? [refusal("cluster", "its root CA is being rotated: wait until all nodes have the new root")] : []),
+    ...survey.services.flatMap((service) => ofUpdate(service, changed.has(service), goal)),
+  ];
+}
+
+function ofHost(node: Node, moving: Node | undefined, goal: Side): readonly Finding[] {
+  const subject = `host ${nodeName(node)}`;
+  if (node.id === moving?.id) {
+    // A node that does not work is a reason for going back.
+    return isUp(node) || goal === "docker"
+      ? []
+      : [refusal(subject, "it is down: wait until the managers see it again")];
+  }
+  if (isManager(node) && node.managerStatus?.reachability !== Reachability.REACHABLE) {
+    if (moving && !isManager(moving))
+      return [warning(subject, "this manager is not reachable, so no manager can move")];
+    const text = "this manager is not reachable, which endangers the quorum while another one moves";
+    return [refusal(subject, `${text}: repair or demote it`)];
+  }
+  return isUp(node) ? [] : [warning(subject, "it is down: move it when it is back, or remove it from the cluster")];
+}
+
+/** Hosts move one at a time: two drains could leave a service no host, and two demotions the cluster no quorum. */
+function ofOtherMoves({ nodes }: Survey, ownId: string | undefined): readonly Finding[] {
+  return nodes.flatMap((temporary) => {
+    const nodeId = movedBy(temporary);
+    if (nodeId === undefined || nodeId === ownId) return [];
+    const host = nodes.find(({ id }) => id === nodeId);
+    const remedy = `finish it on that host, or if the host is lost, run "docker node rm --force ${temporary.id}"`;
+    return [refusal(`host ${host ? nodeName(host) : nodeId}`, `its move has not ended: ${remedy}`)];
+  });
+}
+
+function ofStandIn(survey: Survey, moving: Node | undefined): readonly Finding[] {
+  const hosts = hostsOf(survey);
+  const [manager, ...managers] = hosts.filter(isManager);
+  const workers = hosts.filter((node) => !isManager(node));
+  if (!manager || managers.length > 0 || workers.length === 0 || workers.some(isUp)) return [];
+  if (moving && moving.id !== manager.id) return [];
+  const text = "it is the only manager, and no worker is ready to stand in: start a worker, or remove all of them";
+  return [refusal(`host ${nodeName(manager)}`, text)];
+}
+
+/** @param getsHold whether the move is going to change the service, which would continue a paused update */
+function ofUpdate(service: Service, getsHold: boolean, goal: Side): readonly Finding[] {
+  const subject = `service ${serviceName(service)}`;
+  switch (service.updateStatus?.state) {
+    case UpdateState.UPDATING:
+    case UpdateState.ROLLBACK_STARTED: {
+      // An update that does not finish may be the reason for going back.
+      const finding = goal === "tswarm" || getsHold ? refusal : warning;
+      return [finding(subject, "an update or rollback is under way: wait until it has ended")];
+    }
+    case UpdateState.PAUSED:
+    case UpdateState.ROLLBACK_PAUSED:
+      return getsHold
+        ? [refusal(subject, "its update is paused, and holding its volumes would resume it: finish it or roll it back")]
+        : [warning(subject, "its update is paused, and tasks that a drain replaces may get the new version")];
+    default:
+      return [];
+  }
+}

@@ -1,0 +1,81 @@
+/** Finds the services that could be parted from their volumes although a move holds what it can. The module is pure. */
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { VolumeMove_Phase as Phase } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { serviceName } from "../../client/objects.js";
+import { isOver, isWanted } from "../../manager/task-life.js";
+import { isJob } from "../../model/service-spec.js";
+import { heldNode } from "../../model/volume-hold.js";
+import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { allowedHosts, boundVolumes, tasksOf, volumeNodes } from "../bound-volumes.js";
+import { areHoldsWanted, holdChanges } from "../holds.js";
+import type { Side, Survey } from "../survey.js";
+import { type Finding, refusal, warning } from "./findings.js";
+
+const OPT_OUT = `if the data does not matter or is on shared storage, give the service the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
+const ENDED: readonly Phase[] = [Phase.DONE, Phase.ABANDONED];
+
+/** @param moving the host that moves now; undefined when the whole migration is checked */
+export function volumeFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Finding[] {
+  const isUnpinned = areHoldsWanted(survey, moving, goal);
+  const moves = (survey.pins?.moves ?? []).filter(
+    ({ phase, fromNodeId, toNodeId }) =>
+      !ENDED.includes(phase) && (isUnpinned || [fromNodeId, toNodeId].includes(moving?.id ?? "")),
+  );
+  return [
+    ...moves.flatMap(({ volumes }) =>
+      volumes.map(({ name }) => refusal(`volume ${name}`, "it is being moved: wait until that has ended")),
+    ),
+    ...(isUnpinned ? survey.services.flatMap((service) => ofService(service, survey, moving, goal) ?? []) : []),
+  ];
+}
+
+/** Names the services that the move is going to change. */
+export function holdFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Finding[] {
+  const text =
+    'held with its volumes by a node.id constraint while any manager is Docker\'s; this restarts no task, but uses up the version that "service rollback" returns to';
+  return (areHoldsWanted(survey, moving, goal) ? holdChanges(survey, true) : [])
+    .filter(({ spec }) => heldNode(spec) !== undefined)
+    .map(({ service }) => warning(`service ${serviceName(service)}`, text));
+}
+
+function ofService(service: Service, survey: Survey, moving: Node | undefined, goal: Side): Finding | undefined {
+  const { spec } = service;
+  const volumes = boundVolumes(service, survey);
+  if (volumes.length === 0 || heldNode(spec) !== undefined) return undefined;
+  const allowed = allowedHosts(service, survey);
+  if (allowed.length <= 1) return undefined;
+  const subject = `service ${serviceName(service)}`;
+  if (isJob(spec)) {
+    const isRunning = tasksOf(survey, service).some((task) => isWanted(task) && !isOver(task));
+    return isRunning
+      ? refusal(
+          subject,
+          `this job runs on a local volume, and could restart without it: wait until it has ended; ${OPT_OUT}`,
+        )
+      : warning(
+          subject,
+          "Docker's managers may run this job away from its local volume: constrain it before it runs again",
+        );
+  }
+  const nodes = volumeNodes(service, survey);
+  if (tasksAtOnce(spec) === 0 && nodes.length !== 1) {
+    return warning(
+      subject,
+      "no single host is known to have its volumes: scale it up only while no manager is Docker's",
+    );
+  }
+  if (nodes.length <= 1) return undefined;
+  if (volumes.some(({ isPerSlot }) => isPerSlot) || tasksAtOnce(spec) === 1) {
+    // A worker's return changes nothing for the slots on other hosts.
+    const isEndangered =
+      goal === "tswarm" || !moving || !areHoldsWanted(survey, undefined, goal) || nodes.includes(moving.id);
+    const text = "its slots have their volumes on several hosts, which a constraint cannot hold";
+    const remedy = "scale it to 0 while any manager is Docker's, or make a service of each slot";
+    return (isEndangered ? refusal : warning)(subject, `${text}: ${remedy}; ${OPT_OUT}`);
+  }
+  // With one replica on each host that it may use, a drained task can only wait for its own host.
+  if (spec?.task?.placement?.maxReplicas === 1 && allowed.every(({ id }) => nodes.includes(id))) return undefined;
+  const text = "its replicas have separate copies of a volume on several hosts, and a drain moves them to another copy";
+  if (goal === "docker" || !volumes.some(({ isWritable }) => isWritable)) return warning(subject, text);
+  return refusal(subject, `${text}: constrain it to these hosts with --replicas-max-per-node 1; ${OPT_OUT}`);
+}

@@ -1,0 +1,38 @@
+/**
+ * Docker's scheduler knows no pins. While it may lead, a `node.id` constraint holds a service on the node that has its volumes, and a label of the
+ * service records that the constraint is not the operator's. The module is pure.
+ */
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+
+/** Its value is the id of the node. */
+export const HOLD_LABEL = "tswarm.migration.hold";
+
+const constraintOf = (nodeId: string) => `node.id==${nodeId}`;
+
+/** Returns the node on which a service is held; undefined also when only the label is left. */
+export function heldNode(spec: ServiceSpec | undefined): string | undefined {
+  const nodeId = spec?.annotations?.labels[HOLD_LABEL];
+  return nodeId && spec?.task?.placement?.constraints.includes(constraintOf(nodeId)) ? nodeId : undefined;
+}
+
+/**
+ * Returns the specification with a hold on the node in place of the recorded one; the same object if it has that already.
+ * @param nodeId undefined for no hold
+ */
+export function withHold(spec: ServiceSpec, nodeId: string | undefined): ServiceSpec {
+  const { annotations, task } = spec;
+  const { [HOLD_LABEL]: recorded, ...labels } = annotations?.labels ?? {};
+  if (!annotations || !task || (recorded === nodeId && heldNode(spec) === nodeId)) return spec;
+  const placement = task.placement ?? { constraints: [], preferences: [], platforms: [], maxReplicas: 0 };
+  const at = recorded === undefined ? -1 : placement.constraints.lastIndexOf(constraintOf(recorded));
+  const constraints = placement.constraints.filter((_, index) => index !== at);
+  if (nodeId !== undefined) {
+    labels[HOLD_LABEL] = nodeId;
+    constraints.push(constraintOf(nodeId));
+  }
+  return {
+    ...spec,
+    annotations: { ...annotations, labels },
+    task: { ...task, placement: { ...placement, constraints } },
+  };
+}

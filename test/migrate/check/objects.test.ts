@@ -1,0 +1,73 @@
+import test from "ava";
+import { Cluster, Network, Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import {
+  Mount_Type as MountType,
+  PortConfig_PublishMode as PublishMode,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { objectFindings } from "../../../src/migrate/check/objects.js";
+import type { Survey } from "../../../src/migrate/survey.js";
+import { PREDEFINED_LABEL } from "../../../src/model/node-local-networks.js";
+import { DOCKER_HOSTS, lines, survey, volume, type Workload } from "../surveys.js";
+
+const network = (name: string, driver: string, more: object = {}, labels = {}) =>
+  Network.fromPartial({ id: name, spec: { annotations: { name, labels }, driverConfig: { name: driver }, ...more } });
+const NETWORKS = [network("shop", "overlay"), network("bridge", "bridge", {}, { [PREDEFINED_LABEL]: "true" })];
+const withObjects = (more: Partial<Survey>) => survey([], DOCKER_HOSTS, more);
+const withService = (workload: Workload) => survey([workload], DOCKER_HOSTS, { networks: NETWORKS });
+const publishing = (port: object) => ({ spec: { endpoint: { ports: [{ targetPort: 80, ...port }] } } });
+const subnets = (...texts: readonly string[]) => ({ ipam: { configs: texts.map((subnet) => ({ subnet })) } });
+
+const CASES: readonly (readonly [string, Survey, RegExp])[] = [
+  ["an ordinary service", withService({ mounts: [volume("data")], task: { networks: [{ target: "shop" }] } }), /^$/],
+  ["FIPS", withObjects({ cluster: Cluster.fromPartial({ fips: true }) }), /^refusal cluster: .*FIPS/],
+  ["Windows", survey([], ["a leader", "w windows"]), /^refusal host w: it runs windows/],
+  ["macvlan", withObjects({ networks: [network("lan", "macvlan")] }), /^refusal network lan: .*"macvlan"/],
+  [
+    "two subnets",
+    withObjects({ networks: [network("wide", "overlay", subnets("10.1.0.0/24", "10.2.0.0/24"))] }),
+    /^refusal network wide: .*only one IPv4 subnet/,
+  ],
+  [
+    "encryption that only Docker reads as on",
+    withObjects({ networks: [network("safe", "", { driverConfig: { options: { encrypted: "false" } } })] }),
+    /^refusal network safe: .*encrypted=false/,
+  ],
+  [
+    "a secret driver",
+    withObjects({
+      secrets: [Secret.fromPartial({ spec: { annotations: { name: "key" }, driver: { name: "vault" } } })],
+    }),
+    /^refusal secret key: .*vault/,
+  ],
+  [
+    "a plugin service",
+    withService({ task: { runtime: { $case: "generic", value: { kind: "plugin" } } } }),
+    /^refusal service db: .*"plugin"/,
+  ],
+  [
+    "a cluster volume behind a lesser problem",
+    withService({ mounts: [volume("a", { target: "relative" }), volume("b", { type: MountType.CLUSTER })] }),
+    /^refusal service db: cluster volumes[^\n]*$/,
+  ],
+  [
+    "the bridge beside an overlay",
+    withService({ task: { networks: [{ target: "shop" }, { target: "bridge" }] } }),
+    /^refusal service db: a service on network bridge cannot join other networks/,
+  ],
+  ["a port of the cluster", withService(publishing({ publishedPort: 7946 })), /^refusal service db: port 7946\/tcp/],
+  [
+    "a host-mode port without a number",
+    withService(publishing({ publishMode: PublishMode.HOST })),
+    /^refusal service db: port 80 in host mode/,
+  ],
+  ["what no engine starts either", withService({ container: { dir: "work" } }), /^warning service db: .*'work'/],
+  [
+    "a setting without effect",
+    withService({ task: { networks: [{ target: "shop", driverAttachmentOpts: { speed: "1" } }] } }),
+    /^warning service db: network shop: the driver option speed/,
+  ],
+];
+
+for (const [title, objects, expected] of CASES) {
+  test(`objects with ${title}`, (t) => void t.regex(lines(objectFindings(objects)), expected));
+}
