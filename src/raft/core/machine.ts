@@ -93,6 +93,8 @@ export interface RaftMachine {
    * @returns false when this member does not lead or the target cannot lead
    */
   transferLeadership(to: MemberId): boolean;
+  /** Asks the leader to transfer leadership to this member. @returns false when this member is no follower, or knows no leader */
+  askForLeadership(): boolean;
   /** Starts an election now, as if the election timeout had passed. */
   campaign(): void;
   /** A follower forgets its leader, so that it may vote at once. */

@@ -13,7 +13,7 @@ import { maybeCommit } from "./replication.js";
 import { becomeFollower, randomizeElectionTimeout } from "./roles.js";
 import { step } from "./stepping.js";
 import { tick } from "./ticking.js";
-import { abandonTransfer, beginTransfer } from "./transfer.js";
+import { abandonTransfer, askForTransfer, beginTransfer } from "./transfer.js";
 
 /** The implementation of {@link RaftMachine}, which combines the state of one member with the functions that change it. */
 export class RaftCore implements RaftMachine {
@@ -58,6 +58,10 @@ export class RaftCore implements RaftMachine {
 
   transferLeadership(to: MemberId): boolean {
     return beginTransfer(this.#raft, to);
+  }
+
+  askForLeadership(): boolean {
+    return askForTransfer(this.#raft);
   }
 
   campaign(): void {

@@ -25,6 +25,13 @@ export function beginTransfer(raft: RaftState, to: MemberId): boolean {
   return true;
 }
 
+/** Asks the leader for a transfer to this member. @returns false when this member is no follower, or knows no leader */
+export function askForTransfer(raft: RaftState): boolean {
+  if (raft.role !== "follower" || raft.leader === NOBODY) return false;
+  raft.send(raft.draft(MessageType.MsgTransferLeader, raft.leader));
+  return true;
+}
+
 /** Continues a transfer after a member's progress: when it is the target and its log is complete, it may campaign. */
 export function continueTransfer(raft: RaftState, progress: Progress): void {
   if (progress.id === raft.transferee && progress.match === raft.log.last) sendTimeoutNow(raft);

@@ -18,6 +18,7 @@ export interface InboxDependencies {
   readonly removedBefore: ReadonlySet<MemberId>;
   /** Returns the newest snapshot's metadata; the index is 0 when there is none. */
   newestSnapshot(): SnapshotMetadata;
+  takeSnapshot(): Promise<unknown>;
   heardFrom(id: MemberId, address: string): void;
   wake(): void;
   /** Called when the other members report that this one was removed. */
@@ -104,6 +105,13 @@ export class Inbox implements TransportHandler {
     const metadata = this.#deps.newestSnapshot();
     if (this.#ended || metadata.index === 0) return undefined;
     return { metadata, chunks: this.#read(metadata.index) };
+  }
+
+  async snapshotWith(id: MemberId): Promise<void> {
+    const isListed = () => this.#deps.newestSnapshot().confState?.voters.includes(id) ?? false;
+    if (!isListed()) await this.#deps.takeSnapshot();
+    // That snapshot was already being made when the member was added. The leader sends again after a failure.
+    if (!isListed()) throw new Error("the newest snapshot is older than the member");
   }
 
   unreachable(id: MemberId): void {

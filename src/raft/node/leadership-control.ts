@@ -3,6 +3,7 @@ import type { Log } from "../../log/log.js";
 import type { RaftMachine } from "../core/machine.js";
 import { type MemberId, NOBODY } from "../core/member-id.js";
 import { noLeader, notLeader } from "./errors.js";
+import { LeadershipRequest } from "./leadership-request.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { LeadershipWatch } from "./leadership-watch.js";
 import type { Lifecycle } from "./lifecycle.js";
@@ -67,6 +68,7 @@ export class LeadershipControl {
   readonly #deps: LeadershipDependencies;
   readonly #watch: LeadershipWatch;
   readonly #transfer: LeadershipTransfer;
+  readonly #request: LeadershipRequest;
   readonly #stallDetector = new LeaderStallDetector();
   #hasLed = false;
 
@@ -74,6 +76,7 @@ export class LeadershipControl {
     this.#deps = dependencies;
     this.#watch = new LeadershipWatch(dependencies.core, dependencies.log);
     this.#transfer = new LeadershipTransfer(dependencies.core, dependencies.self);
+    this.#request = new LeadershipRequest(dependencies.core);
   }
 
   get current(): Leadership {
@@ -105,12 +108,29 @@ export class LeadershipControl {
   async transfer(to?: MemberId): Promise<MemberId> {
     this.assertLeading();
     const { peers, settings, wake } = this.#deps;
-    const done = this.#transfer.begin(to, (id) => peers.isReachable(id), 3 * settings.electionTicks);
+    const done = this.#transfer.begin(
+      to,
+      (id) => peers.isReachable(id),
+      3 * settings.electionTicks,
+      (id) => peers.isSwarmKit(id),
+    );
+    wake();
+    return done;
+  }
+
+  /** Resolves when this member leads. @throws RaftError */
+  async take(): Promise<void> {
+    const { core, lifecycle, settings, wake } = this.#deps;
+    lifecycle.assertRunning();
+    if (this.isLeading) return;
+    if (core.leader === NOBODY) throw noLeader();
+    const done = this.#request.begin(settings.electionTicks);
     wake();
     return done;
   }
 
   tick(): void {
+    this.#request.tick();
     this.#watch.tick();
     this.#transfer.tick();
   }
@@ -141,10 +161,12 @@ export class LeadershipControl {
       wake();
     }
     this.#watch.announce();
+    if (change.now.role === "leader") this.#request.granted();
   }
 
   end(reason: () => RaftError): void {
     this.#transfer.end(reason);
+    this.#request.end(reason);
     this.#watch.end();
   }
 }

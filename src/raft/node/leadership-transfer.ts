@@ -23,9 +23,16 @@ export class LeadershipTransfer {
   /**
    * Starts a leader transfer.
    * @param isReachable selects the candidates when no target is given: the reachable member with the longest log becomes leader
+   * @param isLastResort selects the candidates that become leader only when there are no others
    */
-  begin(to: MemberId | undefined, isReachable: (id: MemberId) => boolean, timeoutTicks: number): Promise<MemberId> {
-    const target = to ?? this.#mostUpToDate(isReachable);
+  begin(
+    to: MemberId | undefined,
+    isReachable: (id: MemberId) => boolean,
+    timeoutTicks: number,
+    isLastResort: (id: MemberId) => boolean = () => false,
+  ): Promise<MemberId> {
+    const target =
+      to ?? this.#mostUpToDate((id) => isReachable(id) && !isLastResort(id)) ?? this.#mostUpToDate(isReachable);
     if (target === undefined) {
       return Promise.reject(new RaftError("busy", "no other voting manager is reachable to take over"));
     }

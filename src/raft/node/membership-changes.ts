@@ -27,6 +27,8 @@ export interface ChangeDependencies {
   isReachable(id: MemberId): boolean;
   /** Whether no member is one of SwarmKit's managers, as far as is known. Those do not support learners. */
   allKnowLearners(): boolean;
+  /** Makes a snapshot, and drops the entries before it. */
+  dropEntries?(): Promise<void>;
   transferLeadership(): Promise<MemberId>;
   /** The address that a member has announced for itself; undefined when it has not announced any. */
   learnedAddress(id: MemberId): string | undefined;
@@ -65,7 +67,9 @@ export class MembershipChanges {
       // A member without its log does not know its votes and acknowledgements any more. Under its old id it could contradict them.
       if (known) await this.#remove(known.raftId, false);
       const raftId = newMemberId(random, (id) => roster.get(id) !== undefined || roster.isRemoved(id));
-      const asLearner = options.asLearner ?? (settings.learnersFirst && this.#deps.allKnowLearners());
+      const mayLearn = options.asLearner ?? (settings.learnersFirst && this.#deps.allKnowLearners());
+      const asLearner = mayLearn && !options.isSwarmKit;
+      if (options.isSwarmKit) await this.#hideLearners();
       if (!asLearner) await this.#untilVoterFits();
       const type = asLearner ? ConfChangeType.ConfChangeAddLearnerNode : ConfChangeType.ConfChangeAddNode;
       await this.#propose(type, { raftId, nodeId, addr: address, status: undefined });
@@ -176,6 +180,22 @@ export class MembershipChanges {
       cancel?.();
     }
     this.#deps.assertLeading();
+  }
+
+  /**
+   * Makes sure that SwarmKit meets no learner. As the leader it would never promote one, and `docker swarm init --force-new-cluster` panics at
+   * an entry that has added one.
+   * @throws RaftError membership-refused
+   */
+  async #hideLearners(): Promise<void> {
+    const [learner] = this.#deps.roster.members().filter(({ isVoter }) => !isVoter);
+    if (learner) {
+      throw new RaftError(
+        "membership-refused",
+        `manager ${learner.nodeId} is still catching up: a Docker manager can join when it has, or was demoted`,
+      );
+    }
+    await this.#deps.dropEntries?.();
   }
 
   /**

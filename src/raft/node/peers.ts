@@ -20,10 +20,15 @@ export interface PeersDependencies {
   readonly settings: Pick<RaftSettings, "electionTicks">;
   /** Returns the newest snapshot's metadata; the index is 0 when there is none. */
   newestSnapshot(): SnapshotMetadata;
+  takeSnapshot(): Promise<unknown>;
   wake(): void;
   /** Called when the other members report that this one was removed. */
   removed(): void;
   failed(error: unknown): void;
+}
+
+export function isSwarmKitPeer({ isSwarmKit, protocol }: PeerStatus): boolean {
+  return isSwarmKit ?? protocol === "rpc";
 }
 
 export class Peers {
@@ -69,7 +74,11 @@ export class Peers {
 
   /** Whether no member is one of SwarmKit's managers, as far as is known. Those do not support learners. */
   get allKnowLearners(): boolean {
-    return this.status().every(({ protocol }) => protocol !== "rpc");
+    return !this.status().some(isSwarmKitPeer);
+  }
+
+  isSwarmKit(id: MemberId): boolean {
+    return this.status().some((peer) => peer.id === id && isSwarmKitPeer(peer));
   }
 
   /** The number of snapshots that are being read to be sent to peers. */

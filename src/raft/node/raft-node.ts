@@ -6,12 +6,14 @@ import type { ConfChange, Entry } from "../../api/generated/raftpb/raft.js";
 import type { Ticks } from "../core/config.js";
 import type { MemberId } from "../core/member-id.js";
 import { RaftCore } from "../core/raft-core.js";
+import type { PeerStatus } from "../transport/transport.js";
 import { AppliedWaiters } from "./applied-waiters.js";
 import { type Booted, boot } from "./boot.js";
 import { proposeChange } from "./change-proposals.js";
 import { outcomeUnknown, refusal } from "./errors.js";
 import { LeadershipControl } from "./leadership-control.js";
 import { Lifecycle } from "./lifecycle.js";
+import { Listeners } from "./listeners.js";
 import { LostEntriesLogger } from "./lost-entries-logger.js";
 import { MembershipChanges } from "./membership-changes.js";
 import { statusFrom } from "./node-status.js";
@@ -31,7 +33,7 @@ import {
 import { ReadBarriers } from "./read-barriers.js";
 import { Replication } from "./replication.js";
 import { Roster } from "./roster.js";
-import { DEFAULT_SETTINGS, type RaftSettings } from "./settings.js";
+import { DEFAULT_SETTINGS, mixedTickMs, type RaftSettings } from "./settings.js";
 import type { SnapshotResult } from "./snapshot-maker.js";
 import { StateSnapshots } from "./state-snapshots.js";
 import { Ticker } from "./ticker.js";
@@ -53,6 +55,9 @@ export class RaftNode<Local> implements Raft<Local> {
   readonly #snapshots: StateSnapshots;
   readonly #replication: Replication<Local>;
   readonly #ticker: Ticker;
+  readonly #memberListeners: Listeners<[]>;
+  /** The length of a tick among tswarm's managers. */
+  #tickMs: number;
   #stopping: Promise<void> | undefined;
 
   /**
@@ -82,6 +87,8 @@ export class RaftNode<Local> implements Raft<Local> {
     this.id = identity.id;
     this.#options = options;
     this.#settings = settings;
+    this.#tickMs = settings.tickMs;
+    this.#memberListeners = new Listeners("the members", log);
     this.#roster.restore(foundation.membership, foundation.confState);
     this.#core = new RaftCore({ ...settings, id: identity.id, random: () => random.next() }, initial);
     this.#lifecycle = new Lifecycle(this.id, log, {
@@ -99,6 +106,7 @@ export class RaftNode<Local> implements Raft<Local> {
     this.#peers = new Peers({
       ...common,
       newestSnapshot: () => this.#snapshots.newest,
+      takeSnapshot: () => this.takeSnapshot(),
       wake: () => this.#replication.wakeNow(),
       removed: () => this.#lifecycle.removed("reported by the other managers"),
       failed,
@@ -143,6 +151,7 @@ export class RaftNode<Local> implements Raft<Local> {
       propose: (change) => this.#proposeChange(change),
       isReachable: (id) => this.#peers.isReachable(id),
       allKnowLearners: () => this.#peers.allKnowLearners,
+      dropEntries: () => this.#snapshots.dropEntries(),
       transferLeadership: () => this.transferLeadership(),
       learnedAddress: (id) => this.#peers.learnedAddress(id),
     });
@@ -174,6 +183,10 @@ export class RaftNode<Local> implements Raft<Local> {
 
   onFailure(listener: (error: Error) => void): () => void {
     return this.#lifecycle.onFailure(listener);
+  }
+
+  onMembers(listener: () => void): () => void {
+    return this.#memberListeners.add(listener);
   }
 
   propose(data: Uint8Array, local: Local): Promise<void> {
@@ -222,12 +235,20 @@ export class RaftNode<Local> implements Raft<Local> {
     return this.#roster.members();
   }
 
+  peers(): readonly PeerStatus[] {
+    return this.#peers.status();
+  }
+
   removedMembers(): readonly MemberId[] {
     return this.#roster.removed();
   }
 
   transferLeadership(to?: MemberId): Promise<MemberId> {
     return this.#leadership.transfer(to);
+  }
+
+  takeLeadership(): Promise<void> {
+    return this.#leadership.take();
   }
 
   async takeSnapshot(): Promise<SnapshotResult> {
@@ -264,7 +285,8 @@ export class RaftNode<Local> implements Raft<Local> {
   }
 
   setTickMs(tickMs: number): void {
-    this.#ticker.setTickMs(tickMs);
+    this.#tickMs = tickMs;
+    this.#adjustTicker();
   }
 
   stop(): Promise<void> {
@@ -296,6 +318,7 @@ export class RaftNode<Local> implements Raft<Local> {
   #tick(): void {
     if (this.#lifecycle.hasEnded) return;
     const { electionTicks } = this.#settings;
+    this.#adjustTicker();
     this.#peers.tick();
     this.#core.tick();
     this.#leadership.tick();
@@ -307,6 +330,12 @@ export class RaftNode<Local> implements Raft<Local> {
     if (this.#leadership.isLeading) this.#changes.tick();
     this.#leadership.tickStallDetector(this.appliedIndex, this.#ticker.tickMs);
     this.#replication.wakeNow();
+  }
+
+  #adjustTicker(): void {
+    const { electionTicks } = this.#settings;
+    const tickMs = this.#peers.allKnowLearners ? this.#tickMs : mixedTickMs(this.#tickMs, electionTicks);
+    if (tickMs !== this.#ticker.tickMs) this.#ticker.setTickMs(tickMs);
   }
 
   #applyMembership(entry: Entry): void {
@@ -322,6 +351,7 @@ export class RaftNode<Local> implements Raft<Local> {
       this.#peers.remove(member.raftId);
       if (member.raftId === this.id) this.#lifecycle.removed("recorded in the log");
     }
+    this.#memberListeners.tell();
   }
 
   #proposeChange(change: ConfChange): Promise<void> {
@@ -338,6 +368,7 @@ export class RaftNode<Local> implements Raft<Local> {
   #membershipRestored(): void {
     this.#peers.replace(this.#roster.raftMembers());
     if (this.#roster.isRemoved(this.id)) this.#lifecycle.removed("recorded in a snapshot from the leader");
+    this.#memberListeners.tell();
   }
 
   async #stop(): Promise<void> {

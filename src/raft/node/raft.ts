@@ -106,6 +106,8 @@ export interface JoinOptions {
    * learners. The default is settings.learnersFirst, unless a member is one of SwarmKit's.
    */
   readonly asLearner?: boolean;
+  /** Whether the joining manager is SwarmKit's. It votes at once, and learns nothing of learners, neither present nor past. */
+  readonly isSwarmKit?: boolean;
 }
 
 export interface JoinResult {
@@ -127,6 +129,8 @@ export interface Raft<Local> {
   onRemoved(listener: () => void): () => void;
   /** Calls the listener when this member has stopped because its disk or its state machine failed. It must be restarted. */
   onFailure(listener: (error: Error) => void): () => void;
+  /** Calls the listener when a member was added or removed, or has another address. */
+  onMembers(listener: () => void): () => void;
 
   /** The index that the next proposal will have; undefined unless this member leads and has announced it. */
   readonly nextIndex: number | undefined;
@@ -173,14 +177,18 @@ export interface Raft<Local> {
   /** Sets a new address for this member. The others are told, and it is recorded in the log. */
   setAddress(address: string): void;
   members(): readonly Member[];
+  /** Returns the state of the connections to the other members. */
+  peers(): readonly PeerStatus[];
   removedMembers(): readonly MemberId[];
 
   /** Transfers leadership, and resolves when another member leads. @throws RaftError */
   transferLeadership(to?: MemberId): Promise<MemberId>;
+  /** Asks the leader to transfer leadership to this member, and resolves when this member leads. @throws RaftError not-leader, timeout */
+  takeLeadership(): Promise<void>;
   /** Makes a snapshot now. */
   takeSnapshot(): Promise<{ readonly index: number; readonly bytes: number; readonly tookMs: number }>;
   status(): RaftStatus;
-  /** Changes the length of a tick. All members should use the same. */
+  /** Changes the length of a tick. All members should use the same. Ticks may be longer while a member is one of SwarmKit's. */
   setTickMs(tickMs: number): void;
   /** Changes the election timeout and the heartbeat interval, in ticks. All members should use the same. @throws RangeError */
   setTicks(ticks: Ticks): void;

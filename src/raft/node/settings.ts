@@ -2,7 +2,7 @@ import type { RaftConfig } from "../core/config.js";
 
 /** The settings of one member. All members should have the same timeouts. */
 export interface RaftSettings extends Omit<RaftConfig, "id" | "random"> {
-  /** The length of a tick, which is the unit of all timeouts. It can be changed at runtime: SwarmKit's managers need 1,000. */
+  /** The length of a tick, which is the unit of all timeouts. It can be changed at runtime. */
   readonly tickMs: number;
   /** A snapshot is made after this number of entries, or after snapshotBytes. */
   readonly snapshotEntries: number;
@@ -31,6 +31,17 @@ export interface RaftSettings extends Omit<RaftConfig, "id" | "random"> {
   readonly maxPendingProposals: number;
   /** The time slice for which entries are applied before other work gets its turn. */
   readonly sliceMs: number;
+}
+
+/**
+ * The shortest election timeout while a member is one of SwarmKit's managers. As the leader, such a manager sends a heartbeat only once a second. As a
+ * follower, it refuses to vote for 10 s after the last one, so a leader should not step down for a short silence either.
+ */
+const MIXED_ELECTION_MS = 3000;
+
+/** Returns the length of a tick in a group that has one of SwarmKit's managers. */
+export function mixedTickMs(tickMs: number, electionTicks: number): number {
+  return Math.max(tickMs, Math.ceil(MIXED_ELECTION_MS / electionTicks));
 }
 
 const MIB = 1 << 20;

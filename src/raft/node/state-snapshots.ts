@@ -75,6 +75,12 @@ export class StateSnapshots {
     );
   }
 
+  /** Makes a snapshot and keeps no entry before it, so that a member that joins next begins with a snapshot. */
+  async dropEntries(): Promise<void> {
+    await this.take();
+    this.#deps.core.compact(this.newest, this.newest.index + 1);
+  }
+
   /** Aborts the snapshot that is being made, because a leader's snapshot replaces the state. */
   supersede(): void {
     this.#maker.supersede();

@@ -65,6 +65,7 @@ export class GrpcTransport implements Transport {
     };
     const events = {
       openSnapshot: () => handler.openSnapshot(),
+      snapshotWith: async (id: MemberId) => handler.snapshotWith?.(id),
       snapshotSent: (id: MemberId, delivered: boolean) => this.#later(() => handler.snapshotSent(id, delivered)),
       removedByPeers: (by?: MemberId) => this.#later(() => handler.removedByPeers(by)),
     };

@@ -31,6 +31,9 @@ export interface PeerEvents {
   gone(): void;
 }
 
+/** With the default limits a handshake gets 16 s at most. */
+const MAX_DOUBLINGS = 3;
+
 export class Peer {
   readonly id: MemberId;
   readonly #settings: PeerSettings;
@@ -42,8 +45,11 @@ export class Peer {
   #stream: MessageStream | undefined;
   #calls: SwarmKitCalls | undefined;
   #isConnected = false;
+  #isSwarmKit = false;
   #openedAt = 0;
   #attempt = 0;
+  /** The number of attempts in a row that have run out of time before the peer answered. */
+  #timeouts = 0;
   #refusal: string | undefined;
   #cancelBackoff: () => void = () => {};
   #cancelDrainTimer: () => void = () => {};
@@ -77,13 +83,15 @@ export class Peer {
       queuedBytes: this.#outbox.bytes,
       droppedMessages: this.#outbox.dropped,
       protocol: this.protocol,
+      isSwarmKit: this.#isSwarmKit,
       isAway: !this.#isConnected && this.#attempt > 0,
       refusal: this.#refusal,
     };
   }
 
   connect(): void {
-    const { head, limits, clock } = this.#settings;
+    const { head, clock } = this.#settings;
+    const limits = { ...this.#settings.limits, connectTimeoutMs: this.#connectTimeoutMs };
     const channel = new PeerChannel(this.#address, this.#settings.credentials());
     this.#channel = channel;
     this.#stream = new MessageStream(
@@ -146,8 +154,14 @@ export class Peer {
     this.#events.gone();
   }
 
+  /** The timeout doubles whenever it has passed, because a manager that is short of processor time may always need longer than the first one. */
+  get #connectTimeoutMs(): number {
+    return this.#settings.limits.connectTimeoutMs * 2 ** Math.min(this.#timeouts, MAX_DOUBLINGS);
+  }
+
   #opened(): void {
     this.#isConnected = true;
+    this.#timeouts = 0;
     this.#openedAt = this.#settings.clock.now();
     if (this.#isDraining && this.#outbox.messages === 0) this.#drained();
   }
@@ -164,7 +178,8 @@ export class Peer {
       return;
     }
     const { limits, log } = this.#settings;
-    log(`raft: ${this.#name} is not a tswarm manager: falling back to SwarmKit's RPCs`);
+    if (!this.#isSwarmKit) log(`raft: ${this.#name} is not a tswarm manager: falling back to SwarmKit's RPCs`);
+    this.#isSwarmKit = true;
     this.#stream = undefined;
     this.#calls = new SwarmKitCalls(
       { client: this.#channel!.client, outbox: this.#outbox, limits },
@@ -188,6 +203,7 @@ export class Peer {
   #failed(end: StreamEnd): void {
     const { clock, limits, random, log } = this.#settings;
     const wasConnected = this.#isConnected;
+    this.#timeouts = !wasConnected && end.code === status.DEADLINE_EXCEEDED ? this.#timeouts + 1 : 0;
     const isRepeated = this.#refusal !== undefined && this.#refusal === end.details;
     this.#refusal = end.code === status.FAILED_PRECONDITION ? end.details : undefined;
     if (this.#isDraining) {

@@ -17,7 +17,10 @@ interface Delivery {
 /** The address of a peer, and whether it speaks SwarmKit's protocol as far as is known. */
 export type Destination = { readonly address: string; readonly isSwarmKit: boolean } | undefined;
 
-export type SnapshotSenderEvents = Pick<TransportHandler, "openSnapshot" | "snapshotSent" | "removedByPeers">;
+export type SnapshotSenderEvents = Pick<
+  TransportHandler,
+  "openSnapshot" | "snapshotWith" | "snapshotSent" | "removedByPeers"
+>;
 
 export class SnapshotSender {
   readonly #settings: PeerSettings;
@@ -125,6 +128,7 @@ export class SnapshotSender {
           if (!isServiceError(error) || error.code !== status.UNIMPLEMENTED) throw error;
         }
       }
+      await this.#handler.snapshotWith?.(id);
       await uploadToSwarmKit(message, this.#open(), options);
     } finally {
       channel.close();

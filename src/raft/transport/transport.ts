@@ -10,6 +10,8 @@ export interface PeerStatus {
   readonly queuedBytes: number;
   readonly droppedMessages: number;
   readonly protocol: "stream" | "rpc" | "none";
+  /** Whether the peer is one of SwarmKit's managers. This is known from the first connection on, also while the peer is away. */
+  readonly isSwarmKit?: boolean;
   /** Whether the last attempt to connect to the peer has failed. */
   readonly isAway?: boolean;
   /** The peer's reason for rejecting this member permanently, in words that are shown to people. */
@@ -41,6 +43,8 @@ export interface TransportHandler {
   receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** Returns the newest snapshot that can be sent; undefined when there is none. Its metadata may be newer than those in the MsgSnap. */
   openSnapshot(): { readonly metadata: SnapshotMetadata; readonly chunks: AsyncIterable<Uint8Array> } | undefined;
+  /** Resolves when the newest snapshot lists a member, which SwarmKit demands of a snapshot that it receives. It makes one if necessary. */
+  snapshotWith?(id: MemberId): Promise<void>;
   /** Reports an unreachable peer, at most about once per tick and peer. */
   unreachable(id: MemberId): void;
   /** Reports whether a snapshot was delivered. */
