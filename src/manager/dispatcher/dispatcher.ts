@@ -19,6 +19,7 @@ import { AssignmentWriter } from "./assignment-writer.js";
 import { DebouncedFlusher } from "./debounced-flusher.js";
 import type { LeaderLink } from "./leader-link.js";
 import { LeaderSwitch } from "./leader-switch.js";
+import type { MemberAddress } from "./manager-list.js";
 import { HeartbeatPeriod, NodeSessions, type SessionOrigin } from "./node-sessions.js";
 import { OverdueHeartbeats } from "./overdue-heartbeats.js";
 import { SessionUpdates } from "./session-updates.js";
@@ -33,6 +34,8 @@ export interface DispatcherOptions {
   readonly managerNodeId: string;
   /** Returns the address at which other nodes reach this manager at present, for example "10.0.0.1:4242". */
   readonly managerAddress: string | (() => string);
+  /** Returns the members of the log. After they have changed, {@link Dispatcher.refresh} must be called. */
+  readonly members?: () => readonly MemberAddress[];
 }
 
 /** A node's request for a session that has not been established yet. */
@@ -76,7 +79,8 @@ export class Dispatcher {
     const { store, clock, random, managerNodeId } = options;
     this.#options = options;
     this.#flusher = new DebouncedFlusher(store.turns, (agentSession) => agentSession.flush());
-    this.#updates = new SessionUpdates(() => ({ peer: { nodeId: managerNodeId, addr: this.#address() }, weight: 1 }));
+    const self = () => ({ peer: { nodeId: managerNodeId, addr: this.#address() }, weight: 1 });
+    this.#updates = new SessionUpdates(self, options.members);
     this.#sessions = new NodeSessions(
       clock,
       random,
@@ -141,6 +145,12 @@ export class Dispatcher {
       this.#sessions.endAll(LEADERLESS);
       for (const nodeId of [...this.#agentSessions.keys()]) this.#closeAgentSession(nodeId);
     });
+  }
+
+  /** Sends the managers, roots and keys to all nodes if they have changed. */
+  refresh(): void {
+    if (!this.#options.store.view((read) => this.#updates.refresh(read))) return;
+    for (const agentSession of this.#agentSessions.values()) this.#flusher.note(agentSession);
   }
 
   /** Ends sessions that the leader has declared over. */
@@ -297,8 +307,7 @@ export class Dispatcher {
         hasChanged = true;
       }
     }
-    if (!hasChanged || !this.#options.store.view((read) => this.#updates.refresh(read))) return;
-    for (const agentSession of this.#agentSessions.values()) this.#flusher.note(agentSession);
+    if (hasChanged) this.refresh();
   }
 
   #noteTask(nodeId: string, id: string, task: Parameters<AgentSession["noteTask"]>[1]): void {

@@ -8,11 +8,12 @@ import { type DriverChoice, driverChoiceOf } from "../../model/load-balancing.js
 import type { StoreReader } from "../../store/tables.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { SharedUpdates } from "./assignment-writer.js";
-import { managerPeers, samePeers } from "./manager-list.js";
+import { type MemberAddress, managerPeers, samePeers } from "./manager-list.js";
 
 export class SessionUpdates {
   /** This manager itself, which is the whole list until a manager has written its address. */
   readonly #self: () => WeightedPeer;
+  readonly #members: () => readonly MemberAddress[];
   #managers: readonly WeightedPeer[] = [];
   /** All roots that a node must trust, as PEM. */
   #roots = "";
@@ -20,7 +21,8 @@ export class SessionUpdates {
   #loadBalancer: DriverChoice = "auto";
   #bytes: SharedUpdates = Buffer.alloc(0);
 
-  constructor(self: () => WeightedPeer) {
+  constructor(self: () => WeightedPeer, members: () => readonly MemberAddress[] = () => []) {
+    this.#members = members;
     this.#self = self;
   }
 
@@ -37,7 +39,7 @@ export class SessionUpdates {
   /** Reads the store again. @returns whether something has changed */
   refresh(read: StoreReader): boolean {
     const [cluster] = read.all("cluster");
-    const listed = managerPeers(read.find("node", "role", String(NodeRole.MANAGER)));
+    const listed = managerPeers(read.find("node", "role", String(NodeRole.MANAGER)), this.#members());
     const managers = listed.length > 0 ? listed : [this.#self()];
     const roots = cluster?.rootCa ? trustedRoots(cluster.rootCa) : "";
     const keys = cluster?.networkBootstrapKeys ?? [];

@@ -29,6 +29,7 @@ import { LeaderConnector } from "../dispatcher/leader-connector.js";
 import { LeaderRoute } from "../leadership/leader-route.js";
 import { LeaderTerm } from "../leadership/leader-term.js";
 import { Terms } from "../leadership/terms.js";
+import { withComputedStatuses } from "../membership/computed-statuses.js";
 import { dispatcherServices, ServedMember } from "../serving/served-member.js";
 import { StoreWatch } from "../watch/watch-service.js";
 import { RaftSettingsWatcher } from "./raft-settings-watcher.js";
@@ -82,6 +83,7 @@ export class RunningMember {
   readonly #watch: StoreWatch;
   readonly #external: ExternalAuthority;
   readonly #endLeadership: () => void;
+  readonly #endMembers: () => void;
   #leader = NOBODY;
   #onChange: () => void = () => {};
 
@@ -99,7 +101,7 @@ export class RunningMember {
       () => this.#changed(),
     );
     const route = new LeaderRoute(raft, channelTo);
-    const manager = { managerNodeId: nodeId, managerAddress: address };
+    const manager = { managerNodeId: nodeId, managerAddress: address, members: () => raft.members() };
     this.#dispatcher = new Dispatcher({ store, clock: options.steadyClock, random, identity, ...manager });
     this.#dispatcher.start();
     this.#connector = new LeaderConnector({
@@ -120,7 +122,7 @@ export class RunningMember {
       route,
       dispatcher,
       dispatcherServices: dispatcherServices(dispatcher, log),
-      control: controlService(context),
+      control: withComputedStatuses(controlService(context), { store, raft, leader: () => route.target() }),
       serviceImages: serviceImageMethods(context),
     });
     this.#watch = new StoreWatch(store, log);
@@ -129,6 +131,7 @@ export class RunningMember {
     this.#keys = new UnlockKeyWatcher(store, keys, () => raft.readBarrier(), log);
     this.#settings = new RaftSettingsWatcher(store, raft);
     this.#endLeadership = raft.onLeadership(() => this.#handleLeadership());
+    this.#endMembers = raft.onMembers(() => dispatcher.refresh());
     this.#handleLeadership();
   }
 
@@ -159,6 +162,7 @@ export class RunningMember {
 
   /** Transfers leadership where that is possible; resolves when everything has stopped. */
   async stop(): Promise<void> {
+    this.#endMembers();
     this.#connector.stop();
     this.#dispatcher.stop();
     this.#settings.stop();

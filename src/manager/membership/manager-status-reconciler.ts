@@ -1,6 +1,7 @@
 /**
  * The manager status reconciler keeps each manager's status in the store up to date: its id in the log, its address, whether it leads, and whether it
- * is reachable.
+ * is reachable. While one of the managers is Docker's, it stores none: a Docker leader never changes them, and would show a manager that it has
+ * demoted as one for ever. They are then computed for each request (`computed-statuses.ts`).
  */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -14,6 +15,7 @@ import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
+import { dockerMembers } from "./docker-members.js";
 
 /** Reachability must be polled. Once a second keeps `node ls` current, and writes nothing while the statuses are unchanged. */
 const POLL_INTERVAL_MS = 1000;
@@ -47,7 +49,7 @@ export class ManagerStatusReconciler implements Reconciler {
 
 /** Writes only the statuses that differ. */
 export async function writeStatuses(store: Store, raft: Raft<unknown>): Promise<void> {
-  const { members } = raft.status();
+  const members = dockerMembers(store, raft).length > 0 ? [] : raft.status().members;
   const isDue = store.view((read) => changedStatuses(read.all("node"), members).length > 0);
   if (!isDue) return;
   await store.update((tx) => {
@@ -67,7 +69,7 @@ export function changedStatuses(nodes: readonly Node[], members: readonly SeenMe
   });
 }
 
-function statusOf({ raftId, address, isLeader, isSelf, isReachable }: SeenMember): ManagerStatus {
+export function statusOf({ raftId, address, isLeader, isSelf, isReachable }: SeenMember): ManagerStatus {
   return {
     raftId,
     addr: address,

@@ -18,6 +18,7 @@ import type { CallerIdentity } from "../../security/identity.js";
 import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";
 import { writing } from "../write-error.js";
+import { dockerMembers } from "./docker-members.js";
 import { writeStatuses } from "./manager-status-reconciler.js";
 import { checkRemovable } from "./removable.js";
 
@@ -68,10 +69,12 @@ export class MembershipService {
     // The role manager would remove a member again whose node is not supposed to be a manager.
     await this.#checkWanted(nodeId);
     const hasEmptyLog = context.metadata.get(EMPTY_LOG_KEY)[0] === "true";
-    const options = hasEmptyLog ? { hasEmptyLog } : { asLearner: false };
+    const isMixed = dockerMembers(store, raft).length > 0;
+    const options = hasEmptyLog ? { hasEmptyLog, ...(isMixed && { asLearner: false }) } : { isSwarmKit: true };
     const { id, members, removed } = await raft.join(nodeId, address, options);
     log(`manager ${nodeId} at ${address} joined the Raft cluster (Raft ID ${id})`);
-    await writeStatuses(store, raft);
+    // SwarmKit votes from now on, but starts its Raft only after this answer: a write might wait for it for ever.
+    if (hasEmptyLog && !isMixed) await writeStatuses(store, raft);
     return { raftId: id, members, removedMembers: removed };
   }
 

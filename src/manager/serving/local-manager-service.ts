@@ -93,9 +93,15 @@ async function transfer(raft: Raft<unknown>, { nodeId }: TransferLeadershipReque
   const members = raft.members();
   const { leader, role } = raft.leadership;
   const nodeOf = (id: string) => members.find(({ raftId }) => raftId === id)?.nodeId ?? "";
+  if (role !== "leader" && nodeId !== "" && nodeId === nodeOf(raft.id)) {
+    await writing(() => raft.takeLeadership());
+    return { leaderNodeId: nodeId };
+  }
   if (role !== "leader") {
     const where = nodeOf(leader) ? `the leader is ${nodeOf(leader)}` : "there is no leader";
-    throw failedPrecondition(`this manager is not the leader (${where}): only the leader can transfer leadership`);
+    throw failedPrecondition(
+      `this manager is not the leader (${where}): only the leader can transfer leadership to another node`,
+    );
   }
   const target = nodeId === "" ? undefined : members.find((member) => member.nodeId === nodeId);
   if (nodeId !== "" && !target) throw notFound(`node ${nodeId} is not a manager`);

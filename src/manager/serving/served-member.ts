@@ -1,7 +1,7 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
 import type { Metadata, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Log } from "../../log/log.js";
-import type { Raft } from "../../raft/node/raft.js";
+import type { Member, Raft } from "../../raft/node/raft.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 import type { Store } from "../../store/store.js";
 import { VERSION_KEY } from "../control/context.js";
@@ -13,6 +13,7 @@ import type { LeaderServices, LeaderTerm } from "../leadership/leader-term.js";
 import { LeaderWait } from "../leadership/leader-wait.js";
 import { noLeaderText } from "../leadership/no-leader.js";
 import type { Terms } from "../leadership/terms.js";
+import { dockerLeader } from "../membership/docker-members.js";
 import type { LeaderRetryHooks } from "./leader-retry.js";
 
 /** The handlers of both services that agents use. */
@@ -95,6 +96,11 @@ export class ServedMember implements LeaderRetryHooks {
     return this.#route.target();
   }
 
+  /** The leader, while that is one of Docker's managers. */
+  get dockerLeader(): Member | undefined {
+    return dockerLeader(this.store, this.raft);
+  }
+
   get noLeaderText(): string {
     const hostnameOf = (id: string) => this.store.view((read) => read.get("node", id)?.description?.hostname);
     return noLeaderText(this.raft.status(), hostnameOf);
@@ -110,7 +116,10 @@ export class ServedMember implements LeaderRetryHooks {
 
   /** Waits until this manager has applied a change that a client made through another manager, so that the client can read it here. */
   seen(trailer: Metadata): Promise<void> | undefined {
-    const version = Number(trailer.get(VERSION_KEY)[0] ?? 0);
+    const [reported] = trailer.get(VERSION_KEY);
+    // Docker's answers name no version, so Raft is asked for the newest.
+    if (reported === undefined && this.dockerLeader) return this.raft.readBarrier().catch(() => undefined);
+    const version = Number(reported ?? 0);
     if (!(version > this.store.version)) return undefined;
     return this.raft.whenApplied(version, CATCH_UP_TIMEOUT_MS).catch(() => undefined);
   }
