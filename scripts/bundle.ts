@@ -40,8 +40,8 @@ await build({
   define: { "import.meta.dirname": "__dirname", "import.meta.filename": "__filename" },
   supported: { "dynamic-import": false },
   logOverride: { "empty-import-meta": "error" },
-  // koffi loads a native library from its own directory.
-  external: ["koffi"],
+  // koffi loads a native library from its own directory. libsodium is a megabyte that only the import of Docker's state needs.
+  external: ["koffi", "libsodium-wrappers"],
   plugins: [unusedGrpc],
   // The paths in the source maps must not depend on where node_modules really is.
   preserveSymlinks: true,

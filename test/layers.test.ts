@@ -228,6 +228,11 @@ const PACKAGES: readonly PackageRule[] = [
     reason: "only programs with a command line parse options",
   },
   { name: "yaml", allowed: ["src/stacks/", "test/stacks/"], reason: "only stack files are YAML" },
+  {
+    name: "libsodium-wrappers",
+    allowed: ["src/migrate/docker-state/", "test/migrate/docker-state/"],
+    reason: "only Docker's files have secret boxes; all other cryptography is that of Node.js",
+  },
   { name: "ip-address", allowed: ["src/model/"], reason: "IP addresses are parsed in one place" },
   {
     name: "execa",

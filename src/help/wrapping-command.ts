@@ -67,7 +67,7 @@ function usableColumns(reported: number | undefined): number {
 }
 
 /** Refills the paragraphs of a text. A long shell command is continued with a backslash, so that it can still be pasted. */
-function wrapText(text: string, columns: number): string {
+export function wrapText(text: string, columns = DEFAULT_COLUMNS): string {
   const wrapLine = (line: string): string => {
     if (line.length <= columns) return line;
     if (!line.startsWith(" ")) return fill(line, columns).join("\n");

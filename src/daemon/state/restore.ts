@@ -1,14 +1,11 @@
 /** `tswarmd restore FILE` restores a manager's folder from a backup, into a state folder that holds no node. */
-import { readFileSync, renameSync, rmSync } from "node:fs";
-import { readdir } from "node:fs/promises";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { KEK_BYTES, parseUnlockKey } from "../../security/at-rest/unlock-key.js";
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
 import { readMembership } from "./membership.js";
+import { checkUnused, stageNode } from "./staging.js";
 
-/** The folder in the state folder that holds the unpacked files until all of them are there. */
-const SCRATCH = "restore";
 const STANDARD_INPUT = 0;
 
 export interface RestoreFlags {
@@ -23,24 +20,15 @@ export interface RestoreFlags {
  * @throws Error with a message of one line; the folder is then as it was before
  */
 export async function restore(stateDir: string, { backup, keyFile }: RestoreFlags): Promise<string> {
-  if (readMembership(stateDir)) {
-    throw new Error(
-      `${stateDir} already belongs to a node of a cluster: remove that first with "tswarmd leave --force -d ${stateDir}"`,
-    );
-  }
+  checkUnused(stateDir);
   const key = readKey(keyFile);
-  const scratch = join(stateDir, SCRATCH);
-  rmSync(scratch, { recursive: true, force: true });
   try {
-    await unpackArchive(backup, key, scratch);
-    const membership = readMembership(scratch);
-    if (!membership) throw new ArchiveError("it contains no manager state");
-    // The file with the node's identity is moved last: until then the folder holds no node.
-    const names = (await readdir(scratch)).sort((a, b) => Number(a.endsWith(".json")) - Number(b.endsWith(".json")));
-    for (const name of names) {
-      rmSync(join(stateDir, name), { recursive: true, force: true });
-      renameSync(join(scratch, name), join(stateDir, name));
-    }
+    const membership = await stageNode(stateDir, async (folder) => {
+      await unpackArchive(backup, key, folder);
+      const unpacked = readMembership(folder);
+      if (!unpacked) throw new ArchiveError("it contains no manager state");
+      return unpacked;
+    });
     return [
       `Manager ${membership.settings.hostname ?? membership.nodeId} restored to ${stateDir}. If the other managers are lost, force a new cluster:`,
       `\n    tswarmd -d ${stateDir} --force-new-cluster\n`,
@@ -49,8 +37,6 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
   } catch (error) {
     if (error instanceof ArchiveError) throw new Error(`${backup} cannot be restored: ${error.message}`);
     throw error;
-  } finally {
-    rmSync(scratch, { recursive: true, force: true });
   }
 }
 

@@ -21,8 +21,8 @@ export class StateDirectoryError extends Error {
   override readonly name = "StateDirectoryError";
 }
 
-const MANAGER_FOLDER = "manager";
-const CERTIFICATES_FOLDER = "certificates";
+export const MANAGER_FOLDER = "manager";
+export const CERTIFICATES_FOLDER = "certificates";
 /** The folder in the manager's folder for its log and the keys of that log. */
 const LOG_FOLDER = "raft";
 

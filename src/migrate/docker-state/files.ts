@@ -1,5 +1,5 @@
 /** Reads the files of Docker's swarm folder. Nothing in that folder is ever written. */
-import { readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, type Stats, statSync } from "node:fs";
 import { ClientError } from "../../client/failure.js";
 
 /** Certificates, keys and settings take a few kilobytes. */
@@ -11,29 +11,47 @@ export function damaged(path: string, fault: string): ClientError {
 }
 
 /** Returns the error for a failed system call on a path. */
-export function unreadable(path: string, error: unknown): ClientError {
+function unreadable(path: string, error: unknown): ClientError {
   const { code, message } = error as NodeJS.ErrnoException;
   const reason = code === "EACCES" || code === "EPERM" ? "permission denied; run this as root" : (code ?? message);
   return new ClientError(`cannot read ${path}: ${reason}`);
 }
 
-export function isAbsent(error: unknown): boolean {
+function isAbsent(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === "ENOENT" || code === "ENOTDIR";
 }
 
-/**
- * Returns the contents of a small file; undefined when there is none.
- * @throws ClientError
- */
-export function readText(path: string): string | undefined {
+/** Makes a system call on a path. @returns undefined when there is no such file @throws ClientError */
+function ifPresent<T>(path: string, call: (path: string) => T): T | undefined {
   try {
-    const stats = statSync(path);
-    if (!stats.isFile()) throw damaged(path, "it is not a regular file");
-    if (stats.size > MAX_TEXT_BYTES) throw damaged(path, `it has ${stats.size} bytes`);
-    return readFileSync(path, "utf8");
+    return call(path);
   } catch (error) {
     if (isAbsent(error)) return undefined;
-    throw error instanceof ClientError ? error : unreadable(path, error);
+    throw unreadable(path, error);
   }
+}
+
+/** Returns undefined when there is no such file. @throws ClientError */
+export function statOf(path: string): Stats | undefined {
+  return ifPresent(path, (file) => statSync(file));
+}
+
+/** Returns the sorted names in a folder; none when there is no such folder. @throws ClientError */
+export function namesIn(path: string): readonly string[] {
+  return ifPresent(path, (folder) => readdirSync(folder).sort()) ?? [];
+}
+
+/** Returns the contents of a file; undefined when there is none. @throws ClientError */
+export function readBytes(path: string, maxBytes: number): Buffer | undefined {
+  const stats = statOf(path);
+  if (!stats) return undefined;
+  if (!stats.isFile()) throw damaged(path, "it is not a regular file");
+  if (stats.size > maxBytes) throw new ClientError(`${path} is too large: at most ${maxBytes >> 20} MiB are read`);
+  return ifPresent(path, (file) => readFileSync(file));
+}
+
+/** Returns the contents of a small file; undefined when there is none. @throws ClientError */
+export function readText(path: string): string | undefined {
+  return readBytes(path, MAX_TEXT_BYTES)?.toString();
 }

@@ -1,0 +1,119 @@
+/** `tswarmd import`: gets the unlock key, makes sure that dockerd is no longer the node, and imports. */
+import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { EngineClient } from "../../agent/engine/engine-client.js";
+import { EngineError } from "../../agent/engine/engine-error.js";
+import { checkSwarmFolder } from "../../migrate/docker-state/folder.js";
+import { readDockerKeyFile } from "../../migrate/docker-state/key-file.js";
+import type { RequestedAddresses } from "../addresses/choose.js";
+import { isInDockerSwarm } from "../agent/docker-swarm.js";
+import { prepareImport, writeImport } from "./import.js";
+import { describeImport, describeNextSteps } from "./import-report.js";
+import { checkUnused, STAGING_FOLDER } from "./staging.js";
+import { CERTIFICATES_FOLDER, MANAGER_FOLDER, StateDirectory } from "./state-directory.js";
+
+export interface ImportFlags {
+  readonly dockerState: string;
+  /** The file with the unlock key; "-" for standard input, undefined to ask. */
+  readonly unlockKeyFile: string | undefined;
+  readonly addresses: RequestedAddresses;
+  /** The socket of this host's Docker Engine; undefined for a host without one. */
+  readonly engineSocket: string | undefined;
+}
+
+const STANDARD_INPUT = 0;
+/** An engine answers within a second, unless it is still starting. */
+const ENGINE_TIMEOUT_MS = 20_000;
+
+/**
+ * Runs the command.
+ * @returns the text that is shown to the user
+ * @throws Error with a message of one line
+ */
+export async function runImport(stateDir: string, flags: ImportFlags): Promise<string> {
+  const { dockerState, engineSocket } = flags;
+  checkSwarmFolder(dockerState);
+  checkApart(stateDir, dockerState);
+  const state = StateDirectory.open(stateDir);
+  try {
+    checkUnused(stateDir);
+    const imported = await prepareImport(stateDir, { ...flags, unlockKey: await unlockKeyOf(flags) });
+    // This comes last, so that the user knows that the copy is good before Docker deletes the original.
+    const hasAnswered = engineSocket !== undefined && (await checkEngine(engineSocket, imported.node.id));
+    await writeImport(stateDir, imported);
+    const inUse = hasAnswered ? undefined : folderOfStoppedEngine(flags);
+    return `${describeImport(imported)}\n\n${describeNextSteps(imported, stateDir, inUse)}`;
+  } finally {
+    state.unlock();
+  }
+}
+
+/** Refuses a state folder whose lock or contents would be written into the source, or over it. */
+function checkApart(stateDir: string, dockerState: string): void {
+  const [state, source] = [realPathOf(stateDir), realPathOf(dockerState)];
+  const isWithin = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
+  const replaced = [MANAGER_FOLDER, CERTIFICATES_FOLDER, STAGING_FOLDER].map((name) => join(state, name));
+  if (isWithin(state, source) || replaced.some((folder) => isWithin(source, folder))) {
+    throw new Error(`the state directory ${stateDir} overlaps ${dockerState}: choose another one with --state-dir`);
+  }
+}
+
+/** Resolves the links in a path whose end need not exist. */
+function realPathOf(path: string): string {
+  return existsSync(path) ? realpathSync(path) : join(realPathOf(dirname(path)), basename(path));
+}
+
+async function unlockKeyOf({ dockerState, unlockKeyFile }: ImportFlags): Promise<string | undefined> {
+  if (unlockKeyFile !== undefined) {
+    try {
+      return readFileSync(unlockKeyFile === "-" ? STANDARD_INPUT : unlockKeyFile, "utf8");
+    } catch (error) {
+      // The name is left out, since it may be the key itself.
+      throw new Error(`--unlock-key-file: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
+    }
+  }
+  if (!readDockerKeyFile(dockerState).isLocked) return undefined;
+  if (!process.stdin.isTTY) throw new Error(`${dockerState} is locked: give the unlock key with --unlock-key-file`);
+  return askSecret("Please enter unlock key: ");
+}
+
+/** Reads a line from the terminal. An interface without an output echoes nothing. */
+async function askSecret(prompt: string): Promise<string> {
+  const lines = createInterface({ input: process.stdin, terminal: true });
+  process.stderr.write(prompt);
+  try {
+    for await (const line of lines) return line;
+    throw new Error("no unlock key was entered");
+  } finally {
+    lines.close();
+    process.stderr.write("\n");
+  }
+}
+
+/** Refuses while the engine is in a swarm, whose ports tswarmd needs. @returns false when no engine answers */
+async function checkEngine(socket: string, nodeId: string): Promise<boolean> {
+  const engine = new EngineClient(socket);
+  try {
+    const { Swarm: swarm } = await engine.json<{ Swarm?: { NodeID?: string; LocalNodeState?: string } }>({
+      path: "/info",
+      timeoutMs: ENGINE_TIMEOUT_MS,
+    });
+    if ((swarm?.LocalNodeState || "inactive") === "inactive") return true;
+    const what = swarm?.NodeID === nodeId ? "this node" : "in a swarm";
+    throw new Error(
+      `the folder can be imported, but the Docker Engine at ${socket} is still ${what}: run "tsctl migrate host", or import a copy after "docker swarm leave --force", which empties the original`,
+    );
+  } catch (error) {
+    if (error instanceof EngineError) return false;
+    throw error;
+  } finally {
+    engine.close();
+  }
+}
+
+/** Returns the swarm folder with which this host's engine would start, as far as files tell. */
+function folderOfStoppedEngine({ dockerState, engineSocket }: ImportFlags): string | undefined {
+  if (existsSync(join(dockerState, "../containers"))) return dockerState;
+  return engineSocket !== undefined && isInDockerSwarm() ? "the folder swarm of its data root" : undefined;
+}

@@ -1,0 +1,82 @@
+/** Says what an import from Docker has done, and what is left to do. Pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import { wrapText } from "../../help/wrapping-command.js";
+import type { Takeover } from "../../migrate/docker-state/takeover.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
+import type { ImportedAddresses } from "./import-addresses.js";
+
+export interface Imported extends Takeover {
+  readonly addresses: ImportedAddresses;
+  /** The "HOST:PORT" at which other nodes knew Docker's manager. */
+  readonly formerAddress: string;
+  /** The name of this host. */
+  readonly hostname: string;
+}
+
+export function describeImport(imported: Imported): string {
+  const { store, cluster, node, addresses } = imported;
+  const { objects } = store;
+  const changedMs = Object.values(objects)
+    .flat()
+    .reduce((latest, { meta }) => Math.max(latest, timestampMs(meta?.updatedAt)), 0);
+  const contents = [
+    counted(objects.node, "node"),
+    counted(objects.service, "service"),
+    counted(
+      objects.network.filter((network) => !predefinedNetwork(network)),
+      "network",
+    ),
+    counted(objects.secret, "secret"),
+    counted(objects.config, "config"),
+  ];
+  return paragraphs([
+    `Imported swarm ${cluster.id} as of its last change at ${utcText(changedMs)}: ${contents.join(", ")}. Node ${nameOf(node)} (${node.id}) is its only manager, at ${addresses.advertise}.`,
+    ...Array.from(warningsOf(imported), (text) => `Warning: ${text}.`),
+  ]);
+}
+
+/** @param dockerFolder the swarm folder with which this host's engine may still start */
+export function describeNextSteps({ store, node }: Imported, stateDir: string, dockerFolder?: string): string {
+  const commands = [
+    ...(store.kek ? ["tsctl unlock"] : []),
+    ...(node.spec?.availability === Availability.DRAIN ? [`tsctl node update --availability active ${node.id}`] : []),
+    "tsctl service ls",
+  ];
+  return paragraphs([
+    dockerFolder === undefined
+      ? "Never start Docker with this swarm folder again while the cluster runs."
+      : `Warning: dockerd must not start as a swarm node beside tswarmd. Before it starts, move ${dockerFolder} away and keep it: it is the way back.`,
+    `Next, start the daemon with "systemctl start tswarmd" or "tswarmd -d ${stateDir}", and run:`,
+    commands.map((command) => `    ${command}`).join("\n"),
+  ]);
+}
+
+function* warningsOf({ store, node, demoted, addresses, formerAddress, hostname }: Imported): Iterable<string> {
+  if (store.isTorn) {
+    yield "the log ends with an incomplete write, which was left out. A folder is like that after a power failure, or when it was copied while dockerd ran; check that the time above is the one you expect";
+  }
+  if (demoted.length > 0) {
+    yield `the other managers are workers now: ${demoted.map(nameOf).join(", ")}. If they still run, they are a second swarm with the same identity: run "docker swarm leave --force" there, and "tsctl node rm" here`;
+  }
+  if (addresses.dropped.length > 0) yield `this host does not have Docker's address ${addresses.dropped.join(" or ")}`;
+  if (addresses.advertise !== formerAddress && store.objects.node.length > 1 + demoted.length) {
+    yield `the workers know this manager at ${formerAddress}, so they must leave and join again`;
+  }
+  if (nameOf(node) !== hostname) {
+    yield `the node will take this host's name, ${hostname}. For constraints on node.hostname, start tswarmd with --hostname ${nameOf(node)}`;
+  }
+}
+
+function nameOf({ id, description }: Node): string {
+  return description?.hostname || id;
+}
+
+function counted({ length }: readonly unknown[], noun: string): string {
+  return `${length} ${noun}${length === 1 ? "" : "s"}`;
+}
+
+function paragraphs(texts: readonly string[]): string {
+  return wrapText(texts.join("\n\n"));
+}

@@ -1,0 +1,44 @@
+/** Fills a state folder that holds no node with the files of one, so that it gets all of them or none. */
+import { readdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { syncFolder } from "../../security/at-rest/durable-folder.js";
+import { markJoining, readMembership, unmarkJoining } from "./membership.js";
+
+/** The folder in the state folder that holds the new files until all of them are there. */
+export const STAGING_FOLDER = "restore";
+
+/** @throws Error with a message of one line when the folder belongs to a node */
+export function checkUnused(stateDir: string): void {
+  if (!readMembership(stateDir)) return;
+  throw new Error(
+    `${stateDir} already belongs to a node of a cluster: remove that first with "tswarmd leave --force -d ${stateDir}"`,
+  );
+}
+
+/**
+ * Moves what `write` has put into a folder, with a membership, to the state folder. Other files there stay.
+ * @throws what `write` throws; the state folder is then as it was before
+ */
+export async function stageNode<T>(stateDir: string, write: (folder: string) => Promise<T>): Promise<T> {
+  const staging = join(stateDir, STAGING_FOLDER);
+  rmSync(staging, { recursive: true, force: true });
+  try {
+    const result = await write(staging);
+    const names = readdirSync(staging);
+    const move = async (isMembership: boolean) => {
+      for (const name of names.filter((one) => one.endsWith(".json") === isMembership)) {
+        rmSync(join(stateDir, name), { recursive: true, force: true });
+        renameSync(join(staging, name), join(stateDir, name));
+      }
+      await syncFolder(stateDir);
+    };
+    // The file with the node's identity is moved last. After a crash before that, the mark lets the daemon remove the others.
+    markJoining(stateDir);
+    await move(false);
+    await move(true);
+    unmarkJoining(stateDir);
+    return result;
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+  }
+}
