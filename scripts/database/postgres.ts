@@ -57,20 +57,30 @@ export class Postgres {
 
   /** Returns the arguments of tsctl that create the service. @param flags further flags of `service create` */
   createArguments(release: number, ...flags: readonly string[]): readonly string[] {
-    const { name, port, runtime, isLarge } = this.#options;
+    const { name, port, runtime } = this.#options;
     const { dataFolder } = this.witness;
-    const settings = [...SETTINGS, ...(isLarge ? [] : ["shared_buffers=8MB", "min_wal_size=2MB"])];
-    const command = [
-      ...["sh", "-c", SERVE, "serve", join(this.#package, PROGRAMS), dataFolder],
-      ...[isLarge ? "" : "--wal-segsize=1", ...settings.map((setting) => `--${setting}`)],
-    ];
     return [
       ...["service", "create", "--name", name, "--publish", `${port}:5432`, "--stop-signal", "SIGINT"],
       ...["--restart-delay", "200ms", "--update-monitor", "500ms", "--update-failure-action", "continue"],
       ...["--mount", `source=${name},target=${dataFolder}`],
       ...["--mount", `type=bind,source=${PACKAGE},target=${this.#package},readonly`],
       ...flags,
-      ...this.witness.serviceArguments(runtime, release, command),
+      ...this.witness.serviceArguments(runtime, release, this.#command),
+    ];
+  }
+
+  /** The service in a Compose file, which must declare a volume of its name. It publishes no port. */
+  get composeService(): object {
+    const volumes = [`${this.name}:${this.witness.dataFolder}`, `${PACKAGE}:${this.#package}:ro`];
+    return { ...this.witness.composeKeys(this.#command, volumes), stop_signal: "SIGINT" };
+  }
+
+  get #command(): readonly string[] {
+    const { isLarge } = this.#options;
+    const settings = [...SETTINGS, ...(isLarge ? [] : ["shared_buffers=8MB", "min_wal_size=2MB"])];
+    return [
+      ...["sh", "-c", SERVE, "serve", join(this.#package, PROGRAMS), this.witness.dataFolder],
+      ...[isLarge ? "" : "--wal-segsize=1", ...settings.map((setting) => `--${setting}`)],
     ];
   }
 

@@ -65,6 +65,17 @@ export class Witness {
     ];
   }
 
+  /** Returns the keys of a Compose service whose containers run a command under this witness. */
+  composeKeys(command: readonly string[], volumes: readonly string[]): object {
+    const record = join(this.#folder, "record");
+    return {
+      image: IMAGE,
+      environment: { NODE: "{{.Node.Hostname}}", RELEASE: "1" },
+      volumes: [...volumes, "/usr:/usr:ro", `${record}:${record}`],
+      command: ["sh", join(record, "witness"), this.#folder, ...command].map((word) => word.replaceAll("$", "$$$$")),
+    };
+  }
+
   /** All starts so far, in their order. */
   get starts(): readonly Start[] {
     const lines = readFileSync(join(this.#folder, "record/starts"), "utf8").split("\n").slice(0, -1);

@@ -5,14 +5,7 @@ import { join, resolve } from "node:path";
 import type { TapResult } from "../bed/tap.js";
 import { enginePath } from "../fabric/engine-choice.js";
 import { BUILD } from "../fabric/programs.js";
-import {
-  type Combination,
-  DOCKER_TOOLS,
-  type EnginesOptions,
-  hasCurrentEngine,
-  parseOptions,
-  USAGE,
-} from "./options.js";
+import { type Combination, DOCKER_TOOLS, type EnginesOptions, filesOf, parseOptions, USAGE } from "./options.js";
 import { type CombinationReport, runCombination } from "./run-combination.js";
 
 const PROJECT = resolve(BUILD, "..");
@@ -34,10 +27,6 @@ function readOptions(): EnginesOptions {
     console.error(`engines: ${(error as Error).message.split(". ")[0]} (--help lists the flags)`);
     process.exit(2);
   }
-}
-
-function filesOf(combination: Combination, { files, currentFiles }: EnginesOptions): readonly string[] {
-  return hasCurrentEngine(combination) ? [...files, ...currentFiles] : files;
 }
 
 /** Downloads the engines and clients first, so that a missing one does not end the run half-way. */

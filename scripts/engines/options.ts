@@ -14,6 +14,8 @@ export interface EnginesOptions {
   readonly combinations: readonly Combination[];
   /** The compiled test files, relative to the project. */
   readonly files: readonly string[];
+  /** Further files for this machine's kernel: whole swarms are too large for an emulated machine. */
+  readonly hostFiles: readonly string[];
   /** Further files for the combinations that {@link hasCurrentEngine}. */
   readonly currentFiles: readonly string[];
   /** Patterns of test titles, as AVA takes them. */
@@ -30,7 +32,8 @@ export const USAGE = `usage: npm run engines -- [--engine E] [--store S] [--kern
   --deployments  also run test/deployments
   --match TITLE  run only the tests with this title; * stands for any text
   FILE, FOLDER   run these tests instead of the runtime, attachment and Engine
-                 API suites, and of test/docker-tools on forky
+                 API suites, of test/interop on this machine's kernel, and of
+                 test/docker-tools on forky
 
 Without the first three flags, each engine runs with each of its stores on this
 machine's kernel, and then forky with containerd on Debian's. They may be
@@ -52,6 +55,8 @@ const SUITES = [
   "test/stacks/deploy/containers.test.ts",
 ];
 const DEPLOYMENTS = "test/deployments";
+/** The tests beside Docker's own Swarm mode. */
+const INTEROP = "test/interop";
 /** The tests with current clients, some of which need a current engine. */
 export const DOCKER_TOOLS = "test/docker-tools";
 /** It has the defaults of a current installation of Docker. */
@@ -77,9 +82,19 @@ export function parseOptions(args: readonly string[], project: string): EnginesO
   return {
     combinations: values.engine || values.store || values.kernel ? combinations : [...combinations, ON_DEBIAN],
     files: [...new Set(paths.flatMap((path) => testFiles(path, project)))],
+    hostFiles: positionals.length > 0 ? [] : testFiles(INTEROP, project),
     currentFiles: positionals.length > 0 ? [] : testFiles(DOCKER_TOOLS, project),
     titles: values.match ?? [],
   };
+}
+
+/** Returns the test files that run on a combination. */
+export function filesOf(combination: Combination, options: EnginesOptions): readonly string[] {
+  return [
+    ...options.files,
+    ...(combination.kernel === "host" ? options.hostFiles : []),
+    ...(hasCurrentEngine(combination) ? options.currentFiles : []),
+  ];
 }
 
 /** Debian's kernel is left out: the clients are too large for an emulated machine. */

@@ -1,6 +1,8 @@
 // Sends HTTP requests at a fixed rate to each URL, each on a new connection, without waiting for earlier ones. Prints one JSON line for each
 // (LoadResult in steady-load.ts). After SIGTERM it starts no more, and exits when the last one has ended.
+// A name is resolved for each request, by one query, and one of its addresses is tried.
 // usage: steady-load.mjs PER_SECOND TIMEOUT_MS FIRST_RANGE URL…
+import { Resolver } from "node:dns";
 import { connect } from "node:net";
 
 const [perSecond, timeoutMs, firstRange] = process.argv.slice(2, 5).map(Number);
@@ -13,14 +15,27 @@ const urls = process.argv.slice(5).map((text) => new URL(text));
 const PORTS = { first: 10_000, perRange: 2500, ranges: 9 };
 let turn = 0;
 
+/** A new resolver has no cache. */
+function lookUp(name, result, done) {
+  new Resolver({ tries: 1, timeout: timeoutMs }).resolve4(name, (error, addresses) => {
+    result.address = addresses?.[Math.floor(Math.random() * addresses.length)];
+    if (error) done(Object.assign(error, { code: `DNS ${error.code}` }));
+    else done(null, result.address, 4);
+  });
+}
+
 function request({ href, hostname, port, pathname }, index) {
   const localPort = PORTS.first + ((firstRange + index) % PORTS.ranges) * PORTS.perRange + (turn % PORTS.perRange);
   const result = { url: href, started: Date.now() };
   let text = "";
-  const socket = connect({ host: hostname, port: Number(port || 80), localPort }, () => {
-    result.connected = Date.now();
-    socket.write(`GET ${pathname} HTTP/1.0\r\n\r\n`);
-  });
+  const lookup = (name, _options, done) => lookUp(name, result, done);
+  const socket = connect(
+    { host: hostname, port: Number(port || 80), localPort, lookup, autoSelectFamily: false },
+    () => {
+      result.connected = Date.now();
+      socket.write(`GET ${pathname} HTTP/1.0\r\n\r\n`);
+    },
+  );
   const timer = setTimeout(() => socket.destroy(new Error("no answer")), timeoutMs);
   socket.on("data", (chunk) => {
     text += chunk;

@@ -15,6 +15,8 @@ const RETRANSMITTED_MS = 950;
 export interface LoadResult {
   readonly url: string;
   readonly started: number;
+  /** The address that the URL's name was resolved to. */
+  readonly address?: string;
   /** The end of the TCP handshake. */
   readonly connected?: number;
   readonly ended: number;
@@ -94,6 +96,7 @@ export function outageOf(results: readonly LoadResult[], faultAt: number): Outag
   };
 }
 
-function isSlow({ started, connected = started, error }: LoadResult): boolean {
+/** Whether a request was answered only after its SYN was sent again. */
+export function isSlow({ started, connected = started, error }: LoadResult): boolean {
   return error === undefined && connected - started >= RETRANSMITTED_MS;
 }
