@@ -4,6 +4,7 @@ import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ProbeOutcome as Outcome, ProbeKind, ProbeResult } from "../../src/api/generated/tswarm/v1/probe.js";
 import { checkGossip, renderGossipWarnings } from "../../src/cli/net/check/gossip.js";
 import type { NodeView } from "../../src/cli/net/members/views.js";
+import { gossipObstacle } from "../../src/daemon/agent/agent-gossip.js";
 import { TUNNEL_ADDRESS_LABEL } from "../../src/model/labels/node-labels.js";
 
 const view = (id: string, problem = ""): NodeView => ({
@@ -64,4 +65,19 @@ test("one firewall between 200 nodes takes a few lines of 80 columns", async (t)
   );
   t.true(text.split("\n").length < 12);
   t.notRegex(text, /^.{81}/m);
+});
+
+test("a node that leaves the port alone on purpose is not searched for a program that holds it", async (t) => {
+  const problems = [
+    gossipObstacle({ noGossip: true, dataPathPort: 4789, managerPort: 2377 }, false),
+    gossipObstacle({ dataPathPort: 7946, managerPort: 2377 }, false),
+  ];
+  const { warnings } = await check(
+    problems.map((problem, at) => view(`h${at}`, problem)),
+    () => false,
+  );
+  t.deepEqual(
+    warnings.map(({ remedy }) => remedy),
+    ["restart tswarmd there without --no-gossip, if the port is free", "none, for as long as that needs port 7946"],
+  );
 });

@@ -178,3 +178,10 @@ test("nodes of a network: those with a sandbox of it and those that run a task o
   );
   t.deepEqual(use.get(SHOP.id), { nodes: new Set([HOST1.id, HOST2.id]), tasks: 2 });
 });
+
+test("one of Docker's nodes is named, and is not a node that fails to respond", (t) => {
+  const nodes = [good, NodeObservation.fromPartial({ nodeId: "n4", hostname: "host4", isDocker: true })];
+  t.is(tally(nodes).silentNodes, 0);
+  const text = renderObservations("Network shop", nodes, { ...PLAIN, all: false });
+  t.true(text.endsWith("host4: Docker's node, not inspected\n\nno drift on tswarm's nodes\n"), text);
+});

@@ -166,3 +166,23 @@ test("net members shows a worker its own view, and no other", async (t) => {
   t.is(other.status, 1);
   t.regex(other.stderr, /This node is not a swarm manager/);
 });
+
+test("net members knows one of Docker's nodes by its address, whatever it was called before", async (t) => {
+  const docker = (name: string, host: number, state: GroupMember["state"]) => ({ ...member(host, state), name });
+  const members = [
+    ...[docker("00000000000a", 2, "alive"), docker("00000000000b", 2, "dead"), member(2, "left")],
+    docker("00000000000c", 1, "dead"),
+  ];
+  const peer = await cluster(t, [view(members), OLDER_AGENT]);
+  peer.nodes[1] = Node.fromPartial({
+    id: idOf(2),
+    description: { hostname: "host2", engine: { engineVersion: "28.5.2" } },
+    status: { state: NodeState.READY, addr: "10.99.0.2" },
+  });
+  t.deepEqual(await tsctl(peer, "net", "members"), {
+    status: 0,
+    stdout: lines("HOSTNAME   GOSSIP      TUNNELS", "host1      1/1 alive   -", "host2      docker      -"),
+    stderr: "",
+  });
+  t.regex((await tsctl(peer, "net", "members", "host1")).stdout, /\nhost2 +10.99.0.2 +alive/);
+});

@@ -48,14 +48,16 @@ export function tally(nodes: readonly NodeObservation[]): Tally {
 
 /** Returns the reason why a node gave no answer, or no complete one; empty when it did. */
 export function nodeError(node: NodeObservation): string {
-  return node.error || node.result?.error || (node.result === undefined ? "no answer" : "");
+  return node.error || node.result?.error || (node.result === undefined && !node.isDocker ? "no answer" : "");
 }
 
 /** Returns the last line: `no drift` only when every node answered, otherwise how much drifted and where. */
 export function verdict(nodes: readonly NodeObservation[]): string {
   if (nodes.length === 0) return "not in use on any node";
   const { drifted, driftedNodes, silentNodes } = tally(nodes);
-  if (silentNodes === 0 && drifted === 0) return "no drift";
+  if (silentNodes === 0 && drifted === 0) {
+    return nodes.some(({ isDocker }) => isDocker) ? "no drift on tswarm's nodes" : "no drift";
+  }
   const drift =
     drifted === 0
       ? "no drift on the others"

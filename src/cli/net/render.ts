@@ -77,6 +77,7 @@ function renderNode(
   const result = node.result;
   const name = node.hostname || node.nodeId;
   const error = nodeError(node);
+  if (node.isDocker) return `${colour(BOLD, visible(name))}: Docker's node, not inspected\n`;
   if (result === undefined) return `${colour(BOLD, visible(name))}: ${colour(RED, visible(error))}\n`;
   const items = result.items.map((item) => ({ ...item, place: options.place(item.place) }));
   const sums = sumOf(items);

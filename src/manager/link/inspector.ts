@@ -9,6 +9,7 @@ import {
   type ObserveResponse,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
@@ -48,6 +49,7 @@ export class Inspector {
     const notes = pathNotesOf(node);
     const about = { nodeId: node.id, hostname: hostname(node), ...(notes.length > 0 && { brokenPaths: { notes } }) };
     if (node.status?.state === NodeState.DOWN) return { ...about, error: "the node is down", result: undefined };
+    if (isDockerNode(node.description)) return { ...about, error: "", result: undefined, isDocker: true };
     try {
       const timeoutMs = Math.min(request.timeoutMs || OBSERVE_TIMEOUT_MS, MAX_OBSERVE_TIMEOUT_MS);
       const result = await this.#links.observe(node.id, request, timeoutMs);

@@ -9,16 +9,18 @@ import {
 } from "../../../api/generated/tswarm/v1/probe.js";
 import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
-import { listClusters, listNetworks, listNodes, listServices, listTasks } from "../../../client/objects.js";
+import { listClusters, listNetworks, listNodes, listServices, listTasks, nodeName } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
-import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
+import { isDockerNode, isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import type { CommandDefinition } from "../../command-maker.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
 import { renderSections } from "../../render/sections.js";
 import { type Column, renderTable } from "../../render/table.js";
+import { printWarnings } from "../../render/warnings.js";
 import { askForViews } from "../members/views.js";
+import { nameList } from "../prose.js";
 import { checkClientAddresses, type SendProbes } from "./clients.js";
 import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
 import { checkGossip, renderGossipWarnings } from "./gossip.js";
@@ -51,8 +53,14 @@ const checkNet: Action = async (invocation) => {
   ]);
   const facts = { nodes, networks, services, tasks };
   const plan = planProbes(facts);
-  if (plan.length === 0) throw new CommandError("nothing to check: the cluster has one node and no published ports");
+  const docker = nodes.filter(({ description }) => isDockerNode(description));
+  if (plan.length === 0) {
+    const reason =
+      docker.length > 0 ? "only tswarm's nodes send probes" : "the cluster has one node and no published ports";
+    throw new CommandError(`nothing to check: ${reason}`);
+  }
   const { terminal, settings } = invocation;
+  if (docker.length > 0) printWarnings(terminal, [`Docker's nodes are not checked: ${nameList(docker.map(nodeName))}`]);
   if (terminal.isScreen) terminal.writeError(`sending ${plan.length} probes …\n`);
   const sendAll: SendProbes = (probes) => send(connection, probes);
   const agents = nodes.filter(({ description }) => isTswarmAgent(description));
@@ -63,7 +71,8 @@ const checkNet: Action = async (invocation) => {
   ]);
   const first = plan.map((one, at) => ({ ...one, result: results[at]! }));
   const checked = await followUp(connection, facts, await retryDatagramProbes(connection, first));
-  const clients = await checkClientAddresses(facts, checked, sendAll);
+  // Beside Docker's nodes the routing mesh hides the client's address on purpose.
+  const clients = docker.length > 0 ? [] : await checkClientAddresses(facts, checked, sendAll);
   const allPassed = checked.every(probeSucceeded);
   const observations = allPassed ? [] : (await observe(connection)).nodes;
   const [cluster] = allPassed ? [] : await listClusters(connection);

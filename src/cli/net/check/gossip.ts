@@ -76,8 +76,14 @@ export async function checkGossip(
 
 function notGossiping(node: NodeView): readonly GossipWarning[] {
   if (!hasAnswered(node) || isGossiping(node)) return [];
-  const remedy = 'run "tsctl doctor" there: it names a program that holds the port';
-  return [{ node: node.hostname, what: "gossip", from: [], found: node.view.problem, remedy }];
+  const { problem } = node.view;
+  return [{ node: node.hostname, what: "gossip", from: [], found: problem, remedy: remedyFor(problem) }];
+}
+
+function remedyFor(problem: string): string {
+  if (problem.includes("--no-gossip")) return "restart tswarmd there without --no-gossip, if the port is free";
+  if (problem.includes(" is left to ")) return `none, for as long as that needs port ${GOSSIP_PORT}`;
+  return 'run "tsctl doctor" there: it names a program that holds the port';
 }
 
 /** Formats warnings, those with the same cause together: most often all hosts have the same firewall. */

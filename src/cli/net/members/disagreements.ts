@@ -3,6 +3,7 @@ import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import type { GossipMember } from "../../../api/generated/tswarm/v1/members.js";
 import { wireguardPort } from "../../../model/data-path.js";
 import { nameList } from "../prose.js";
+import { isDockerName } from "./docker-members.js";
 import { type AnsweredView, hasAnswered, isGossiping, type NodeView } from "./views.js";
 
 /** Names a member or a peer for people. @param hostnames by node id */
@@ -51,6 +52,7 @@ export function disagreements(nodes: readonly NodeView[], dataPathPort: number):
   const [paths, members] = [new Statements(), new Statements()];
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const gossiping = nodes.filter(isGossiping);
+  const hasDocker = nodes.some(({ status }) => status === "docker");
   for (const node of nodes.filter(hasAnswered)) {
     for (const { nodeId, kind, state } of node.view.paths) {
       const way = `by ${packetsOf(kind, dataPathPort)}`;
@@ -59,6 +61,8 @@ export function disagreements(nodes: readonly NodeView[], dataPathPort: number):
     }
     if (!isGossiping(node)) continue;
     for (const member of node.view.members) {
+      // The managers may know one of Docker's nodes by another address than gossip does.
+      if (hasDocker && isDockerName(member.name)) continue;
       const wording = oddity(member, byId.get(member.name));
       if (wording) members.add(wording, member.name, node.id);
     }
@@ -99,6 +103,7 @@ function absences(nodes: readonly NodeView[]): readonly string[] {
 
 function whyAbsent(node: NodeView): string | undefined {
   if (hasAnswered(node)) return isGossiping(node) ? undefined : `no gossip: ${node.view.problem}`;
+  if (node.status === "docker") return undefined;
   if (node.status === "older agent") return "older tswarm without gossip and tunnel probes";
   return node.status === "down" ? "down" : node.reason.replace(`node ${node.hostname}`, "").replace(/^:? (is )?/, "");
 }

@@ -13,6 +13,7 @@ import { visible } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
 import { proseLines } from "../prose.js";
 import { disagreements } from "./disagreements.js";
+import { withDockerMembers } from "./docker-members.js";
 import { PEER_COLUMNS, peerRows, summaryColumns, viewJson } from "./tables.js";
 import { type AnsweredView, askForViews, hasAnswered, type NodeView } from "./views.js";
 
@@ -27,10 +28,8 @@ const showMembers: Action = async (invocation) => {
     const connection = await invocation.connect();
     nodes = await listNodes(connection);
     if (connection.staleMs > 0) throw new CommandError("the managers have no leader");
-    const views = await askForViews(
-      connection,
-      argument === undefined ? nodes : [await findNode(connection, argument)],
-    );
+    const asked = argument === undefined ? nodes : [await findNode(connection, argument)];
+    const views = (await askForViews(connection, asked)).map((view) => withDockerMembers(view, nodes));
     const older = views.find(({ status }) => status === "older manager");
     const only = older ?? (argument === undefined ? undefined : views[0]);
     if (!only) await printSummary(invocation, views, hostnamesOf(nodes));

@@ -5,6 +5,7 @@ import { type MembersResponse, NodeMembersService } from "../../../api/generated
 import { type Connection, RpcError } from "../../../client/connection.js";
 import { byName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { isDockerNode } from "../../../model/labels/node-labels.js";
 import { askEachNode } from "../../ask-each-node.js";
 
 /** A node's view, or why there is none. */
@@ -13,7 +14,7 @@ export type NodeView = { readonly id: string; readonly hostname: string } & (
   | { readonly status: Absence; readonly reason: string }
 );
 
-export type Absence = "down" | "no answer" | "older agent" | "older manager";
+export type Absence = "down" | "no answer" | "older agent" | "older manager" | "docker";
 
 export type AnsweredView = Extract<NodeView, { readonly status: "answered" }>;
 
@@ -40,7 +41,13 @@ export async function askForViews(
   nodes: readonly Node[],
   problemOnly = false,
 ): Promise<readonly NodeView[]> {
-  const replies = await askEachNode(nodes, async ({ id: nodeId }, name) => {
+  const replies = await askEachNode(nodes, async ({ id: nodeId, description }, name) => {
+    if (isDockerNode(description)) {
+      return {
+        status: "docker",
+        reason: `node ${name} runs Docker's Swarm mode, which does not report its view`,
+      } as const;
+    }
     try {
       const view = await connection.call(NodeMembersService.view, { nodeId, problemOnly });
       return { status: "answered", view } as const;
