@@ -29,7 +29,7 @@ import { LOG_SERVICES } from "../../api/log-codec.js";
 import { Timeout } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { CallProxy } from "../../rpc/proxy/call-proxy.js";
-import type { ForwardedCaller } from "../../rpc/proxy/forwarded-metadata.js";
+import { type ForwardedCaller, wasForwarded } from "../../rpc/proxy/forwarded-metadata.js";
 import { type RawService, rawDefinition } from "../../rpc/proxy/raw-service.js";
 import { switchable } from "../../rpc/proxy/switchable.js";
 import type { CallContext } from "../../rpc/server-call.js";
@@ -77,6 +77,8 @@ export class Services {
   readonly #own: CallProxy;
   /** The proxy for calls of nodes, which are forwarded in their name. */
   readonly #nodes: CallProxy;
+  /** The proxy for control calls with a manager's certificate, such as those of `tsctl migrate`. */
+  readonly #managers: CallProxy;
 
   constructor(manager: ServingManager) {
     const { identity, log } = manager;
@@ -86,6 +88,12 @@ export class Services {
     this.#own = new CallProxy({ target, noTarget, caller: () => "self", log });
     const caller = (context: CallContext) => forwardedCaller(identity, context);
     this.#nodes = new CallProxy({ target, noTarget, caller, log });
+    const firstCaller = (context: CallContext) => {
+      // The manager that took this one for the leader tries again when it knows the next.
+      if (wasForwarded(context)) throw unavailable(noTarget());
+      return caller(context);
+    };
+    this.#managers = new CallProxy({ target, noTarget, caller: firstCaller, log });
   }
 
   /** Adds the services for people and programs on this host. */
@@ -166,6 +174,42 @@ export class Services {
   addToRemotePort(server: ServiceHost): void {
     this.#addNodeServices(server);
     add(server, this.#waiting(this.#service(RaftMembershipService, ({ leading }) => leading?.membership, this.#nodes)));
+    const atLeader = (definition: ServiceDefinition, pick: HandlerPicker) =>
+      this.#waiting(this.#service(definition, (member) => member.leading && pick(member), this.#managers));
+    add(
+      server,
+      atLeader(ControlService, ({ control }) => control),
+    );
+    add(
+      server,
+      atLeader(ServiceImagesService, ({ serviceImages }) => serviceImages),
+    );
+    add(
+      server,
+      atLeader(InspectorService, ({ leading }) => leading?.inspector),
+    );
+    add(
+      server,
+      atLeader(PlannerService, ({ leading }) => leading?.planner),
+    );
+    add(
+      server,
+      atLeader(VolumePinsService, ({ leading }) => leading?.volumePins),
+    );
+    add(
+      server,
+      atLeader(NetworkKeysService, ({ leading }) => leading?.networkKeys),
+    );
+    add(
+      server,
+      atLeader(ClientCertificatesService, ({ leading }) => leading?.clientCertificates),
+    );
+    for (const definition of NODE_SERVICES) {
+      add(
+        server,
+        atLeader(rawDefinition(definition), ({ leading }) => leading?.nodeCalls.services.get(definition)),
+      );
+    }
     // These calls come only from other managers that forward them to the leader; they are not forwarded again.
     const leaderOnly = (definition: ServiceDefinition, pick: HandlerPicker) =>
       this.#service(
@@ -173,21 +217,6 @@ export class Services {
         (member) => (member.leading && pick(member)) ?? refusing(definition, unavailable(member.noLeaderText)),
         this.#own,
       );
-    add(server, this.#waiting(leaderOnly(ControlService, ({ control }) => control)));
-    add(server, this.#waiting(leaderOnly(ServiceImagesService, ({ serviceImages }) => serviceImages)));
-    add(server, this.#waiting(leaderOnly(InspectorService, ({ leading }) => leading?.inspector)));
-    add(server, this.#waiting(leaderOnly(PlannerService, ({ leading }) => leading?.planner)));
-    add(server, this.#waiting(leaderOnly(VolumePinsService, ({ leading }) => leading?.volumePins)));
-    add(server, this.#waiting(leaderOnly(NetworkKeysService, ({ leading }) => leading?.networkKeys)));
-    add(server, this.#waiting(leaderOnly(ClientCertificatesService, ({ leading }) => leading?.clientCertificates)));
-    for (const definition of NODE_SERVICES) {
-      add(
-        server,
-        this.#waiting(
-          leaderOnly(rawDefinition(definition), ({ leading }) => leading?.nodeCalls.services.get(definition)),
-        ),
-      );
-    }
     add(
       server,
       leaderOnly(LOG_SERVICES.reader, ({ leading }) => leading?.logs),
@@ -202,6 +231,7 @@ export class Services {
   leaderChanged(): void {
     this.#own.reset();
     this.#nodes.reset();
+    this.#managers.reset();
   }
 
   #addNodeServices(server: ServiceHost): void {

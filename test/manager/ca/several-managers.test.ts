@@ -5,8 +5,12 @@ import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import test from "ava";
 import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
-import { CAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
+import { CAService, NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import {
+  NodeSpec_Availability as Availability,
+  NodeSpec_Membership as Membership,
+} from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../../src/api/generated/tswarm/v1/identity.js";
 import { tlsInfoOfNode } from "../../../src/daemon/identity/manager-certificate.js";
@@ -53,6 +57,29 @@ function shownBy(host: ManagerHost) {
   return { certificatePem: read("swarm-node.crt"), rootPem: read("swarm-root-ca.crt") };
 }
 
+test("the manager token gives control at any manager, to a node that never runs and then removes itself", async (t) => {
+  const group = await ManagerGroup.start(t, 2);
+  for (const host of group.hosts) {
+    const { caCert, joinTokens } = host.cluster!.rootCa!;
+    const rootPem = caCert.toString();
+    const { csrPem, keyPem } = makeCsr();
+    const request = {
+      role: MANAGER,
+      csr: Buffer.from(csrPem),
+      token: joinTokens!.manager,
+      availability: Availability.DRAIN,
+    };
+    const { nodeId } = await ask(host, rootPem, NodeCAService.issueNodeCertificate, request);
+    const { certificate } = await ask(host, rootPem, NodeCAService.nodeCertificateStatus, { nodeId });
+    const identity = new TlsIdentity({ certificatePem: certificate!.certificate.toString(), keyPem, rootPem });
+    const { node } = await ask(host, identity, ControlService.getNode, { nodeId });
+    t.like(node?.spec, { desiredRole: MANAGER, availability: Availability.DRAIN });
+    t.deepEqual(await ask(host, identity, ControlService.removeNode, { nodeId, force: true }), {});
+    const refusal = await t.throwsAsync<ServiceError>(ask(host, identity, ControlService.getNode, { nodeId }));
+    t.regex(refusal.details, /was removed from swarm$/);
+  }
+});
+
 test("any manager forwards certificate requests to the leader with the caller's identity", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [follower, other] = await group.followers();
@@ -72,6 +99,8 @@ test("any manager forwards certificate requests to the leader with the caller's 
   const { nodeId } = joined;
   const renew = (role: NodeRole, host = other!, by = identity) =>
     ask(host, by, NodeIdentityService.renew, { role, csr: Buffer.from(makeCsr().csrPem) });
+  // Every "docker node update" does this.
+  await group.updateNode(follower!, nodeId, (spec) => ({ ...spec, membership: Membership.PENDING }));
   const subject = parseCertificatePem((await renew(WORKER)).certificate.toString()).subject;
   t.is(subject.commonName, nodeId);
   const early = await t.throwsAsync<ServiceError>(renew(MANAGER));
