@@ -28,6 +28,7 @@ test("a removed manager is not promoted again until the cluster has reported it 
   const expelled = onRemovedFromRaft(MANAGER);
   t.like(expelled, { role: "worker", isExpelled: true });
   t.deepEqual(onRole(expelled, "manager"), ["none", expelled]);
+  t.deepEqual(onRole(expelled, "manager", true), ["promote", MANAGER]);
   const [step, worker] = onRole(expelled, "worker");
   t.is(step, "none");
   t.is(onRole(worker, "manager")[0], "promote");

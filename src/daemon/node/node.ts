@@ -52,8 +52,10 @@ export class ClusterNode {
   #interfaces: InterfaceCache | undefined;
   #identity: AgentIdentity | undefined;
   #agent: Agent | undefined;
-  /** The version of the node object that was received last. A manager that lags behind may send an older one. */
-  #nodeVersion = 0;
+  /** The newest node object that was received. A manager that lags behind may send an older one. */
+  #node: Node | undefined;
+  /** Whether this node was demoted, and has not started another manager since. */
+  #wasDemoted = false;
   /** The last change to the agent or the manager; changes are made one after the other. */
   #changes: Promise<void> = Promise.resolve();
   /** Whether the manager on this node serves other nodes. */
@@ -87,6 +89,7 @@ export class ClusterNode {
       onRemoved: () => {
         this.manager.dropState();
         this.#saveMembership(onRemovedFromRaft(this.#membership));
+        if (this.#node) this.#followRole(this.#node);
       },
     });
   }
@@ -384,18 +387,25 @@ export class ClusterNode {
   }
 
   #onNode(node: Node): void {
-    const nodeVersion = node.meta?.version?.index ?? 0;
-    if (nodeVersion < this.#nodeVersion) return;
-    this.#nodeVersion = nodeVersion;
+    if ((node.meta?.version?.index ?? 0) < (this.#node?.meta?.version?.index ?? 0)) return;
+    this.#node = node;
     this.#identity?.onNode(node);
-    const [step, membership] = onRole(this.#membership, node.role === NodeRole.MANAGER ? "manager" : "worker");
-    this.#saveMembership(membership);
-    if (step === "promote") this.#promote();
-    if (step === "demote") this.#demote();
+    this.#followRole(node);
     if (node.VXLANUDPPort && node.VXLANUDPPort !== this.dataPathPort) this.#moveDataPath(node.VXLANUDPPort);
   }
 
+  #followRole({ role, spec }: Node): void {
+    const isWanted = spec?.desiredRole === NodeRole.MANAGER;
+    const reported = role === NodeRole.MANAGER ? "manager" : "worker";
+    if (reported === "manager" && !isWanted) this.#wasDemoted = true;
+    const [step, membership] = onRole(this.#membership, reported, isWanted && this.#wasDemoted);
+    this.#saveMembership(membership);
+    if (step === "promote") this.#promote();
+    if (step === "demote") this.#demote();
+  }
+
   #promote(): void {
+    this.#wasDemoted = false;
     this.#context.log("this node was promoted to manager");
     this.#serialize(async () => {
       if (this.#membership.role === "manager") this.manager.promote(this.#managerStart());

@@ -6,16 +6,21 @@ export type RoleStep = "promote" | "demote" | "none";
 /**
  * Decides whether to promote or demote the node when the cluster reports its role.
  * @param role the role in the node object
+ * @param isPromotedAgain whether a promotion has followed a demotion before the role changed. Docker's leader leaves 5 s for that
  * @returns what has to be done, and the membership after that
  */
-export function onRole(membership: Membership, role: Membership["role"]): readonly [RoleStep, Membership] {
+export function onRole(
+  membership: Membership,
+  role: Membership["role"],
+  isPromotedAgain = false,
+): readonly [RoleStep, Membership] {
   if (role === "worker") {
     const now: Membership = { ...membership, role, isExpelled: false };
     return [membership.role === "worker" ? "none" : "demote", now];
   }
   // A manager that was just removed ignores its old role until the node object has changed too.
-  if (membership.role === "manager" || membership.isExpelled) return ["none", membership];
-  return ["promote", { ...membership, role }];
+  if (membership.role === "manager" || (membership.isExpelled && !isPromotedAgain)) return ["none", membership];
+  return ["promote", { ...membership, role, isExpelled: false }];
 }
 
 /** Returns the membership after the manager's process has reported that it was removed from the cluster's managers. */
