@@ -121,6 +121,11 @@ async function main(): Promise<void> {
     process.stdout.write(`${await setUpEngine(command.stateDir, command.setup)}\n`);
     process.exit(0);
   }
+  if (command.kind === "import") {
+    const { runImport } = await import("./state/import-command.js");
+    process.stdout.write(`${await runImport(command.stateDir, command.importing)}\n`);
+    return;
+  }
   const state = StateDirectory.open(command.kind === "run" ? command.flags.stateDir : command.stateDir);
   try {
     if (command.kind === "run") await run(command.flags, state);

@@ -27,6 +27,7 @@ import {
 } from "./flag-values.js";
 import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
 import type { StartFlags } from "./node/start-plan.js";
+import type { ImportFlags } from "./state/import-command.js";
 import type { NodeSettings } from "./state/membership.js";
 import type { RestoreFlags } from "./state/restore.js";
 
@@ -85,6 +86,7 @@ export type DaemonCommand =
   | { readonly kind: "run"; readonly flags: RunFlags }
   | { readonly kind: "leave"; readonly stateDir: string; readonly force: boolean }
   | { readonly kind: "restore"; readonly stateDir: string; readonly restoring: RestoreFlags }
+  | { readonly kind: "import"; readonly stateDir: string; readonly importing: ImportFlags }
   | { readonly kind: "engine-setup"; readonly stateDir: string; readonly setup: EngineSetup };
 
 const DEFAULT_STATE_DIR = "/var/lib/swarmd";
@@ -240,6 +242,34 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       accept({ kind: "restore", stateDir: stateDirOf(self, program), restoring });
     });
   program
+    .command("import")
+    .description("Import a Docker swarm from the swarm folder of a manager; this host becomes its only manager")
+    .requiredOption("--docker-state <dir>", "Copy or backup of /var/lib/docker/swarm; it is only read")
+    .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
+    .option(
+      "--unlock-key-file <file>",
+      "File with the unlock key of a swarm with autolock, or '-' for standard input (default: ask)",
+    )
+    .option("--listen-addr <address:port>", "Address or interface to listen on (default: Docker's)", hostPort)
+    .option("--advertise-addr <address:port>", "Address or interface to advertise (default: Docker's)", hostPort)
+    .option("--data-path-addr <address>", "Address or interface for overlay network traffic (default: Docker's)")
+    .option(
+      "--engine-socket <path>",
+      'Socket of the Docker Engine, which must be in no swarm, or "off"',
+      DEFAULT_ENGINE_SOCKET,
+    )
+    .action((_: Flags, self: Command) => {
+      const names = self.options.map((option) => option.attributeName());
+      const flags = Object.fromEntries(names.map((name) => [name, flagOf(name, self, program)]));
+      const importing = {
+        dockerState: resolve(String(flags.dockerState)),
+        unlockKeyFile: flags.unlockKeyFile as string | undefined,
+        addresses: requestedAddresses(flags),
+        engineSocket: engineSocketOf(flags),
+      };
+      accept({ kind: "import", stateDir: stateDirOf(self, program), importing });
+    });
+  program
     .command("engine-setup")
     .description(
       "Register the OCI runtime tswarm with Docker Engine, without restarting it; required to run containers",
@@ -262,10 +292,25 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
   return program.enablePositionalOptions();
 }
 
-/** Returns the state directory, whose flag may also be given before the subcommand. */
+/** Returns the value of a flag that may also be given before the subcommand. */
+function flagOf(name: string, command: Command, program: Command): unknown {
+  return (command.getOptionValueSource(name) === "cli" ? command : program).getOptionValue(name);
+}
+
 function stateDirOf(command: Command, program: Command): string {
-  const own = command.getOptionValueSource("stateDir") === "cli" ? command : program;
-  return resolve(String(own.opts().stateDir));
+  return resolve(String(flagOf("stateDir", command, program)));
+}
+
+function requestedAddresses(flags: Flags): RequestedAddresses {
+  return withoutAbsent<RequestedAddresses>({
+    listen: flags.listenAddr,
+    advertise: flags.advertiseAddr,
+    dataPath: flags.dataPathAddr,
+  });
+}
+
+function engineSocketOf(flags: Flags): string | undefined {
+  return flags.engineSocket === "off" ? undefined : resolve(String(flags.engineSocket));
 }
 
 function readRunFlags(flags: Flags): RunFlags {
@@ -283,11 +328,7 @@ function readRunFlags(flags: Flags): RunFlags {
         dataPathPort: flags.dataPathPort,
       }),
     },
-    addresses: withoutAbsent<RequestedAddresses>({
-      listen: flags.listenAddr,
-      advertise: flags.advertiseAddr,
-      dataPath: flags.dataPathAddr,
-    }),
+    addresses: requestedAddresses(flags),
     addressPools: (flags.defaultAddrPool as readonly string[] | undefined) ?? [],
     addressPoolMaskLength: (flags.defaultAddrPoolMaskLength as number | undefined) ?? 0,
     managerUser: flags.managerUser as string | undefined,
@@ -295,7 +336,7 @@ function readRunFlags(flags: Flags): RunFlags {
     loadBalancer: flags.loadBalancer as LoadBalancerSetting,
     packetFilter: flags.packetFilter as PacketFilterSetting,
     containers: {
-      engineSocket: flags.engineSocket === "off" ? undefined : resolve(String(flags.engineSocket)),
+      engineSocket: engineSocketOf(flags),
       allowed: (flags.allow as readonly Privilege[] | undefined) ?? [],
       noHostAccess: flags.hostAccess === false,
       imageThresholds: imageThresholds(flags),
