@@ -171,7 +171,8 @@ export class LoadedSwarm {
     const host = this.hosts[0]!;
     const container = await this.#swarm.docker(host, ["ps", "--quiet", "--latest", "--filter", `name=${STACK}_client`]);
     const output = await this.#swarm.docker(host, ["exec", container, ...READ_ROWS]);
-    const rows = new Set(/^rows (.*)$/m.exec(output)?.[1]!.split(" ").map(Number));
+    const [, ids = ""] = /^rows (.*)$/m.exec(output) ?? [];
+    const rows = new Set(ids.split(" ").map(Number));
     return acknowledged.filter((id) => !rows.has(id));
   }
 
