@@ -6,6 +6,9 @@ const descriptors = readDescriptors();
 for (const [file, packageName] of [
   ["swarmkit-v1.json", "docker.swarmkit.v1"],
   ["raftpb.json", "raftpb"],
+  ["libnetwork.json", "networkdb"],
+  ["libnetwork.json", "libnetwork"],
+  ["libnetwork.json", "overlay"],
 ] as const) {
   const expected = readTable(file, packageName);
   const compiled = compiledTable(descriptors, packageName);

@@ -21,6 +21,7 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { DockerNodeList } from "./docker-nodes.js";
 import { LinkAuthorizer } from "./link-authorizer.js";
 import { changesScope, nodeScope } from "./node-scope.js";
 import type { PathWatch } from "./path-watch.js";
@@ -78,12 +79,15 @@ interface LinkEntry {
   readonly endWatch: () => void;
   /** Whether the agent takes calls; undefined until it has said hello. */
   takesCalls?: boolean;
+  /** The list of Docker's nodes that the agent has got last. */
+  dockerNodes?: ManagerMessage;
 }
 
 export class LinkService {
   readonly #options: LinkServiceOptions;
   readonly #machine = new ManagerRelayMachine();
   readonly #gate = new LinkAuthorizer(this.#machine);
+  readonly #dockerNodes = new DockerNodeList();
   readonly #links = new Map<string, LinkEntry>();
   /** Linked nodes whose allowed scope must be read again from the store. */
   readonly #staleScopes = new Set<string>();
@@ -199,6 +203,7 @@ export class LinkService {
   #begin(read: StoreReader): void {
     this.#ingressId = read.all("network").find((network) => network.spec?.ingress)?.id;
     for (const service of read.all("service")) this.#serviceChanged(service);
+    for (const node of read.all("node")) this.#dockerNodes.put(node.id, node);
     // A node that has never connected has published nothing.
     const alive = read.all("node").filter((node) => node.status && !lacksRows(node));
     this.#machine.expect(alive.map(({ id }) => id));
@@ -209,6 +214,7 @@ export class LinkService {
       if (event.action === "remove") this.#machine.serviceChanged(event.object.id, []);
       else this.#serviceChanged(event.object);
     } else if (event.kind === "node") {
+      this.#dockerNodes.put(event.object.id, event.action === "remove" ? undefined : event.object);
       if (event.action === "remove" || (lacksRows(event.object) && !lacksRows(event.previous))) {
         this.#machine.nodeGone(event.object.id);
         this.#options.paths?.forget(event.object.id);
@@ -308,11 +314,22 @@ export class LinkService {
       );
     }
     this.#staleScopes.clear();
+    this.#sendDockerNodes();
     for (const { nodeId, message } of this.#machine.flush()) {
       const stream = this.#links.get(nodeId)?.stream;
       if (!stream) continue;
       stream.send(message);
       if (stream.blocked) this.#machine.blocked(nodeId, true);
+    }
+  }
+
+  #sendDockerNodes(): void {
+    const { message } = this.#dockerNodes;
+    if (!message) return;
+    for (const link of this.#links.values()) {
+      if (link.dockerNodes === message) continue;
+      link.dockerNodes = message;
+      link.stream.send(message);
     }
   }
 
