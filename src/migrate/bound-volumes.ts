@@ -23,7 +23,6 @@ export function boundVolumes({ id, spec }: Service, survey: Pick<Survey, "pins">
 export function volumeNodes(service: Service, survey: Survey): readonly string[] {
   const volumes = boundVolumes(service, survey);
   if (volumes.length === 0) return [];
-  const slots = new Map<number, Task[]>();
   const pinned = (slot: number) =>
     boundVolumes(service, survey, slot).flatMap(({ name }) => pinOf(survey, name)?.nodeId || []);
   const users = tasksOf(survey, service).filter((task) => {
@@ -32,6 +31,7 @@ export function volumeNodes(service: Service, survey: Survey): readonly string[]
   });
   const replicas = tasksAtOnce(service.spec) ?? 0;
   if (replicas === 0) {
+    if (volumes.some(({ isPerSlot }) => isPerSlot)) return [];
     // Scaling down removes the last tasks, so those that are left may be from before the service changed its node.
     return unique(pinned(1).length > 0 ? pinned(1) : users.map(({ nodeId }) => nodeId));
   }
@@ -39,6 +39,7 @@ export function volumeNodes(service: Service, survey: Survey): readonly string[]
   if (replicas > 1 && volumes.every(({ isWritable, isPerSlot }) => !isWritable && !isPerSlot)) {
     return unique(users.map(({ nodeId }) => nodeId));
   }
+  const slots = new Map<number, Task[]>();
   for (const task of users) getOrAdd(slots, task.slot, () => []).push(task);
   const wanted = unique(tasksOf(survey, service).flatMap((task) => (isWanted(task) ? [task.slot] : [])));
   return unique(
@@ -88,10 +89,4 @@ function hasRun(task: Task): boolean {
 
 function unique<T>(items: readonly T[]): readonly T[] {
   return [...new Set(items)];
-}
-
-declare module "./survey.js" {
-  interface Survey {
-    readonly pins?: import("../client/volumes/pins.js").Pins | undefined;
-  }
 }

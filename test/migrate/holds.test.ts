@@ -29,6 +29,7 @@ const HOLDS: readonly (readonly [string, Workload, string | undefined, Partial<S
   ],
   ["volumes per slot on one host", { mounts: PER_SLOT, on: ["c", "c"] }, "c"],
   ["volumes per slot on two hosts", { mounts: PER_SLOT, on: ["a", "c"] }, undefined],
+  ["volumes per slot, and what is left of their history", { mounts: PER_SLOT, before: ["a"] }, undefined],
   ["a constraint that names the host", { mounts, on: ["b"], constraints: ["node.hostname==b"] }, undefined],
   ["a constraint on the role", { mounts, on: ["c"], constraints: ["node.role==worker"] }, "c"],
   ["a hold whose constraint was removed", { ...HELD, constraints: [], on: ["b"] }, "b"],

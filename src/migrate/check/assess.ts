@@ -6,6 +6,7 @@ import { openConnection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { nodeName } from "../../client/objects.js";
 import type { Check } from "../../host/verdict.js";
+import { nodeLimits } from "../../model/docker-limits.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
 import { localSockets } from "../../model/local-sockets.js";
@@ -14,7 +15,7 @@ import { hostOrder, hostsOf } from "../order.js";
 import { type Side, type Survey, sideOf } from "../survey.js";
 import type { ThisHost } from "../this-host.js";
 import { returnFindings } from "./back.js";
-import { type Finding, warning } from "./findings.js";
+import { type Finding, refusal, warning } from "./findings.js";
 import { hostFindings, type Surroundings } from "./host.js";
 import { type HostContainers, hostInterruptions } from "./interruptions.js";
 import { objectFindings } from "./objects.js";
@@ -49,8 +50,15 @@ export async function assessMigration(survey: Survey, host: ThisHost, goal: Side
   const own = findings.filter(({ level }) => level === "interruption");
   return [
     ...findings.filter(({ level }) => level !== "interruption"),
-    ...order.flatMap((node) => (node.id === host.nodeId ? own : hostInterruptions(survey, node))),
+    ...order.flatMap((node) => (node.id === host.nodeId ? own : ofOtherHost(survey, node))),
   ];
+}
+
+function ofOtherHost(survey: Survey, node: Node): readonly Finding[] {
+  const limits = nodeLimits(node.description).map(({ what, effect }) =>
+    refusal(`host ${nodeName(node)}`, `it uses ${what}, and ${effect}: do without that`),
+  );
+  return [...limits, ...hostInterruptions(survey, node)];
 }
 
 /** Assesses this host alone. @throws as {@link assessMove} */

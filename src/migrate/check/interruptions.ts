@@ -23,17 +23,17 @@ import { type Finding, interruption } from "./findings.js";
 
 /** What can happen to a service, with the worst first. */
 const EFFECTS = {
-  notRestarted: 'not started again until you update them with --force, since their restart condition is "none"',
-  anonymous: "lose the data in their anonymous volumes",
-  bound: "down until the host is back, because their volumes are there",
-  noRoom: "down until the host is back, because no other host can take them",
-  attempts: "use up a restart attempt, and stay down when none is left",
-  bindMounts: "start on another host, without the files of their bind mounts here",
-  allHere: "down until they have started on another host, because all their replicas are here",
-  jobs: "jobs whose running tasks begin again",
-  fewer: "have fewer replicas until the host is back",
-  global: "global services that have no task here meanwhile",
-  hostPorts: "their host-mode ports are closed here meanwhile",
+  notRestarted: 'down until "service update --force" (restart condition none)',
+  anonymous: "data in anonymous volumes is lost",
+  bound: "down until the host is back (volumes are there)",
+  noRoom: "down until the host is back (no other host fits)",
+  attempts: "a restart attempt is used up, and a task without any stays down",
+  bindMounts: "restarted on another host, without the files of bind mounts",
+  allHere: "down until restarted on another host (all replicas are there)",
+  jobs: "running jobs begin again",
+  fewer: "fewer replicas until the host is back",
+  global: "no task of global services there",
+  hostPorts: "host-mode ports are closed there",
 } as const;
 type Effect = keyof typeof EFFECTS;
 
@@ -136,7 +136,7 @@ function attachedContainers(survey: Survey, host: Node, containers: HostContaine
   });
   if (names.length === 0) return [];
   const list = [...new Set(names)].sort(byName).join(", ");
-  return [`standalone containers that lose their overlay networks, and must be created anew: ${list}`];
+  return [`standalone containers lose their overlays, and must be created anew: ${list}`];
 }
 
 /** The other hosts, which fill up as the tasks of the drained one are placed by the scheduler's filters. */

@@ -1,41 +1,53 @@
 /** Finds the services that could be parted from their volumes although a move holds what it can. The module is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { VolumeMove_Phase as Phase } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { serviceName } from "../../client/objects.js";
 import { isOver, isWanted } from "../../manager/task-life.js";
+import { isUnderWay } from "../../manager/volumes/move-steps.js";
 import { isJob } from "../../model/service-spec.js";
 import { heldNode } from "../../model/volume-hold.js";
 import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { containerOf } from "../../model/workload.js";
 import { allowedHosts, boundVolumes, tasksOf, volumeNodes } from "../bound-volumes.js";
 import { areHoldsWanted, holdChanges } from "../holds.js";
-import type { Side, Survey } from "../survey.js";
+import { type Side, type Survey, sideOf } from "../survey.js";
 import { type Finding, refusal, warning } from "./findings.js";
 
 const OPT_OUT = `if the data does not matter or is on shared storage, give the service the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
-const ENDED: readonly Phase[] = [Phase.DONE, Phase.ABANDONED];
+const HELD = `held with its volumes by a node.id constraint while any manager is Docker's; "service rollback" then undoes that, and not the last update`;
+const RESTARTED = "its registry credentials are newer than its tasks, so Docker restarts it once when it is held";
 
 /** @param moving the host that moves now; undefined when the whole migration is checked */
 export function volumeFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Finding[] {
-  const isUnpinned = areHoldsWanted(survey, moving, goal);
+  const dockerMayLead = areHoldsWanted(survey, moving, goal);
   const moves = (survey.pins?.moves ?? []).filter(
-    ({ phase, fromNodeId, toNodeId }) =>
-      !ENDED.includes(phase) && (isUnpinned || [fromNodeId, toNodeId].includes(moving?.id ?? "")),
+    (move) => isUnderWay(move) && (dockerMayLead || [move.fromNodeId, move.toNodeId].includes(moving?.id ?? "")),
   );
   return [
     ...moves.flatMap(({ volumes }) =>
       volumes.map(({ name }) => refusal(`volume ${name}`, "it is being moved: wait until that has ended")),
     ),
-    ...(isUnpinned ? survey.services.flatMap((service) => ofService(service, survey, moving, goal) ?? []) : []),
+    ...(dockerMayLead ? survey.services.flatMap((service) => ofService(service, survey, moving, goal) ?? []) : []),
   ];
 }
 
 /** Names the services that the move is going to change. */
 export function holdFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Finding[] {
-  const text =
-    'held with its volumes by a node.id constraint while any manager is Docker\'s; this restarts no task, but uses up the version that "service rollback" returns to';
-  return (areHoldsWanted(survey, moving, goal) ? holdChanges(survey, true) : [])
-    .filter(({ spec }) => heldNode(spec) !== undefined)
-    .map(({ service }) => warning(`service ${serviceName(service)}`, text));
+  const changes = areHoldsWanted(survey, moving, goal) ? holdChanges(survey, true) : [];
+  const isDockerLeading = survey.nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "docker");
+  return changes.flatMap(({ service, spec }) => {
+    if (heldNode(spec) === undefined) return [];
+    const texts = isDockerLeading && hasNewCredentials(service, survey) ? [HELD, RESTARTED] : [HELD];
+    return texts.map((text) => warning(`service ${serviceName(service)}`, text));
+  });
+}
+
+/** SwarmKit keeps a task when its constraints or its credentials have changed, but not when both have. */
+function hasNewCredentials(service: Service, survey: Survey): boolean {
+  const credentials = (spec: TaskSpec | undefined) => containerOf(spec)?.pullOptions?.registryAuth;
+  return tasksOf(survey, service).some(
+    (task) => isWanted(task) && credentials(task.spec) !== credentials(service.spec?.task),
+  );
 }
 
 function ofService(service: Service, survey: Survey, moving: Node | undefined, goal: Side): Finding | undefined {

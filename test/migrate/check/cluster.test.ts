@@ -14,7 +14,7 @@ import { findingLines } from "../../../src/cli/migrate/findings-text.js";
 import { interruption, refusal, warning } from "../../../src/migrate/check/findings.js";
 import { hostInterruptions } from "../../../src/migrate/check/interruptions.js";
 import { readinessFindings } from "../../../src/migrate/check/readiness.js";
-import { volumeFindings } from "../../../src/migrate/check/volumes.js";
+import { holdFindings, volumeFindings } from "../../../src/migrate/check/volumes.js";
 import type { Side, Survey } from "../../../src/migrate/survey.js";
 import { DOCKER_HOSTS, GLOBAL, JOB, lines, survey, TSWARM_HOSTS, volume, type Workload } from "../surveys.js";
 
@@ -73,6 +73,14 @@ for (const [title, cluster, name, expected, goal = "tswarm"] of STATES) {
   });
 }
 
+test("a hold is announced, and so is the restart that Docker makes of it after a change of credentials", (t) => {
+  const withAuth = (registryAuth: string) =>
+    survey([{ mounts, on: ["a"], container: { pullOptions: { registryAuth } } }]);
+  const found = (cluster: Survey) => lines(holdFindings(cluster, undefined, "tswarm"));
+  t.regex(found(withAuth("old")), /^warning service db: held [^\n]*$/);
+  t.regex(found({ ...withAuth("new"), tasks: withAuth("old").tasks }), /\nwarning service db: .*restarts it once/);
+});
+
 const bind = (source: string) => ({ mounts: [volume(source, { type: MountType.BIND })], on: ["a", "b"] });
 const restart = (policy: object) => ({
   on: ["a", "b"],
@@ -89,9 +97,9 @@ const DRAINS: readonly (readonly [string, readonly Workload[], readonly RegExp[]
       { mounts, on: ["a"] },
       { name: "cache", mounts, on: ["a"] },
     ],
-    [/volumes are there: cache, db$/],
+    [/volumes are there\): cache, db$/],
   ],
-  ["a constraint", [{ on: ["a"], constraints: ["node.hostname==a"] }], [/no other host can take them: db$/]],
+  ["a constraint", [{ on: ["a"], constraints: ["node.hostname==a"] }], [/no other host fits\): db$/]],
   [
     "room for one of two",
     [
@@ -99,15 +107,15 @@ const DRAINS: readonly (readonly [string, readonly Workload[], readonly RegExp[]
       { name: "two", on: ["a"], ...reserving(1) },
       { name: "others", on: ["b", "b", "c"], ...reserving(1) },
     ],
-    [/no other host can take them: two$/, /all their replicas are here: one$/],
+    [/no other host fits\): two$/, /all replicas are there\): one$/],
   ],
-  ["a host-mode port on every host", [{ on: ["a", "b", "c"], spec: HOST_PORT }], [/^have fewer/, /host-mode ports/]],
-  ["a global service", [{ on: ["a", "b"], spec: GLOBAL }], [/^global services/]],
-  ["a job", [{ on: ["a"], spec: JOB }], [/^jobs/]],
-  ["an anonymous volume", [{ on: ["a", "b"], mounts: [volume("")] }], [/anonymous volumes: db$/]],
+  ["a host-mode port on every host", [{ on: ["a", "b", "c"], spec: HOST_PORT }], [/^fewer/, /host-mode ports/]],
+  ["a global service", [{ on: ["a", "b"], spec: GLOBAL }], [/global services/]],
+  ["a job", [{ on: ["a"], spec: JOB }], [/^running jobs/]],
+  ["an anonymous volume", [{ on: ["a", "b"], mounts: [volume("")] }], [/anonymous volumes is lost: db$/]],
   ["a bind mount", [bind("/srv/uploads")], [/bind mounts/]],
   ["the engine's socket", [bind("/var/run/docker.sock")], []],
-  ["no restarts", [restart({ condition: RestartCondition.NONE })], [/^not started again/]],
+  ["no restarts", [restart({ condition: RestartCondition.NONE })], [/restart condition none/]],
   ["limited attempts", [restart({ maxAttempts: 3 })], [/restart attempt/]],
   ["limited attempts within a window", [restart({ maxAttempts: 3, window: { seconds: 120 } })], []],
 ];
@@ -130,7 +138,7 @@ test("the host itself knows the names of standalone containers, and the volumes 
   });
   const containers = { names: new Map([["c0ffee", "desk"]]), withImageVolumes: new Set([cluster.tasks[0]!.id]) };
   const found = hostInterruptions({ ...cluster, tasks: [...cluster.tasks, attachment] }, cluster.nodes[0]!, containers);
-  t.regex(lines(found), /anonymous volumes: db\n.*created anew: desk$/);
+  t.regex(lines(found), /anonymous volumes is lost: db\n.*created anew: desk$/);
 });
 
 test("the report gives a text once for all its subjects, wraps, and ends with the refusals", (t) => {

@@ -1,0 +1,55 @@
+import test from "ava";
+import type { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Certificate } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { migrationStatus, statusText } from "../../src/cli/migrate/status-text.js";
+import { readinessFindings } from "../../src/migrate/check/readiness.js";
+import type { MoveRecord } from "../../src/migrate/move/move-folder.js";
+import { HOLD_LABEL } from "../../src/model/volume-hold.js";
+import { makeCsr } from "../../src/security/pki/csr.js";
+import { host, lines, survey, TSWARM_HOSTS, volume } from "./surveys.js";
+
+const ON_A = { side: "docker", nodeId: "a", record: undefined, engineInfo: { Name: "a" } } as const;
+const HELD = { mounts: [volume("db")], on: ["b"], labels: { [HOLD_LABEL]: "b" }, constraints: ["node.id==b"] };
+const MIXED = survey(
+  [HELD, { name: "new", mounts: [volume("new")], on: ["c"] }],
+  ["a leader", "b manager", "c tswarm"],
+);
+
+test("the status shows the hosts, the holds and the next command", (t) => {
+  const expected = `HOSTNAME   RUNS     ROLE      STATUS   AVAILABILITY
+a *        Docker   Leader    Ready    Active
+b          Docker   Manager   Ready    Active
+c          tswarm   Worker    Ready    Active
+
+Held with their volumes: db on b.
+
+Not held, because they were created or deployed since: new on c. Docker's
+scheduler could start them without their volumes until the next move holds them.
+
+1 of 3 hosts runs tswarm. Next: run "tsctl migrate host" on b.
+`;
+  t.is(statusText(migrationStatus(ON_A, MIXED, "tswarm"), 0), expected);
+  t.regex(statusText(migrationStatus(ON_A, MIXED, "docker"), 0), /Next: run "tsctl migrate back" on c\.\n$/);
+  t.regex(statusText(migrationStatus(ON_A, survey([], TSWARM_HOSTS), "tswarm"), 0), /\nAll hosts run tswarm\.\n$/);
+});
+
+test("a host that is between the sides says how to go on", (t) => {
+  const record = { goal: "tswarm", nodeId: "a", step: "enter" } as MoveRecord;
+  const status = migrationStatus({ ...ON_A, side: undefined, nodeId: "", record }, undefined, "tswarm");
+  t.deepEqual(status.thisHost, { hostname: "a", nodeId: "a", side: null, move: { goal: "tswarm", step: "enter" } });
+  t.regex(
+    statusText(status, 0).replaceAll("\n", " "),
+    /"tsctl migrate host" continues it, and "tsctl migrate back" rev/,
+  );
+});
+
+test("the move of another host is shown, and keeps this one from beginning", (t) => {
+  const csr = Buffer.from(makeCsr({ commonName: "tsctl migrate b" }).csrPem);
+  const temporary: Node = { ...host("x manager unregistered"), certificate: Certificate.fromPartial({ csr }) };
+  const cluster = { ...MIXED, nodes: [...MIXED.nodes, temporary] };
+  const text = statusText(migrationStatus(ON_A, cluster, "tswarm"), 0);
+  t.regex(text, /The move of b has not ended/);
+  t.notRegex(text, /Next/);
+  t.regex(lines(readinessFindings(cluster, cluster.nodes[0], "tswarm")), /^refusal host b: .*node rm --force x"$/);
+  t.deepEqual(readinessFindings(cluster, cluster.nodes[1], "tswarm"), []);
+});
