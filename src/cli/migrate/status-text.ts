@@ -9,7 +9,7 @@ import { hostOrder, hostsOf, isManager } from "../../migrate/order.js";
 import { type Side, type Survey, sideOf } from "../../migrate/survey.js";
 import { movedBy } from "../../migrate/temporary-manager.js";
 import type { ThisHost } from "../../migrate/this-host.js";
-import { heldNode } from "../../model/volume-hold.js";
+import { HOLD_LABEL, heldNode } from "../../model/volume-hold.js";
 import { renderTable } from "../render/table.js";
 import { availability, capital, nodeState } from "../render/words.js";
 import { indented, proseWidth } from "./findings-text.js";
@@ -127,7 +127,9 @@ export function statusText(status: MigrationStatus, columns: number): string {
       ({ id, hostname }) => `The move of ${hostname} has not ended: finish it there. It uses the temporary node ${id}.`,
     );
   const isMoving = own.length + others.length > 0;
-  return [table, ...paragraphs([...holdTexts(holds), ...own, ...others, progressText(status, isMoving)])].join("\n");
+  return [table, ...paragraphs([...holdTexts(holds, hosts), ...own, ...others, progressText(status, isMoving)])].join(
+    "\n",
+  );
 }
 
 function localText({ thisHost: { side, move } }: MigrationStatus): string {
@@ -135,7 +137,7 @@ function localText({ thisHost: { side, move } }: MigrationStatus): string {
   return `This host is ${SIDE_NAMES[side]}'s. Run "tsctl migrate status" on a manager to see all hosts.`;
 }
 
-function holdTexts(holds: ClusterStatus["holds"]): readonly string[] {
+function holdTexts(holds: ClusterStatus["holds"], hosts: readonly HostStatus[]): readonly string[] {
   const list = (isMissing: boolean) =>
     holds
       .filter((hold) => hold.isMissing === isMissing)
@@ -143,8 +145,11 @@ function holdTexts(holds: ClusterStatus["holds"]): readonly string[] {
       .join(", ");
   const [held, missing] = [list(false), list(true)];
   const danger = "Docker's scheduler could start them without their volumes until the next move holds them";
+  // A rollback brings a hold back after the migration, when no move is left to release it.
+  const removal = ` Once "tsctl volume ls" shows their pins, remove the node.id constraint and the label ${HOLD_LABEL}.`;
+  const isOver = hosts.every(({ side }) => side === "tswarm");
   return [
-    ...(held ? [`Held with their volumes: ${held}.`] : []),
+    ...(held ? [`Held with their volumes: ${held}.${isOver ? removal : ""}`] : []),
     ...(missing ? [`Not held, because they were created or deployed since: ${missing}. ${danger}.`] : []),
   ];
 }

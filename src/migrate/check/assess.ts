@@ -12,8 +12,9 @@ import { TASK_LABEL } from "../../model/labels/spec-labels.js";
 import { localSockets } from "../../model/local-sockets.js";
 import { readWorkload } from "../../model/workload.js";
 import { hostOrder, hostsOf } from "../order.js";
+import { dockerUnlockKey } from "../own-manager.js";
 import { type Side, type Survey, sideOf } from "../survey.js";
-import type { ThisHost } from "../this-host.js";
+import { swarmFolderOf, type ThisHost } from "../this-host.js";
 import { returnFindings } from "./back.js";
 import { type Finding, refusal, warning } from "./findings.js";
 import { hostFindings, type Surroundings } from "./host.js";
@@ -50,8 +51,23 @@ export async function assessMigration(survey: Survey, host: ThisHost, goal: Side
   const own = findings.filter(({ level }) => level === "interruption");
   return [
     ...findings.filter(({ level }) => level !== "interruption"),
+    ...(goal === "tswarm" && hostsOf(survey).length === 1 ? await importFindings(host) : []),
     ...order.flatMap((node) => (node.id === host.nodeId ? own : ofOtherHost(survey, node))),
   ];
+}
+
+/** Reads Docker's folder as the import of an only host will. Docker may be writing to it, so one failure proves nothing. */
+async function importFindings(host: ThisHost): Promise<readonly Finding[]> {
+  const { checkDockerState } = await import("../docker-state/takeover.js");
+  const unlockKey = await dockerUnlockKey(host);
+  const read = () => checkDockerState(swarmFolderOf(host), unlockKey);
+  try {
+    await read().catch(read);
+    return [];
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return [refusal(`host ${host.engineInfo.Name}`, error.message)];
+  }
 }
 
 function ofOtherHost(survey: Survey, node: Node): readonly Finding[] {
