@@ -31,7 +31,8 @@ async function readTyped(input: ReadStream, output: NodeJS.WritableStream, promp
   input.setEncoding("utf8");
   let text = "";
   try {
-    for await (const chunk of input) {
+    // The terminal stays open for a further question.
+    for await (const chunk of input.iterator({ destroyOnReturn: false })) {
       for (const key of String(chunk)) {
         if (key === INTERRUPT) throw new CommandError("interrupted", ExitCode.interrupted);
         if (key === "\r" || key === "\n" || key === END) return text;

@@ -35,6 +35,8 @@ export interface Terminal {
   now(): number;
   /** Calls the listener at each Ctrl-C, instead of ending the process. @returns a function that restores the default */
   onInterrupt(listener: () => void): () => void;
+  /** Lets the command go on without output when its terminal or its reader disappears, as when an SSH connection is lost. */
+  outlastHangUp?(): void;
 }
 
 /** The size that is assumed when no terminal reports one: the conventional 80 by 24. */
@@ -68,6 +70,10 @@ export function processTerminal(): Terminal {
     onInterrupt(listener) {
       process.on("SIGINT", listener);
       return () => void process.off("SIGINT", listener);
+    },
+    outlastHangUp() {
+      process.on("SIGHUP", () => {});
+      for (const stream of [process.stdout, process.stderr]) stream.removeAllListeners("error").on("error", () => {});
     },
   };
 }

@@ -5,6 +5,7 @@ import { logLine } from "../log/log-line.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
 import { setUpEngine } from "./engine-setup.js";
 import { localContainersService } from "./local-api/local-containers-service.js";
+import { localMigrationService } from "./local-api/local-migration-service.js";
 import { localInfoService, localNodeService } from "./local-api/local-node-service.js";
 import { type LocalServer, serveGroup, serveLocally } from "./local-api/local-server.js";
 import { localTasksServices } from "./local-api/local-tasks-service.js";
@@ -80,6 +81,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
   try {
     const services = [
       localNodeService(node, log),
+      localMigrationService(node, log),
       localContainersService(() => node.attachments, log),
       localVolumeNeedsService(node, log),
       ...localTasksServices(() => node.tasks, log),

@@ -1,7 +1,8 @@
 /** Connects to one of a cluster's managers, of either kind, and to the next one when a call fails. */
-import { type Connection, openConnection } from "../client/connection.js";
+import { type Connection, openConnection, RpcError, UnreachableError } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import type { TlsSettings } from "../client/rpc/channel.js";
+import { Status } from "../client/rpc/status.js";
 import type { SocketAddress } from "../client/socket-address.js";
 import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
 
@@ -14,7 +15,7 @@ export function tlsOf({ rootPem, certificatePem, keyPem }: NodeCertificate): Tls
 
 export class ManagerPool {
   #addresses: readonly string[];
-  #open: { readonly address: string; readonly connection: Connection } | undefined;
+  #open: Connection | undefined;
 
   /** @param addresses "HOST:PORT" each, the best first */
   constructor(
@@ -28,19 +29,13 @@ export class ManagerPool {
   get connection(): Connection {
     const [address] = this.#addresses;
     if (address === undefined) throw new ClientError("this node knows no manager");
-    this.#open ??= {
-      address,
-      connection: openConnection(tcpAddress(address), { timeoutMs: CALL_TIMEOUT_MS, tls: this.tls }),
-    };
-    return this.#open.connection;
+    this.#open ??= openConnection(tcpAddress(address), { timeoutMs: CALL_TIMEOUT_MS, tls: this.tls });
+    return this.#open;
   }
 
-  /** Replaces the addresses. The connection stays if its manager is among them. */
-  use(addresses: readonly string[]): void {
-    if (addresses.length === 0) return;
-    const present = addresses.filter((address) => address === this.#open?.address);
-    if (present.length === 0) this.close();
-    this.#addresses = [...new Set([...present, ...addresses])];
+  /** Appends the addresses that are new. */
+  add(addresses: readonly string[]): void {
+    this.#addresses = [...new Set([...this.#addresses, ...addresses])];
   }
 
   /** Turns to the next manager. */
@@ -55,16 +50,20 @@ export class ManagerPool {
       try {
         return await work(this.connection);
       } catch (error) {
-        if (left <= 1 || !(error instanceof ClientError)) throw error;
+        if (left <= 1 || !mayPassElsewhere(error)) throw error;
         this.next();
       }
     }
   }
 
   close(): void {
-    this.#open?.connection.close();
+    this.#open?.close();
     this.#open = undefined;
   }
+}
+
+function mayPassElsewhere(error: unknown): boolean {
+  return error instanceof UnreachableError || (error instanceof RpcError && error.code !== Status.INVALID_ARGUMENT);
 }
 
 function tcpAddress(text: string): SocketAddress {

@@ -14,6 +14,7 @@ import type { NodeCertificate } from "../security/node-certificate/node-certific
 import { CsrError, makeCsr, readCsr } from "../security/pki/csr.js";
 import { ORGANIZATIONAL_UNIT } from "../security/pki/distinguished-name.js";
 import { parseCertificatePem } from "../security/pki/parse-certificate.js";
+import { FatalError } from "./fatal-error.js";
 
 const NAME_PREFIX = "tsctl migrate ";
 /** SwarmKit answers the request for the status only when it has signed. */
@@ -29,6 +30,10 @@ export function movedBy({ description, certificate }: Node): string | undefined 
     if (error instanceof CsrError) return undefined;
     throw error;
   }
+}
+
+export function isManagerCertificate(pem: string): boolean {
+  return parseCertificatePem(pem).subject.organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER];
 }
 
 export function nodeIdOf({ certificatePem }: NodeCertificate): string {
@@ -56,19 +61,13 @@ export async function issueTemporaryManager(
     throw new ClientError(`the cluster has issued no certificate: ${status?.err || "no reason given"}`);
   }
   const certificatePem = certificate.certificate.toString();
-  if (parseCertificatePem(certificatePem).subject.organizationalUnit !== ORGANIZATIONAL_UNIT[NodeRole.MANAGER]) {
-    throw new WorkerTokenError(issued.nodeId);
-  }
-  return { certificatePem, keyPem, rootPem };
-}
-
-/** Both tokens look alike, so only the cluster's answer tells them apart. */
-export class WorkerTokenError extends ClientError {
-  constructor(nodeId: string) {
-    super(
-      `this is the worker join token: use that of "docker swarm join-token manager"; the attempt has left the unused node ${nodeId}, which the next move of this host removes`,
+  if (!isManagerCertificate(certificatePem)) {
+    // Both tokens look alike, so only the cluster's answer tells them apart.
+    throw new FatalError(
+      `this is the worker join token: use the manager's; that will also remove the unused node ${issued.nodeId}, which this attempt has left`,
     );
   }
+  return { certificatePem, keyPem, rootPem };
 }
 
 /** Removes the temporary nodes of a node's moves. The caller's own is the last, since its certificate is void afterwards. */

@@ -4,6 +4,8 @@ import { EngineClient } from "../agent/engine/engine-client.js";
 import { LocalNodeService, type NodeInfoResponse } from "../api/generated/tswarm/v1/node.js";
 import { type Connection, DeniedError, UnreachableError } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
+import { ROOT_FILE } from "../security/node-certificate/certificate-store.js";
+import { readCertificateFile } from "./docker-state/key-file.js";
 import { MoveFolder, type MoveRecord } from "./move/move-folder.js";
 import type { Side } from "./survey.js";
 
@@ -69,6 +71,12 @@ export async function observeHost(engine: EngineClient, daemon: NodeInfoResponse
 /** Returns the folder in which the engine keeps its membership of a swarm. */
 export function swarmFolderOf({ engineInfo }: ThisHost): string {
   return join(engineInfo.DockerRootDir, "swarm");
+}
+
+/** Returns the roots that the host's side trusts, in PEM; undefined on neither side. */
+export function trustedRoots(host: ThisHost): string | undefined {
+  if (host.side === "docker") return readCertificateFile(swarmFolderOf(host), ROOT_FILE);
+  return host.side && host.daemon?.rootCa.toString();
 }
 
 /** Whether a manager of the host's side answers here. */

@@ -20,12 +20,12 @@ export async function readJoinToken(flags: FlagReader, terminal: Terminal): Prom
   const text = flags.value("--token", nonEmpty);
   const path = flags.value("--token-file", nonEmpty);
   if (text !== undefined && path !== undefined) throw new UsageError("--token cannot be combined with --token-file");
-  if (text !== undefined) return checked(text);
+  if (text !== undefined) return checkedJoinToken(text);
   if (path === undefined)
     throw new UsageError(
       '--token or --token-file is required: run "tsctl join-token worker" on a manager to get a token',
     );
-  return checked(path === "-" ? await terminal.readSecret("Enter join token: ") : readTokenFile(path));
+  return checkedJoinToken(path === "-" ? await terminal.readSecret("Enter join token: ") : readTokenFile(path));
 }
 
 function readTokenFile(path: string): string {
@@ -36,7 +36,7 @@ function readTokenFile(path: string): string {
   }
 }
 
-function checked(text: string): string {
+export function checkedJoinToken(text: string): string {
   const token = text.trim();
   try {
     parseJoinToken(token);

@@ -66,7 +66,7 @@ export function localInfoService(host: Pick<LocalNodeHost, "info">, log: Log) {
 }
 
 /** Converts any error to a gRPC status that keeps its message. */
-async function withStatusErrors<T>(work: Promise<T>): Promise<T> {
+export async function withStatusErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

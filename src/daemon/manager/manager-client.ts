@@ -96,6 +96,11 @@ export class ManagerClient {
     return unlockKey.length === 0 ? "" : formatUnlockKey(unlockKey);
   }
 
+  /** @throws ServiceError */
+  async unlock(unlockKey: string): Promise<void> {
+    await this.#call(LocalManagerService.unlock, { unlockKey }, CALL_TIMEOUT_MS);
+  }
+
   /** Removes this manager from the cluster's managers. @throws ServiceError that says why it stays a manager */
   async leaveManagers(force: boolean, timeoutMs: number): Promise<void> {
     await this.#call(LocalManagerService.leaveManagers, { force }, timeoutMs);

@@ -18,12 +18,14 @@ import {
 import { Timeout } from "../../async/timeout.js";
 import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
+import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { addressesToInit, addressesToJoin, type NodeAddresses, type RequestedAddresses } from "../addresses/choose.js";
 import { interfacesAfter } from "../addresses/follow.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
 import { checkAddressPools, checkDataPathPort, freePool } from "../addresses/pools.js";
 import { managerAddress } from "../flag-values.js";
 import { joinCluster } from "../identity/join-cluster.js";
+import type { MigratingHost } from "../local-api/local-migration-service.js";
 import type { LocalNodeHost } from "../local-api/local-node-service.js";
 import { nodeInfo } from "../local-api/node-info.js";
 import { isSwarmdSocket, waitForSwarmctl } from "../local-api/swarmctl-wait.js";
@@ -56,7 +58,7 @@ const LEAVE_MANAGERS_TIMEOUT_MS = 10_000;
 /** The timeout for leaving the Raft group with `--force`. It is short, because the node leaves whatever the answer is. */
 const FORCED_LEAVE_TIMEOUT_MS = 3000;
 
-export class LocalNode implements LocalNodeHost {
+export class LocalNode implements LocalNodeHost, MigratingHost {
   readonly #context: NodeContext;
   #node: ClusterNode | undefined;
   /** The node while it enters a cluster, which may still fail. */
@@ -81,6 +83,10 @@ export class LocalNode implements LocalNodeHost {
 
   get isMember(): boolean {
     return this.#node !== undefined;
+  }
+
+  get member(): ClusterNode | undefined {
+    return this.#node;
   }
 
   get attachments(): ContainerAttachments | undefined {
@@ -155,6 +161,41 @@ export class LocalNode implements LocalNodeHost {
       await this.#node!.untilNetworked(NETWORKED_TIMEOUT_MS);
       return { ...joined, networkProblems: [...this.#node!.networkProblems] };
     });
+  }
+
+  takeOver(membership: Membership, certificate: NodeCertificate, requested: RequestedAddresses): Promise<void> {
+    return this.#serialize(async () => {
+      if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
+      const { listen = "", advertise = "", dataPath = "" } = requested;
+      const given = this.#requestedAddresses({ listenAddr: listen, advertiseAddr: advertise, dataPathAddr: dataPath });
+      const addresses = addressSettings(addressesToJoin(given, hostInterfaces()));
+      const settings = { ...this.#context.flags.start.settings, ...addresses, ...membership.settings };
+      await this.#enterCluster({ ...membership, settings }, (node) => node.enter(certificate));
+    });
+  }
+
+  adopt(writeState: (stateDir: string) => Promise<unknown>): Promise<void> {
+    return this.#serialize(async () => {
+      if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
+      await writeState(this.#context.state.path);
+      this.#freeControlSocket();
+      try {
+        await this.#start();
+      } catch (error) {
+        await this.#abandon();
+        throw error;
+      }
+    });
+  }
+
+  /** Removes a node that could not be started from a state that exists elsewhere too. */
+  async #abandon(): Promise<void> {
+    const { state, log } = this.#context;
+    const node = this.#node;
+    this.#node = undefined;
+    await node?.stopForGood();
+    if (node) await leaveCluster(state, node.membership, log);
+    else removeClusterState(state);
   }
 
   leave(isForced: boolean): Promise<void> {

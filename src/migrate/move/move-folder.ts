@@ -16,7 +16,7 @@ export interface MoveRecord {
   readonly wasManager: boolean;
   readonly availability: Availability;
   /** The worker that manages the cluster while its only manager moves. */
-  readonly standInId?: string;
+  readonly standIn?: { readonly id: string; readonly name: string };
   /** The managers' addresses, "HOST:PORT" each. */
   readonly managers: readonly string[];
   /** The roots that the node trusted, in PEM. */
@@ -44,7 +44,7 @@ export interface SavedSwarm {
   /** The swarm's specification, as the engine's API has it. */
   readonly spec: unknown;
   /** A digest for each object of the cluster as it was imported, by its kind and name. */
-  readonly objects?: Readonly<Record<string, string>>;
+  readonly objects: Readonly<Record<string, string>>;
 }
 
 export class MoveFolder {

@@ -31,8 +31,8 @@ export interface MoveOutline {
   readonly goal: Side;
   readonly isOnlyHost: boolean;
   readonly wasManager: boolean;
-  /** The host name of the worker that manages the cluster meanwhile. */
-  readonly standIn?: string | undefined;
+  /** The worker that manages the cluster meanwhile. */
+  readonly standIn?: { readonly name: string };
 }
 
 /** Lists the steps of a whole move in their order. */
@@ -61,7 +61,7 @@ export function describeStep(step: Step, { goal, isOnlyHost, standIn }: MoveOutl
     case "hold":
       return "Hold services at their volumes";
     case "promote-stand-in":
-      return `Promote ${standIn}, which manages the cluster meanwhile`;
+      return `Promote ${standIn?.name}, which manages the cluster meanwhile`;
     case "demote":
       return "Demote this node";
     case "drain":
@@ -77,7 +77,7 @@ export function describeStep(step: Step, { goal, isOnlyHost, standIn }: MoveOutl
     case "promote":
       return "Promote this node";
     case "demote-stand-in":
-      return `Demote ${standIn}`;
+      return `Demote ${standIn?.name}`;
     case "services":
       return "Wait for the services";
     case "spread":

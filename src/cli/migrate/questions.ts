@@ -1,0 +1,51 @@
+/** Asks the user of a move for consent, and for the secrets that the host cannot read itself. */
+import { ClientError } from "../../client/failure.js";
+import { FatalError } from "../../migrate/fatal-error.js";
+import { checkedUnlockKey } from "../cluster/unlock.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { checkedJoinToken, readJoinToken } from "../swarm/join-token-source.js";
+
+/** @throws CommandError unless the user agrees, or has done so with --yes */
+export async function confirm({ flags, terminal }: Invocation): Promise<void> {
+  if (flags.yes === true) return;
+  if (!terminal.input.isTerminal) throw new UsageError("nothing was changed: add --yes to go on without a terminal");
+  terminal.writeError("Go on? [y/N] ");
+  const { value: answer } = await terminal.input.bytes()[Symbol.asyncIterator]().next();
+  if (!/^y(es)?$/i.test(String(answer).trim())) throw new CommandError("nothing was changed");
+}
+
+/** Reads the token of --token-file at once, so that a wrong file is reported before anything changes; without the flag it asks when the token is needed. */
+export async function tokenSource({ flags, terminal }: Invocation): Promise<() => Promise<string>> {
+  if (flags.tokenFile !== undefined) {
+    const token = await readJoinToken(new FlagReader(flags), terminal);
+    return async () => token;
+  }
+  const where = 'run "docker swarm join-token -q manager" or "tsctl join-token -q manager" on a manager';
+  return once(async () => {
+    if (!terminal.input.isTerminal) {
+      throw new FatalError(`a worker needs the manager join token to move: ${where}, and give it with --token-file`);
+    }
+    terminal.writeError("A worker needs the manager join token to move. A manager shows it with\n");
+    terminal.writeError('"docker swarm join-token -q manager" or "tsctl join-token -q manager".\n');
+    return checkedJoinToken(await terminal.readSecret("Enter manager join token: "));
+  });
+}
+
+export function unlockKeySource({ terminal }: Invocation): () => Promise<string> {
+  return once(async () =>
+    checkedUnlockKey(await terminal.readSecret("Enter the unlock key of Docker's saved state: ")),
+  );
+}
+
+/** A step that fails is repeated, but its question is not. */
+function once(ask: () => Promise<string>): () => Promise<string> {
+  let answer: Promise<string> | undefined;
+  return () => {
+    answer ??= ask().catch((error: unknown) => {
+      throw error instanceof ClientError ? new FatalError(error.message) : error;
+    });
+    return answer;
+  };
+}

@@ -1,0 +1,4 @@
+import { ClientError } from "../client/failure.js";
+
+/** An error of a move that another attempt would meet again. */
+export class FatalError extends ClientError {}

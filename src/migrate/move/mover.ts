@@ -1,0 +1,212 @@
+/** Carries out the move that a host's record describes, from wherever it stands. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { listNodes, listServices, listTasks } from "../../client/objects.js";
+import { FatalError } from "../fatal-error.js";
+import { areHoldsWanted, placeHolds, releaseHolds } from "../holds.js";
+import { spreadTasks } from "../spread.js";
+import { takeSurvey } from "../survey.js";
+import { daemonInfo, observeHost, type ThisHost } from "../this-host.js";
+import { dockerManages } from "./docker-side.js";
+import type { MoveFolder, MoveRecord } from "./move-folder.js";
+import { type Action, type ClusterFacts, enter, type HostFacts, nextStep } from "./next-step.js";
+import { Progress, type ProgressOptions, StepTimeoutError } from "./progress.js";
+import { missingServices } from "./returning-services.js";
+import type { Step } from "./steps.js";
+import { runningTaskContainers, stopTaskContainers } from "./task-containers.js";
+import { tswarmManages } from "./tswarm-side.js";
+import type { Way } from "./way.js";
+
+export interface MoverOptions extends ProgressOptions {
+  readonly record: MoveRecord;
+  readonly folder: MoveFolder;
+  readonly way: Way;
+  readonly daemon: Connection;
+  readonly engine: ThisHost["engine"];
+}
+
+export interface MoveOutcome {
+  /** The services that have fewer tasks than before the move, each with the reason. */
+  readonly missing: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** How long a new leader may take to pin the volumes that it finds in use. */
+const PIN_TIMEOUT_MS = 20_000;
+
+export class Mover {
+  readonly #progress: Progress;
+  readonly #warnings: string[] = [];
+
+  constructor(private readonly options: MoverOptions) {
+    const { reporter, folder } = options;
+    const begin = (step: Step) => {
+      folder.saveRecord({ ...folder.record()!, step });
+      reporter.begin(step);
+    };
+    this.#progress = new Progress({ ...options, reporter: { ...reporter, begin } });
+  }
+
+  /** @throws ClientError when a step fails or takes too long; the record stays, so that the move can be continued or reversed */
+  async run(): Promise<MoveOutcome> {
+    const { record, folder, way } = this.options;
+    if (!record.isOnlyHost && (await this.#host()).side !== record.goal) await this.#hold();
+    await this.#until(() => this.#advance());
+    const missing = await this.#waitForServices();
+    if (record.availability === Availability.PAUSE) await this.#until(() => this.#pause());
+    if (!record.isOnlyHost) {
+      if (missing.length === 0 && record.availability === Availability.ACTIVE) await this.#spread();
+      await this.#release();
+    }
+    this.#progress.end();
+    folder.finish();
+    if (record.isOnlyHost && record.goal === "docker") folder.removeSwarm();
+    return { missing, warnings: [...this.#warnings, ...(await way.end())] };
+  }
+
+  #until(attempt: () => Promise<string | undefined>): Promise<void> {
+    return this.#progress.until(attempt, () => this.options.way.reconnect());
+  }
+
+  /** Does the work of a step with a manager, again where it fails. */
+  async #step(step: Step, work: (connection: Connection) => Promise<void>): Promise<void> {
+    this.#progress.at(step);
+    await this.#until(async () => void (await work(await this.#connect())));
+  }
+
+  async #hold(): Promise<void> {
+    const { record, reporter } = this.options;
+    // A host on neither side has been drained already.
+    if ((await this.#host()).side === undefined) return;
+    await this.#step("hold", async (connection) => {
+      const survey = await takeSurvey(connection);
+      if (!areHoldsWanted(survey, this.#nodeIn(survey.nodes), record.goal)) return;
+      for (const name of await placeHolds(connection, survey)) reporter.note(`${name} stays at its volume`);
+    });
+  }
+
+  /** Takes the next step towards the other side. @returns what it waits for; undefined when the node has arrived */
+  async #advance(): Promise<string | undefined> {
+    const { record } = this.options;
+    const host = await this.#host();
+    const next = host.side ? nextStep(record, ...(await this.#facts(host))) : enter(record);
+    if (!next) return undefined;
+    this.#progress.at(next.step);
+    if (next.action) await this.#perform(next.action, host);
+    return next.waitsFor;
+  }
+
+  async #perform(action: Action, host: ThisHost): Promise<void> {
+    const { way, record, engine } = this.options;
+    switch (action.kind) {
+      case "update-node":
+        return updateNode(await way.connect(host), action.node, action.change);
+      case "stop-containers":
+        return stopTaskContainers(engine, record.nodeId);
+      case "leave":
+        return way.leave(host, record);
+      case "enter":
+        return way.enter(host, record);
+    }
+  }
+
+  async #facts(host: ThisHost): Promise<[HostFacts, ClusterFacts]> {
+    const { way, record, engine, daemon } = this.options;
+    const connection = await way.connect(host);
+    const isLeaving = host.side !== record.goal;
+    const [nodes, tasks, containers] = await Promise.all([
+      listNodes(connection),
+      isLeaving ? listTasks(connection, { nodeIds: [record.nodeId] }) : [],
+      isLeaving ? runningTaskContainers(engine, record.nodeId) : [],
+    ]);
+    if (connection.staleMs > 0) throw new ClientError("the managers have no leader");
+    const own =
+      host.side === "docker"
+        ? { manages: dockerManages(host), isConnected: host.engineInfo.Swarm.LocalNodeState === "active" }
+        : { manages: await tswarmManages(daemon, host.daemon!), isConnected: host.daemon!.knowsPeers !== false };
+    return [
+      { ...own, side: host.side!, containers: containers.length },
+      { node: this.#nodeIn(nodes), standIn: nodes.find(({ id }) => id === record.standIn?.id), tasks },
+    ];
+  }
+
+  async #waitForServices(): Promise<readonly string[]> {
+    this.#progress.at("services");
+    let missing: readonly string[] | undefined;
+    try {
+      await this.#until(async () => {
+        const connection = await this.#connect();
+        const serviceIds = Object.keys(this.options.record.running);
+        const [services, tasks] = await Promise.all([listServices(connection), listTasks(connection, { serviceIds })]);
+        missing = missingServices({ services, tasks }, this.options.record.running);
+        return missing.length > 0 ? missing.join(", ") : undefined;
+      });
+    } catch (error) {
+      // A service that stays away must not keep the move from ending: its cause may be another.
+      if (!(error instanceof StepTimeoutError) || !missing) throw error;
+    }
+    return missing ?? [];
+  }
+
+  async #pause(): Promise<undefined> {
+    const connection = await this.#connect();
+    await updateNode(connection, this.#nodeIn(await listNodes(connection)), { availability: Availability.PAUSE });
+  }
+
+  #spread(): Promise<void> {
+    const { record, signal, reporter } = this.options;
+    return this.#step("spread", async (connection) => {
+      this.#warnings.push(...(await spreadTasks(connection, record.nodeId, { signal, onProgress: reporter.note })));
+    });
+  }
+
+  #release(): Promise<void> {
+    const { record, reporter, now } = this.options;
+    const endMs = now() + PIN_TIMEOUT_MS;
+    this.#progress.at("release");
+    return this.#until(async () => {
+      const connection = await this.#connect();
+      const survey = await takeSurvey(connection);
+      if (areHoldsWanted(survey, this.#nodeIn(survey.nodes), record.goal)) return undefined;
+      const { released, kept } = await releaseHolds(connection, survey);
+      for (const name of released) reporter.note(`${name} needs its constraint no longer`);
+      if (kept.length === 0) return undefined;
+      if (now() < endMs) return `the volumes of ${kept.join(", ")} to be pinned`;
+      this.#warnings.push(`the constraint stays on ${kept.join(", ")}, since no pin holds the volumes yet`);
+      return undefined;
+    });
+  }
+
+  async #connect(): Promise<Connection> {
+    return this.options.way.connect(await this.#host());
+  }
+
+  /** @throws ClientError while tswarmd does not answer, since it may be the node all the same */
+  async #host(): Promise<ThisHost> {
+    const { daemon, engine, record, folder } = this.options;
+    const info = await daemonInfo(daemon);
+    if (!info) throw new ClientError("tswarmd does not run");
+    const host = await observeHost(engine, info);
+    if (host.nodeId === "" || host.nodeId === record.nodeId) return host;
+    throw new FatalError(
+      `this host is node ${host.nodeId} now, but the move was that of node ${record.nodeId}: remove ${folder.path}`,
+    );
+  }
+
+  #nodeIn(nodes: readonly Node[]): Node {
+    const { nodeId } = this.options.record;
+    const node = nodes.find(({ id }) => id === nodeId);
+    if (!node)
+      throw new FatalError(`node ${nodeId} was removed from the cluster: this host can only join as a new one`);
+    return node;
+  }
+}
+
+/** When another client was faster, the call fails and the step is planned again. */
+async function updateNode(connection: Connection, node: Node, change: Partial<NodeSpec>): Promise<void> {
+  const spec = { ...node.spec!, ...change };
+  await connection.call(ControlService.updateNode, { nodeId: node.id, nodeVersion: node.meta?.version, spec });
+}

@@ -1,0 +1,44 @@
+/** Finds what has changed in a cluster since its state was imported, which a return to the saved state would lose. Pure. */
+import { createHash } from "node:crypto";
+import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { nodeName } from "../../client/objects.js";
+import type { Survey } from "../survey.js";
+
+type Digests = Readonly<Record<string, string>>;
+type Named = { readonly id: string; readonly spec: { readonly annotations: Annotations | undefined } | undefined };
+
+/** Gives each object a digest of what users can change, by its kind and name. It is the same whichever kind of manager answers. */
+export function objectDigests({ cluster, nodes, services, networks, secrets, configs }: Survey): Digests {
+  const named = <Found extends Named>(kind: string, objects: readonly Found[], partOf: (object: Found) => unknown) =>
+    objects.map((object) => [`${kind} ${object.spec?.annotations?.name}`, [object.id, partOf(object)]] as const);
+  const labels = ({ spec }: Named) => spec?.annotations?.labels;
+  const entries = [
+    // A rollback changes the version too.
+    ...named("service", services, ({ specVersion }) => specVersion?.index ?? 0),
+    ...named("network", networks, labels),
+    ...named("secret", secrets, labels),
+    ...named("config", configs, labels),
+    ...nodes.map((node) => [`node ${nodeName(node)}`, [node.id, labels(node)]] as const),
+    ["the cluster's settings", cluster.spec] as const,
+    ["the join tokens", cluster.rootCa?.joinTokens] as const,
+  ];
+  return Object.fromEntries(entries.map(([name, part]) => [name, digest(part)]));
+}
+
+/** Names the objects that were created, changed or removed. */
+export function changedObjects(before: Digests, now: Digests): readonly string[] {
+  return Object.keys({ ...before, ...now })
+    .filter((name) => before[name] !== now[name])
+    .sort();
+}
+
+/** Maps have no order on the wire. */
+function digest(value: unknown): string {
+  const sorted = (_key: string, part: unknown) =>
+    typeof part === "object" && part !== null && !Array.isArray(part)
+      ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : part;
+  return createHash("sha256")
+    .update(JSON.stringify(value, sorted) ?? "")
+    .digest("hex");
+}

@@ -1,0 +1,119 @@
+/** Moves the only host of a swarm: tswarmd imports a copy of Docker's state, and the way back restores that copy. */
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
+import { LocalMigrationService } from "../../api/generated/tswarm/v1/migration.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { makeFolder } from "../../security/at-rest/durable-folder.js";
+import { replaceFileSync } from "../../security/at-rest/replace-file.js";
+import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
+import { readDockerKeyFile } from "../docker-state/key-file.js";
+import { unlockedKeyFile } from "../docker-state/sealed.js";
+import { checkDockerState } from "../docker-state/takeover.js";
+import { FatalError } from "../fatal-error.js";
+import { connectAsManager, dockerUnlockKey } from "../own-manager.js";
+import { takeSurvey } from "../survey.js";
+import type { ThisHost } from "../this-host.js";
+import { copyDockerState, leaveDocker, restoreDocker } from "./docker-side.js";
+import type { MoveFolder, MoveRecord } from "./move-folder.js";
+import { objectDigests } from "./object-digests.js";
+import { DAEMON_TIMEOUT_MS, leaveTswarm } from "./tswarm-side.js";
+import type { Way } from "./way.js";
+
+export interface OnlyHostOptions {
+  readonly daemon: Connection;
+  readonly folder: MoveFolder;
+  /** A folder that does not outlive a reboot, for the unlock key while no manager runs. */
+  readonly secretFolder: string;
+  /** Gets the unlock key of the saved state from the user. */
+  readonly askForUnlockKey: () => Promise<string>;
+}
+
+export class OnlyHost implements Way {
+  #open: { readonly side: ThisHost["side"]; readonly connection: Connection } | undefined;
+
+  constructor(private readonly options: OnlyHostOptions) {}
+
+  async connect(host: ThisHost): Promise<Connection> {
+    if (this.#open && this.#open.side === host.side) return this.#open.connection;
+    this.reconnect();
+    const connection = await connectAsManager(host);
+    if (!connection) throw new ClientError("the manager on this host does not answer");
+    this.#open = { side: host.side, connection };
+    return connection;
+  }
+
+  reconnect(): void {
+    this.#open?.connection.close();
+    this.#open = undefined;
+  }
+
+  async leave(host: ThisHost): Promise<void> {
+    const { daemon, folder } = this.options;
+    const connection = await this.connect(host);
+    if (host.side === "tswarm") {
+      // Nothing is ended before the saved state is known to open.
+      const { unlockKey } = await connection.call(CAService.getUnlockKey, {});
+      await this.#prove(unlockKey.length > 0 ? formatUnlockKey(unlockKey) : undefined);
+      return leaveTswarm(daemon);
+    }
+    folder.removeSwarm();
+    const objects = objectDigests(await takeSurvey(connection));
+    const { Spec: spec } = await host.engine.json<{ readonly Spec: unknown }>({ path: "/swarm" });
+    await copyDockerState(host, folder.dockerState);
+    await this.#prove(await dockerUnlockKey(host));
+    folder.saveSwarm({ spec, objects });
+    await leaveDocker(host, true);
+  }
+
+  async enter(host: ThisHost, { goal }: MoveRecord): Promise<void> {
+    const { daemon, folder } = this.options;
+    const saved = folder.swarm();
+    if (!saved) throw new FatalError(`this host has left its swarm by another command: remove ${folder.path}`);
+    const unlockKey = this.#rememberedKey() ?? (await this.#prove(undefined));
+    if (goal === "docker") {
+      await leaveTswarm(daemon);
+      const keyFile = unlockKey ? await unlockedKeyFile(folder.dockerState, unlockKey) : undefined;
+      return restoreDocker(host, folder.dockerState, saved.spec, keyFile);
+    }
+    await leaveDocker(host, true);
+    await daemon.call(LocalMigrationService.import, { dockerState: folder.dockerState, unlockKey }, DAEMON_TIMEOUT_MS);
+  }
+
+  async end(): Promise<readonly string[]> {
+    this.reconnect();
+    rmSync(this.options.secretFolder, { recursive: true, force: true });
+    return [];
+  }
+
+  /**
+   * Reads the whole saved state, and remembers the key that opens it.
+   * @param present the cluster's unlock key, which may have been rotated since the state was saved
+   * @returns that key; "" for a state that is not locked
+   */
+  async #prove(present: string | undefined): Promise<string> {
+    const { folder, secretFolder } = this.options;
+    const key = readDockerKeyFile(folder.dockerState).isLocked ? await this.#keyThatOpens(present) : "";
+    const { store } = await checkDockerState(folder.dockerState, key || undefined);
+    if (store.isTorn) throw new ClientError("Docker was writing its log while it was copied");
+    await makeFolder(secretFolder);
+    replaceFileSync(join(secretFolder, "unlock-key"), key);
+    return key;
+  }
+
+  async #keyThatOpens(present: string | undefined): Promise<string> {
+    const open = (key: string) => unlockedKeyFile(this.options.folder.dockerState, key).then(() => key);
+    const known = present === undefined ? undefined : await open(present).catch(() => undefined);
+    return known ?? open(await this.options.askForUnlockKey());
+  }
+
+  #rememberedKey(): string | undefined {
+    try {
+      return readFileSync(join(this.options.secretFolder, "unlock-key"), "utf8");
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,17 @@
+import type { Connection } from "../../client/connection.js";
+import type { ThisHost } from "../this-host.js";
+import type { MoveRecord } from "./move-folder.js";
+
+/** What differs between the move of one host among several and that of an only host. Each method may be repeated. */
+export interface Way {
+  /** Returns a connection with a manager's rights. @throws ClientError */
+  connect(host: ThisHost): Promise<Connection>;
+  /** Called when a call has failed, so that the next one may take another path. */
+  reconnect(): void;
+  /** Saves what the other side needs, and takes the host out of the cluster. */
+  leave(host: ThisHost, record: MoveRecord): Promise<void>;
+  /** Brings a host that is on neither side to the goal's. */
+  enter(host: ThisHost, record: MoveRecord): Promise<void>;
+  /** Removes what the move has needed, also after a move that was not begun. @returns warnings */
+  end(): Promise<readonly string[]>;
+}

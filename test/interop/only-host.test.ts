@@ -1,0 +1,46 @@
+/** A swarm of one host moves by an import of Docker's state, and returns to that state. */
+import test from "ava";
+import { describeStep, stepsOf } from "../../src/migrate/move/steps.js";
+import { MovingHosts } from "./moving-hosts.js";
+import { withHosts } from "./with-hosts.js";
+
+for (const flags of [[], ["--autolock"]]) {
+  test.serial(`the only host moves there and back, also when killed: swarm init ${flags.join(" ")}`, (t) =>
+    withHosts(t, "oh", { hosts: ["m"] }, async (cluster, swarm) => {
+      const hosts = new MovingHosts(cluster, swarm);
+      await swarm.form(["m"], [], ...flags);
+      await hosts.prepare();
+      await swarm.docker("m", ["secret", "create", "password", "-"], "correct horse");
+      await hosts.createService("m", "reader", "--secret", "password", "--mount", "type=tmpfs,target=/data");
+      await hosts.exec("m", "db", "echo kept >/data/row");
+      const facts = async () => ({
+        nodes: await hosts.nodes("m"),
+        token: await hosts.docker("m", "swarm", "join-token", "--quiet", "manager"),
+        unlockKey: flags.length > 0 && (await hosts.docker("m", "swarm", "unlock-key", "--quiet")),
+        data: await hosts.exec("m", "reader", "cat /run/secrets/password; wget -qO- http://db/row"),
+      });
+      const before = await facts();
+      t.is(before.data, "correct horsekept");
+      const finish = async (...args: string[]) => {
+        const { status, output } = await hosts.migrate("m", [...args, "--yes"]);
+        if (status !== 0) throw new Error(output);
+        t.is((await swarm.nodeId("m")) === "", args[0] === "host");
+        t.deepEqual(await facts(), before);
+      };
+      const outline = { goal: "tswarm", isOnlyHost: true, wasManager: true } as const;
+      const killed = stepsOf(outline).map((step) => ({ signalAt: `${describeStep(step, outline)} ...` }));
+      for (const at of killed) {
+        await hosts.migrate("m", ["host", "--yes"], at);
+        await finish("back");
+      }
+      for (const at of killed) await hosts.migrate("m", ["host", "--yes"], at);
+      await finish("host");
+
+      await hosts.docker("m", "network", "create", "--driver", "overlay", "later");
+      const refused = await hosts.migrate("m", ["back", "--yes"]);
+      t.is(refused.status, 1);
+      t.regex(refused.output.replace(/\s+/g, " "), /lacks the changes to network later: add --discard-changes/);
+      await finish("back", "--discard-changes");
+    }),
+  );
+}
