@@ -2,18 +2,21 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import { type DockerLimit, networkLimits, serviceLimits } from "../model/docker-limits.js";
+import { type DockerLimit, networkLimits, newServiceLimits, serviceLimits } from "../model/docker-limits.js";
 import { isDockerNode } from "../model/labels/node-labels.js";
-import { namesByText } from "../model/load-balancing.js";
+import { hostnamesText } from "../model/load-balancing.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";
 
-/** Lists Docker's nodes that are managers, or are about to be. */
+/** Whether a node is Docker's and is a manager, or is about to be one. */
+export function isDockerManager({ role, spec, description }: Node): boolean {
+  return (role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER) && isDockerNode(description);
+}
+
 export function dockerManagers(read: StoreReader): readonly Node[] {
-  const isManager = ({ role, spec }: Node) => role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
-  return read.all("node").filter((node) => isManager(node) && isDockerNode(node.description));
+  return read.all("node").filter(isDockerManager);
 }
 
 /** @param what a feature, as the subject of a sentence @throws StatusError (FAILED_PRECONDITION) while the cluster has a Docker manager */
@@ -21,7 +24,7 @@ export function checkNoDockerManager(read: StoreReader, what: string, effect: st
   const managers = dockerManagers(read);
   if (managers.length === 0) return;
   throw failedPrecondition(
-    `${what} needs tswarm on all managers, because ${effect}: run "tsctl migrate host" on ${namesOf(managers)} first`,
+    `${what} needs tswarm on all managers, because ${effect}: run "tsctl migrate host" on ${hostnamesText(managers)} first`,
   );
 }
 
@@ -31,24 +34,12 @@ export function checkNoDockerManager(read: StoreReader, what: string, effect: st
  * @throws StatusError (FAILED_PRECONDITION)
  */
 export function checkServiceUnderDocker(read: StoreReader, serviceId: string, spec: ServiceSpec): void {
-  refuse(read, newLimits(read, serviceId, spec));
+  refuse(read, newServiceLimits(spec, read.get("service", serviceId)?.spec));
 }
 
 /** Refuses a new network while a Docker manager could lead. @throws StatusError (FAILED_PRECONDITION) */
 export function checkNetworkUnderDocker(read: StoreReader, spec: NetworkSpec): void {
   refuse(read, networkLimits({ spec }));
-}
-
-/** Reports what a service newly asks for, and Docker's nodes or managers in this cluster will ignore. */
-export function dockerWarnings(read: StoreReader, serviceId: string, spec: ServiceSpec): readonly string[] {
-  return newLimits(read, serviceId, spec).flatMap(({ what, lackedBy, effect, isHarmless }) => {
-    if (!isHarmless) return [];
-    const nodes =
-      lackedBy === "manager"
-        ? dockerManagers(read)
-        : read.all("node").filter(({ description }) => isDockerNode(description));
-    return nodes.length === 0 ? [] : [`${what} is unknown to Docker on ${namesOf(nodes)}: ${effect}`];
-  });
 }
 
 /** Refuses to make one of Docker's nodes a manager while a feature is in use that it cannot honor. @throws StatusError (FAILED_PRECONDITION) */
@@ -68,16 +59,7 @@ function* harmfulUses(read: StoreReader): Iterable<string> {
   for (const { volumes } of MOVES.all(read).filter(isUnderWay)) yield `volume ${volumes[0]?.name} is moving`;
 }
 
-function newLimits(read: StoreReader, serviceId: string, spec: ServiceSpec): readonly DockerLimit[] {
-  const known = serviceLimits(read.get("service", serviceId)?.spec).map(({ what }) => what);
-  return serviceLimits(spec).filter(({ what }) => !known.includes(what));
-}
-
 function refuse(read: StoreReader, limits: readonly DockerLimit[]): void {
   const limit = limits.find(({ isHarmless }) => !isHarmless);
   if (limit) checkNoDockerManager(read, limit.what, limit.effect);
-}
-
-function namesOf(nodes: readonly Node[]): string {
-  return [...namesByText(nodes.map((node) => [hostnameOf(node), ""])).values()].join();
 }

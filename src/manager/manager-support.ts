@@ -7,13 +7,15 @@ import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
-import { type Feature, hasFeature } from "../model/labels/node-labels.js";
+import { type Feature, hasFeature, isDockerNode } from "../model/labels/node-labels.js";
 import { ALGORITHM_LABEL, algorithmOf, driverChoiceOf } from "../model/load-balancing.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
+import { checkDockerManager, checkNoDockerManager } from "./docker-support.js";
+import { isDrained } from "./task-life.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";
 import { serviceName } from "./volumes/task-demand.js";
@@ -22,18 +24,21 @@ export function knowsPins(node: Node | undefined): boolean {
   return hasFeature(node?.description, "volume-pins");
 }
 
-/** Lists the host names of the managers, and of the nodes about to become managers, that lack a feature. @param selfId this manager's node */
+/** Lists the host names of the managers, and of the nodes about to become managers, whose tswarm lacks a feature. @param selfId this manager's node */
 export function outdatedManagers(read: StoreReader, selfId: string, feature: Feature): readonly string[] {
   const isManager = ({ role, spec }: Node) => role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
-  const others = read.all("node").filter((node) => isManager(node) && node.id !== selfId);
+  // The temporary identity of `tsctl migrate` is drained, and neither registers nor joins Raft.
+  const isIdentity = (node: Node) => isDrained(node) && !node.description && !node.managerStatus;
+  const others = read.all("node").filter((node) => isManager(node) && !isIdentity(node) && node.id !== selfId);
   return others
-    .filter(({ description }) => !hasFeature(description, feature))
+    .filter(({ description }) => !hasFeature(description, feature) && !isDockerNode(description))
     .map(hostnameOf)
     .sort();
 }
 
 /** @param what the feature, as the subject of a sentence @throws StatusError (FAILED_PRECONDITION) */
 export function checkManagers(read: StoreReader, selfId: string, feature: Feature, what: string): void {
+  checkNoDockerManager(read, what, "Docker's managers ignore it");
   const outdated = outdatedManagers(read, selfId, feature);
   if (outdated.length === 0) return;
   throw failedPrecondition(
@@ -47,9 +52,13 @@ export function checkReadOnlySocket(read: StoreReader, serviceId: string, spec: 
   checkManagers(read, selfId, "task-sockets", `the label ${READ_ONLY_SOCKET_LABEL}`);
 }
 
-/** Refuses to promote a node of an earlier release while such a feature is in use. @throws StatusError (FAILED_PRECONDITION) */
+/** Refuses to promote a node of an earlier release, or of Docker's, while such a feature is in use. @throws StatusError (FAILED_PRECONDITION) */
 export function checkPromotion(read: StoreReader, node: Node): void {
   if (!node.description) return;
+  if (isDockerNode(node.description)) {
+    checkDockerManager(read, node);
+    return;
+  }
   const what =
     (knowsPins(node) ? undefined : useOfPins(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??

@@ -52,6 +52,12 @@ export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLim
   return [...ofTask(spec?.task), ...ofLabels(spec), ...ofPlacement(spec)];
 }
 
+/** Lists the limits that a change adds to a service. @param before undefined for a new service */
+export function newServiceLimits(spec: ServiceSpec, before: ServiceSpec | undefined): readonly DockerLimit[] {
+  const known = serviceLimits(before).map(({ what }) => what);
+  return serviceLimits(spec).filter(({ what }) => !known.includes(what));
+}
+
 /** Lists the limits of a network, which need not have been allocated yet. */
 export function networkLimits(network: Partial<Pick<Network, "spec" | "ipam">>): readonly DockerLimit[] {
   return [...ofEncryption(network.spec?.driverConfig?.options ?? {}), ...ofAddresses(network)];

@@ -2,9 +2,12 @@
  * Which socket a container gets for its bind mount of `/var/run/docker.sock`. Stack files expect the swarm's API there, which only tswarm's socket has.
  * Services of earlier releases got the engine's own and keep it, so the manager marks the others with a label that clients do not see. The module is pure.
  */
+
 import { posix } from "node:path";
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
+import { isMadeByDocker } from "./labels/task-label.js";
 import { containerOf } from "./workload.js";
 
 /** A container label that chooses the socket: `tswarm` or `engine`. */
@@ -45,6 +48,11 @@ export function needsTswarmSocket(labels: Labels, mounts: readonly Mount[]): boo
 /** Whether the labels of a stored service make tswarm's socket its default. */
 export function hasSocketMark(labels: Labels | undefined): boolean {
   return labels?.[SOCKET_MARK_LABEL] !== undefined;
+}
+
+/** Whether a task gets tswarm's socket unless a label chooses. Under Docker the engine's socket has the swarm's API, so its tasks expect that. */
+export function expectsSwarmSocket(task: Task): boolean {
+  return hasSocketMark(task.serviceAnnotations?.labels) || isMadeByDocker(task);
 }
 
 /**

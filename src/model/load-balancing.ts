@@ -1,4 +1,5 @@
 /** Reads the labels that choose the cluster's load balancer and a service's algorithm, and what nodes report about both. */
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
 import { ALGORITHMS_LABEL } from "./labels/node-labels.js";
@@ -63,4 +64,9 @@ export function namesByText(nodes: readonly (readonly [name: string, text: strin
       return [text, names.slice(0, MAX_NAMED).join(", ") + more];
     }),
   );
+}
+
+/** Names nodes in one line: "h1, h2 and 3 more". */
+export function hostnamesText(nodes: readonly Node[]): string {
+  return namesByText(nodes.map(({ id, description }) => [description?.hostname || id, ""])).get("") ?? "";
 }

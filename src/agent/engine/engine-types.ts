@@ -26,8 +26,19 @@ export interface EngineInfo {
   readonly DriverStatus?: readonly (readonly string[])[] | null;
   readonly Containerd?: { readonly Address?: string } | null;
   readonly Plugins?: { readonly Volume?: readonly string[] | null; readonly Log?: readonly string[] | null };
+  /** The answer of `GET /plugins`, which the agent adds: those of `docker plugin install` are not among the others. */
+  readonly ManagedPlugins?: readonly ManagedPlugin[];
+  /** The engine's `labels`, each as "name=value". */
+  readonly Labels?: readonly string[] | null;
   /** The engine's `node-generic-resources`. */
   readonly GenericResources?: readonly EngineResource[] | null;
+}
+
+export interface ManagedPlugin {
+  readonly Name: string;
+  readonly Enabled: boolean;
+  /** The types are such as "docker.volumedriver/1.0". */
+  readonly Config?: { readonly Interface?: { readonly Types?: readonly string[] | null } };
 }
 
 export interface EngineResource {

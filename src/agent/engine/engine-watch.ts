@@ -9,7 +9,7 @@ import type { Log } from "../../log/log.js";
 import { backOffMs, type Clock } from "../worker/clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
-import type { ContainerSummary, EngineEvent, EngineInfo } from "./engine-types.js";
+import type { ContainerSummary, EngineEvent, EngineInfo, ManagedPlugin } from "./engine-types.js";
 
 export interface EngineWatchOptions {
   readonly client: EngineClient;
@@ -219,7 +219,15 @@ export class EngineWatch {
    */
   async #refresh(): Promise<void> {
     const { client, engineTimeoutMs: timeoutMs } = this.#options;
-    const info = await client.json<EngineInfo>({ path: "/info", timeoutMs });
+    const [own, managed] = await Promise.all([
+      client.json<EngineInfo>({ path: "/info", timeoutMs }),
+      // An engine without this route, or a policy that forbids it, leaves the node without such plugins.
+      client.json<readonly ManagedPlugin[] | null>({ path: "/plugins", timeoutMs }).catch((error: unknown) => {
+        if (error instanceof EngineError && error.status !== NO_ANSWER) return null;
+        throw error;
+      }),
+    ]);
+    const info = { ...own, ManagedPlugins: managed ?? [] };
     this.#options.onInfo?.(info);
     this.#isCurrent = this.#isFollowing;
     this.#setState({ kind: "available", info });
@@ -275,6 +283,8 @@ function sameState(a: EngineState, b: EngineState): boolean {
       info.LiveRestoreEnabled,
       info.Plugins?.Volume,
       info.Plugins?.Log,
+      info.ManagedPlugins?.map(({ Name, Enabled }) => `${Name} ${Enabled}`).sort(),
+      info.Labels,
       info.GenericResources,
       info.CDISpecDirs,
     ]);

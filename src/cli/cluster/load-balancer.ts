@@ -1,4 +1,5 @@
 /** Waits until the nodes have taken the cluster's choice of a load balancer, and says which of them do not use it. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -8,10 +9,11 @@ import { poll } from "../../client/poll.js";
 import {
   CLUSTER_CHOICE_LABEL,
   hasFeature,
+  isDockerNode,
   LOAD_BALANCER_LABEL,
   LOAD_BALANCER_PROBLEM_LABEL,
 } from "../../model/labels/node-labels.js";
-import { algorithmOf, type DriverChoice, namesByText } from "../../model/load-balancing.js";
+import { algorithmOf, type DriverChoice, hostnamesText, namesByText } from "../../model/load-balancing.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
@@ -69,6 +71,13 @@ export async function requireNewManagers(connection: Connection, what: string): 
     ({ role, description }) => role === NodeRole.MANAGER && description && !hasFeature(description, "load-balancing"),
   );
   if (older.length === 0) return;
+  const dockers = older.filter(({ description }) => isDockerNode(description));
+  if (dockers.length > 0) {
+    const where = visible(hostnamesText(dockers));
+    throw new CommandError(
+      `${what} needs tswarm on all managers, and Docker runs on ${where}: run "tsctl migrate host" there first`,
+    );
+  }
   const names = visible(older.map(nodeName).sort().join(", "));
   throw new CommandError(`${what} needs this release of tswarm on all managers: upgrade ${names} first`);
 }

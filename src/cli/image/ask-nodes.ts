@@ -5,7 +5,7 @@ import { RpcError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { byName } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { askEachNode, type NodeLocation } from "../ask-each-node.js";
 
 export interface LocatedImage extends NodeImage, NodeLocation {}
@@ -48,6 +48,7 @@ export async function askNodes(
 /** Calls one node. @throws ClientError, also when the node or a manager is too old */
 async function ask(node: Node, name: string, call: (nodeId: string) => Promise<Answer>): Promise<Answer> {
   if (!node.description) throw new ClientError(`node ${name} has not reported yet`);
+  if (isDockerNode(node.description)) throw new ClientError(`node ${name} runs Docker: use docker on that host`);
   if (!hasFeature(node.description, "image-access"))
     throw new ClientError(`node ${name} runs an older tswarm: upgrade it`);
   try {

@@ -1,4 +1,5 @@
-/** Finds what users should know about volumes before a service is created or changed. */
+/** Finds what users should know about volumes, and about Docker's nodes, before a service is created or changed. */
+
 import { posix } from "node:path";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -6,6 +7,7 @@ import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js"
 import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
+import { dockerWarnings } from "../docker-warnings.js";
 import { outdatedError, unlessOutdated } from "./pins.js";
 
 /** A service that is about to be created or changed. */
@@ -34,11 +36,12 @@ export async function volumeWarnings(
   change: ServiceChange,
   options: CheckOptions,
 ): Promise<readonly string[]> {
-  const [ofLeader, ofImage] = await Promise.all([
+  const [ofLeader, ofImage, ofDocker] = await Promise.all([
     askLeader(connection, change, options),
     imageWarnings(change, options),
+    dockerWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return [...ofLeader, ...ofImage, ...misplacedLabels(change)];
+  return [...ofLeader, ...ofImage, ...ofDocker, ...misplacedLabels(change)];
 }
 
 async function askLeader(

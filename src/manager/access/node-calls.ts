@@ -12,9 +12,11 @@ import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import type { Log } from "../../log/log.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import type { Method } from "../../rpc/proxy/raw-service.js";
 import { contextOf, statusOf } from "../../rpc/server-call.js";
 import {
+  failedPrecondition,
   invalidArgument,
   notFound,
   resourceExhausted,
@@ -145,6 +147,9 @@ export class NodeCalls implements NodeCaller {
     const node = this.#options.store.view((read) => read.get("node", nodeId));
     if (!node) throw notFound(`node ${nodeId} not found`);
     const nodeName = node.description?.hostname || nodeId;
+    if (isDockerNode(node.description)) {
+      throw failedPrecondition(`node ${nodeName} runs Docker, which takes no such requests: use docker on that host`);
+    }
     if (node.status?.state === NodeState.DOWN) throw unavailable(`node ${nodeName} is down`);
     let count = 0;
     for (const open of this.#open.values()) if (open.nodeId === nodeId) count++;

@@ -80,6 +80,8 @@ export class AddressAllocations<K extends AddressedKind> {
     const conflicts: (HeldAddress & { readonly reason: string })[] = [];
     const allocation = this.#rules.allocationOf(object);
     eachAddress(allocation, (networkId, address) => {
+      // Docker lists an empty virtual IP for a network that is local to the nodes.
+      if (address === "") return;
       try {
         this.#pools.claimAddress(networkId, address);
       } catch (error) {

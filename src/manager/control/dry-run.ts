@@ -9,6 +9,7 @@ import type {
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { checkNetworkUnderDocker, checkServiceUnderDocker } from "../docker-support.js";
 import { checkReadOnlySocket } from "../manager-support.js";
 import { checkSteps } from "../pre-start/step-checks.js";
 import type { ControlContext } from "./context.js";
@@ -44,6 +45,7 @@ export function checkChanges(
   for (const network of networks) {
     attempt("network", network, () => {
       checkNetworkSpec(network.spec!);
+      checkNetworkUnderDocker(read, network.spec!);
       checkNetworkConflicts(network.spec!, read.all("network"));
       checkWireguardPortIsFree(network.spec!, read);
     });
@@ -57,6 +59,7 @@ export function checkChanges(
 /** Validates a service and stores it, with the ports that it asks for in place of those that it has. @throws StatusError */
 function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: CheckContext): void {
   checkServiceSpec(service.spec!, clusterPorts, read.get("service", service.id)?.spec);
+  checkServiceUnderDocker(read, service.id, service.spec!);
   checkSteps(read, service.id, service.spec!, nodeId);
   checkReadOnlySocket(read, service.id, service.spec!, nodeId);
   checkAlgorithm(read, service.id, service.spec!, nodeId);

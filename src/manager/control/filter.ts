@@ -25,14 +25,13 @@ export function fitsFilters(filters: CommonFilters | undefined, object: Named): 
   );
 }
 
-/** The filters of secrets and configs. As in SwarmKit, names are an alternative to prefixes: swarmctl asks for an argument as both a name and an id. */
+/** The filters of secrets and configs. As in SwarmKit, names and prefixes are alternatives: clients ask for an argument as both a name and an id. */
 export function fitsPayloadFilters(filters: CommonFilters | undefined, object: Named): boolean {
-  const hasPrefixes = filters && filters.idPrefixes.length + filters.namePrefixes.length > 0;
-  if (!hasPrefixes || filters.names.length === 0) return fitsFilters(filters, object);
-  return (
-    fitsFilters({ ...filters, names: [] }, object) ||
-    fitsFilters({ ...filters, idPrefixes: [], namePrefixes: [] }, object)
-  );
+  if (!filters) return true;
+  const given = (["names", "namePrefixes", "idPrefixes"] as const).filter((key) => filters[key].length > 0);
+  const ofLabels = { ...filters, names: [], namePrefixes: [], idPrefixes: [] };
+  if (given.length === 0) return fitsFilters(ofLabels, object);
+  return given.some((key) => fitsFilters({ ...ofLabels, [key]: filters[key] }, object));
 }
 
 /** Returns true when `fits` holds for one of the values, or when there are no values. */

@@ -14,7 +14,8 @@ import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
-import { isOver } from "../task-life.js";
+import { checkNetworkUnderDocker, dockerManagers } from "../docker-support.js";
+import { isOver, isWanted } from "../task-life.js";
 import { type ControlContext, control, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
 import { checkNetworkConflicts, checkNetworkSpec } from "./validation/network-spec.js";
@@ -50,6 +51,7 @@ async function createNetwork(
   checkNetworkSpec(spec);
   const id = newObjectId(random);
   await store.update((tx) => {
+    checkNetworkUnderDocker(tx, spec);
     checkNetworkConflicts(spec, tx.all("network"));
     checkWireguardPortIsFree(spec, tx);
     tx.create("network", Network.fromPartial({ id, spec }));
@@ -72,7 +74,9 @@ async function removeNetwork({ store }: ControlContext, request: RemoveNetworkRe
     }
     const [service] = tx.find("service", "network", network.id);
     if (service) throw failedPrecondition(`network ${name} is in use by service ${service.spec?.annotations?.name}`);
-    const task = tx.find("task", "network", network.id).find((one) => !isOver(one));
+    // Our own clients wait for tasks that are stopping. Docker's managers do not, and `docker stack rm` does not come back for the network.
+    const awaitsStops = dockerManagers(tx).length === 0;
+    const task = tx.find("task", "network", network.id).find((one) => !isOver(one) && (awaitsStops || isWanted(one)));
     if (task) throw failedPrecondition(`network ${name} is in use by task ${task.id}`);
     tx.remove("network", network.id);
   });

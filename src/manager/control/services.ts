@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   type CreateServiceRequest,
   type GetServiceRequest,
@@ -18,6 +19,7 @@ import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service
 import { withSocketMark } from "../../model/docker-socket.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten, withRecords } from "../../model/service-images.js";
+import { isSameEndpoint, withStoredForm } from "../../model/task-meaning.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -25,6 +27,7 @@ import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
+import { checkServiceUnderDocker, dockerManagers } from "../docker-support.js";
 import type { ImageWrite, Resolution } from "../images/image-resolver.js";
 import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
 import { checkReadOnlySocket } from "../manager-support.js";
@@ -48,7 +51,7 @@ import { checkFilesExist } from "./validation/file-references.js";
 import { checkAlgorithm } from "./validation/load-balancing.js";
 import { checkId } from "./validation/name.js";
 import { checkNodeLocalUse } from "./validation/network-use.js";
-import { checkServiceSpec } from "./validation/service-spec.js";
+import { checkServiceSpec, hasSameRuntime } from "./validation/service-spec.js";
 import { checkNamedTemplates } from "./validation/templates.js";
 import { checkWireguardPort } from "./validation/wireguard-port.js";
 import { checkEffect } from "./validation/without-effect.js";
@@ -91,6 +94,7 @@ export async function createService(
   if (!request.spec) throw invalidArgument("invalid argument: service spec is missing");
   const asked = asWritten(request.spec);
   checkServiceSpec(asked, context.clusterPorts);
+  store.view((read) => checkServiceUnderDocker(read, "", asked));
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
   store.view((read) => checkReadOnlySocket(read, "", asked, context.nodeId));
   store.view((read) => checkAlgorithm(read, "", asked, context.nodeId));
@@ -135,6 +139,7 @@ export async function updateService(
   if (rollback === Rollback.NONE) {
     if (!written) throw invalidArgument("invalid argument: service spec is missing");
     checkServiceSpec(written, context.clusterPorts, stored?.spec);
+    store.view((read) => checkServiceUnderDocker(read, serviceId, written));
     store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
     store.view((read) => checkReadOnlySocket(read, serviceId, written, context.nodeId));
     store.view((read) => checkAlgorithm(read, serviceId, written, context.nodeId));
@@ -155,7 +160,9 @@ export async function updateService(
     if (!asked) throw failedPrecondition(`service ${name} does not have a previous spec`);
     if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
     if (asked.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
-    const spec = checkReferences(serviceId, withCredentials(asked, request, service), tx);
+    const checked = checkReferences(serviceId, withCredentials(asked, request, service), tx);
+    if (isRollback) checkServiceUnderDocker(tx, serviceId, checked);
+    const spec = !isRollback && dockerManagers(tx).length > 0 ? withStoredForm(checked, service.spec) : checked;
     const nowMs = store.clock.now();
     const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
     const isRefresh = !isRollback && hasCredentials && differInCredentialsOnly(spec, service.spec!);
@@ -236,7 +243,10 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
     task: spec.task && { ...spec.task, networks: byId(spec.task.networks) },
     networks: byId(spec.networks),
   };
-  checkNodeLocalUse(resolved, read);
+  const stored = read.get("service", serviceId)?.spec;
+  // Docker stores combinations that are refused here, and such a service must still be scaled.
+  const isKnown = stored && hasSameRuntime(resolved, stored) && isSameEndpoint(resolved.endpoint, stored.endpoint);
+  if (!isKnown || !isDeepStrictEqual(resolved.task?.networks, stored.task?.networks)) checkNodeLocalUse(resolved, read);
   return resolved;
 }
 

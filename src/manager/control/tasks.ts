@@ -9,15 +9,22 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { taskName } from "../../model/labels/task-label.js";
 import { runtimeName } from "../../model/workload.js";
 import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { redactTask } from "../registry-credentials.js";
+import { evict } from "../scheduler/eviction.js";
+import { isOnNode } from "../task-life.js";
+import { isExclusive } from "../volumes/slot-rules.js";
+import { restartElsewhere } from "../volumes/users.js";
 import { type ControlContext, control, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
 import { checkId } from "./validation/name.js";
+
+const REMOVED = "removed on request";
 
 export function taskMethods(context: ControlContext): Methods {
   return {
@@ -41,7 +48,7 @@ function listTasks({ store }: ControlContext, { filters }: ListTasksRequest): Li
       (task) =>
         fitsFilters(filters, {
           id: task.id,
-          name: task.annotations?.name ?? "",
+          name: taskName(task),
           labels: task.serviceAnnotations?.labels ?? {},
         }) &&
         anyOf(filters?.serviceIds, (id) => task.serviceId === id) &&
@@ -78,12 +85,23 @@ function upToDateCheck(read: StoreReader): (task: Task) => boolean {
   };
 }
 
-/** Removes a task; its service creates another one in its place. */
-async function removeTask({ store }: ControlContext, { taskId }: RemoveTaskRequest): Promise<RemoveTaskResponse> {
+/**
+ * Removes a task. Its node stops it gracefully, and its service gets another one in its place. A task that must not run beside its replacement stays
+ * in the history, because only its record tells when it has ended.
+ */
+async function removeTask(
+  { store, random }: ControlContext,
+  { taskId }: RemoveTaskRequest,
+): Promise<RemoveTaskResponse> {
   checkId("task", taskId);
   await store.update((tx) => {
-    if (!tx.get("task", taskId)) throw notFound(`task ${taskId} not found`);
-    tx.remove("task", taskId);
+    const task = tx.get("task", taskId);
+    if (!task) throw notFound(`task ${taskId} not found`);
+    const service = isOnNode(task) ? tx.get("service", task.serviceId) : undefined;
+    const isAwaited = service !== undefined && isExclusive(tx, service, task.slot);
+    if (service?.spec?.mode?.$case === "replicated") restartElsewhere(tx, taskId, REMOVED, random, store.clock.now());
+    else if (isAwaited) evict(tx, task, REMOVED);
+    if (!isAwaited) tx.remove("task", taskId);
   });
   return {};
 }

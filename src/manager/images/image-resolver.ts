@@ -1,9 +1,11 @@
 /** Resolves the tags of a specification before it is stored, so that all tasks of a revision run the same image, whichever client wrote it. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ImageReport } from "../../api/generated/tswarm/v1/service_images.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { type ImageRecord, type ImageRecords, recordText } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
@@ -84,7 +86,7 @@ export class ImageResolver {
 
   async #resolve(write: ImageWrite, share: Share): Promise<Resolution> {
     const { kept, lookUps } = planResolution(write.written, write.stored, write.options);
-    const nodes = lookUps.length === 0 ? [] : this.#store.view((read) => read.all("node")).filter(hasEngine);
+    const nodes = lookUps.length === 0 ? [] : this.#store.view((read) => nodesWithImages(read.all("node")));
     const outcomes = await Promise.all(
       lookUps.map(
         async (lookUp): Promise<Outcome & { readonly lookUp: TagLookUp }> => ({
@@ -151,6 +153,15 @@ export class ImageResolver {
       .filter((node) => looksImagesUp(node) && (fitting.has(node.id) || node.role === NodeRole.MANAGER))
       .sort((a, b) => rank(a) - rank(b));
   }
+}
+
+/** Returns the nodes that may have an image, unless none can be asked. Docker's nodes never answer, and a tag that they may have is not refused. */
+function nodesWithImages(all: readonly Node[]): readonly Node[] {
+  const ours = all.filter(hasEngine);
+  const dockers = all.filter(
+    ({ description, status }) => isDockerNode(description) && status?.state !== NodeState.DOWN,
+  );
+  return ours.length === 0 ? [] : [...ours, ...dockers];
 }
 
 /** While no node has an engine, a service keeps what it has. */

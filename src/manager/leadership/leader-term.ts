@@ -23,6 +23,8 @@ import { compareSecret } from "../control/payloads.js";
 import type { ClusterPort } from "../control/validation/endpoint-spec.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
+import { DockerForms } from "../docker-forms.js";
+import { markDockerServices } from "../docker-sockets.js";
 import { imageNeedsService } from "../images/image-needs.js";
 import { ImageResolver } from "../images/image-resolver.js";
 import { KeyManager } from "../keymanager/key-manager.js";
@@ -181,6 +183,7 @@ export class LeaderTerm implements Term {
     await bootstrapCluster(store, random, nodeId, () => this.#newCluster());
     await addNodeLocalNetworks(store, random, log);
     await adoptCluster(store);
+    await markDockerServices(store);
     if (this.#ended) return;
     this.registrar.start();
     this.#relay.start();
@@ -194,6 +197,7 @@ export class LeaderTerm implements Term {
     const work = loop(
       // The constraint enforcer comes first, so that the reason is written on a task before the task is replaced.
       new ConstraintEnforcer(store),
+      new DockerForms(store),
       new StepRunner(store, random),
       new ServiceOrchestrator({ store, clock, random }),
       new Allocator({ store, clock, subnetSources: subnetSources(store), log }),

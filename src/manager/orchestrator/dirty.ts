@@ -1,9 +1,11 @@
 /** Decides whether a task still matches the specification of its service. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { stateOf } from "../task-life.js";
@@ -33,7 +35,7 @@ export class DirtyCheck {
   isDirty(task: Task, node: Node | undefined): boolean {
     if (task.specVersion !== undefined && task.specVersion.index === this.#service.specVersion?.index) return false;
     const difference = this.#compare(task.spec);
-    if (difference === "different" || !this.#sameEndpoint(task.endpoint?.spec)) return true;
+    if (difference === "different" || !this.#hasEndpoint(task)) return true;
     if (difference === "equal") return false;
     // Once the image is pulled, it does not matter which registry credentials were used.
     const hasImage = stateOf(task) >= TaskState.READY && stateOf(task) <= TaskState.RUNNING;
@@ -45,8 +47,12 @@ export class DirtyCheck {
     return getOrAdd(this.#specs, spec, () => compareSpecs(spec && meaningOf(spec), meaningOf(this.#spec)));
   }
 
-  #sameEndpoint(spec: EndpointSpec | undefined): boolean {
-    return getOrAdd(this.#endpoints, spec, () => isSameEndpoint(spec, this.#service.spec?.endpoint));
+  #hasEndpoint(task: Task): boolean {
+    const wanted = this.#service.spec?.endpoint;
+    // Docker gives a task no endpoint where it has nothing to allocate, as with DNS round robin.
+    if (!task.endpoint && isMadeByDocker(task)) return !wanted?.ports.length;
+    const spec = task.endpoint?.spec;
+    return getOrAdd(this.#endpoints, spec, () => isSameEndpoint(spec, wanted));
   }
 }
 

@@ -161,7 +161,7 @@ export class ServiceReconciler {
       drainTimeoutMs: drainTimeoutMs(service.spec),
       volumes: cluster.volumesOf?.(service),
     };
-    const rules = new ServiceRules(service, (id) => view.node(id), this.#rules);
+    const rules = new ServiceRules(service, (id) => view.node(id), this.#rules, view.network);
     this.#rules = rules;
     const timers: ServiceTimer[] = [];
     yield* this.#updateTallies(keys, rules, view, timers);

@@ -1,6 +1,9 @@
 /** The rules that one version of a service sets for its tasks. They are computed anew when the service changes. */
-import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
+import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { whyNotOnDocker } from "../../model/docker-limits.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
@@ -22,12 +25,20 @@ export class ServiceRules implements SlotRules, ProgressRules {
   readonly #check: DirtyCheck;
   readonly #nodeOf: (id: string) => Node | undefined;
   readonly #constraints: readonly Constraint[];
+  readonly #networkOf: (id: string) => Network | undefined;
+  #avoidsDocker: boolean | undefined;
 
   /**
    * Derives the rules from a service.
    * @param before earlier rules of the same service, whose cached comparisons are kept if the specification is the same
    */
-  constructor(service: Service, nodeOf: (id: string) => Node | undefined, before?: ServiceRules) {
+  constructor(
+    service: Service,
+    nodeOf: (id: string) => Node | undefined,
+    before?: ServiceRules,
+    networkOf: (id: string) => Network | undefined = () => undefined,
+  ) {
+    this.#networkOf = networkOf;
     this.service = service;
     this.update = updateInProgress(service);
     this.lastUpdate = lastUpdate(service);
@@ -46,7 +57,15 @@ export class ServiceRules implements SlotRules, ProgressRules {
   }
 
   fits(node: Node): boolean {
-    return nodeMatches(this.#constraints, node);
+    if (!nodeMatches(this.#constraints, node)) return false;
+    if (!isDockerNode(node.description)) return true;
+    const spec = specOf(this.service);
+    this.#avoidsDocker ??=
+      whyNotOnDocker(
+        spec,
+        spec.networks.map(({ target }) => this.#networkOf(target)),
+      ) !== undefined;
+    return !this.#avoidsDocker;
   }
 
   isClean(task: Task): boolean {

@@ -1,4 +1,4 @@
-import type { Cluster, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Cluster, Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isHeldBack } from "../pre-start/task-source.js";
@@ -13,6 +13,7 @@ export interface ServiceStoreView extends ClusterContext {
   task(id: string): Task | undefined;
   tasksOf(serviceId: string): readonly Task[];
   nodes(): readonly Node[];
+  readonly network?: (id: string) => Network | undefined;
   volumesOf?(service: Service): SlotVolumes | undefined;
   /** Whether the service's specification waits for its pre-start steps. */
   isHeldBack?(service: Service): boolean;
@@ -29,6 +30,7 @@ export function serviceStoreView(store: Store, nowMs: number): ServiceStoreView 
     historyLimit: view((read) => historyLimitOf(read.all("cluster")[0])),
     node: (id) => view((read) => read.get("node", id)),
     nodes: () => view((read) => read.all("node")),
+    network: (id) => view((read) => read.get("network", id)),
     task: (id) => view((read) => read.get("task", id)),
     isObsolete: (task) => view((read) => isObsolete(task, read)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),

@@ -6,7 +6,7 @@ import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labe
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { encryptionAdvice } from "../../model/node-encryption.js";
 import type { ClusterState } from "./cluster-state.js";
-import { ENCRYPTION, HOST_ACCESS, PLUGINS } from "./filters.js";
+import { DOCKER, ENCRYPTION, HOST_ACCESS, PLUGINS } from "./filters.js";
 import { hasPlugin, type NeededPlugin } from "./plugins.js";
 import type { Requirements } from "./requirements.js";
 
@@ -25,7 +25,12 @@ const cache = new WeakMap<ClusterState, CachedAdvice>();
  */
 export function adviceFor(
   refusals: ArrayLike<number>,
-  { hostAccess, plugins, encryptions }: Pick<Requirements, "hostAccess" | "plugins" | "encryptions">,
+  {
+    hostAccess,
+    plugins,
+    encryptions,
+    notOnDocker,
+  }: Pick<Requirements, "hostAccess" | "plugins" | "encryptions" | "notOnDocker">,
   state: ClusterState,
 ): string | undefined {
   const lookups: (readonly [key: string, ask: (nodes: readonly Node[]) => string | undefined])[] = [
@@ -39,14 +44,15 @@ export function adviceFor(
       (one) => [`encryption ${one}`, (nodes: readonly Node[]) => encryptionAdvice(one, nodes)] as const,
     ),
   ];
-  if (lookups.length === 0) return undefined;
+  const ofDocker = refusals[DOCKER] ? `Docker does not support ${notOnDocker}` : undefined;
+  if (lookups.length === 0) return ofDocker;
   const known = cachedAdvice(state);
   for (const [key, ask] of lookups) {
     if (!known.has(key)) known.set(key, ask([...state.entries()].flatMap(({ node }) => node ?? [])));
     const advice = known.get(key);
     if (advice !== undefined) return advice;
   }
-  return undefined;
+  return ofDocker;
 }
 
 function cachedAdvice(state: ClusterState): CachedAdvice["advice"] {

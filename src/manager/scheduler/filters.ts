@@ -4,6 +4,7 @@
  */
 
 import { deniesHostAccess } from "../../model/host-access.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import { fitsPlatform, nodeMatches } from "./constraint.js";
 import type { NodeEntry } from "./node-entry.js";
@@ -60,6 +61,13 @@ export const FILTERS: readonly Filter[] = [
     explain: (count) => `host access disabled on ${nodes(count)}`,
   },
   {
+    name: "Docker",
+    looksAt: "facts",
+    concerns: ({ notOnDocker }) => notOnDocker !== undefined,
+    accepts: ({ node }) => !isDockerNode(node!.description),
+    explain: (count) => `needs tswarm, but Docker runs on ${nodes(count)}`,
+  },
+  {
     name: "plugins",
     looksAt: "facts",
     concerns: ({ plugins }) => plugins.length > 0,
@@ -113,6 +121,9 @@ export const FILTERS: readonly Filter[] = [
 
 /** The number of the filter that checks for `--no-host-access`. */
 export const HOST_ACCESS = FILTERS.findIndex(({ name }) => name === "host access");
+
+/** The number of the filter that keeps tasks off Docker's nodes. */
+export const DOCKER = FILTERS.findIndex(({ name }) => name === "Docker");
 
 /** The number of the filter that checks the plugins of a node's engine. */
 export const PLUGINS = FILTERS.findIndex(({ name }) => name === "plugins");

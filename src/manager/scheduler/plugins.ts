@@ -9,7 +9,7 @@ import {
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
-import { type Feature, hasFeature, IPV6_LABEL, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
@@ -76,6 +76,8 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
   if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
+  // On Docker's nodes the engine's own socket has the swarm's API.
+  if (plugin.type === "Socket" && isDockerNode(description)) return true;
   // tswarm's agents list the drivers of the predefined networks for Docker's scheduler, but create no other networks with them.
   if (plugin.type === "Network" && plugin.name !== "overlay" && isTswarmAgent(description)) return false;
   return !description?.engine || isAmong(plugin, description.engine.plugins);

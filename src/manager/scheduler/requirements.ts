@@ -1,6 +1,8 @@
 /** Reads what a task requires of its node, once for all tasks that require the same. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { hostAccessOf } from "../../model/host-access.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { type Constraint, ConstraintError, parseConstraints } from "./constraint.js";
@@ -21,6 +23,8 @@ export interface Requirements {
   readonly plugins: readonly NeededPlugin[];
   /** The first setting that gives the task access to its host; undefined when it has none. */
   readonly hostAccess?: string | undefined;
+  /** The feature for which Docker's nodes must not run the task; undefined when they may. */
+  readonly notOnDocker?: string | undefined;
   /** Whether the task has IPv6 addresses. */
   readonly needsIpv6: boolean;
   /** What the task's networks are encrypted with; empty when none is encrypted. */
@@ -46,6 +50,10 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
   const platforms = placement?.platforms ?? [];
   const plugins = neededPlugins(task);
   const hostAccess = hostAccessOf(task);
+  const notOnDocker = whyNotOnDocker(
+    task.spec,
+    task.networks.map(({ network }) => network),
+  )?.what;
   const isIpv6 = needsIpv6(task);
   const encryptions = neededEncryptions(task);
   const spread = spreadLabels(placement?.preferences ?? []);
@@ -57,7 +65,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     !constraints ||
     isIpv6;
   if (!asksForMore && constraints.length + platforms.length + spread.length === 0) {
-    const key = JSON.stringify([strategy, plugins, hostAccess]);
+    const key = JSON.stringify([strategy, plugins, hostAccess, notOnDocker]);
     return (
       plain.get(key) ??
       remember({
@@ -68,6 +76,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
         platforms,
         plugins,
         hostAccess,
+        notOnDocker,
         needsIpv6: false,
         encryptions,
         spread,
@@ -83,6 +92,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     platforms,
     plugins,
     hostAccess,
+    notOnDocker,
     isIpv6,
     encryptions,
     spread,
@@ -96,6 +106,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     platforms,
     plugins,
     hostAccess,
+    notOnDocker,
     needsIpv6: isIpv6,
     encryptions,
     spread,

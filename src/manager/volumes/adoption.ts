@@ -1,12 +1,16 @@
 /** Brings pins in line with the tasks that run. A task may have been placed before an upgrade, by an older leader, or while its service was not pinned. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, VolumeCopy, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { createdMs } from "../orchestrator/slot.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
 import { isWanted, stateOf } from "../task-life.js";
+import { hasContainer } from "./pin-plan.js";
 import { heldBy, including, KEPT_START_FIRST, MOVES, newPin, nodeNameOf, PINS } from "./records.js";
 import { isUnpinned, pinnedUses, startsFirst } from "./slot-rules.js";
 import { pinnedFor, serviceName } from "./task-demand.js";
@@ -38,12 +42,41 @@ async function introducePins(store: Store): Promise<void> {
 export function adoptTask(tx: RecordWriter, taskId: string): void {
   const task = tx.get("task", taskId);
   const service = task && tx.get("service", task.serviceId);
-  if (!task || !service || !hasRun(task)) return;
+  if (!task || !service) return;
   for (const use of volumeUses(task)) {
     const before = PINS.get(tx, use.name);
-    const pin = adopted(before ?? newPin(use.name), use, task, service, tx);
+    const known = before ?? newPin(use.name);
+    const pin =
+      followingDocker(known, use, task, service, tx) ?? (hasRun(task) && adopted(known, use, task, service, tx));
     if (pin && pin !== before) PINS.put(tx, pin);
   }
+}
+
+/**
+ * Docker's leaders know no pins, so a volume's data is where the last of their tasks has run, even if that has stopped or the pin names another node.
+ * @returns undefined when the task is not that one, or when an operator or another service has a say
+ */
+function followingDocker(
+  pin: VolumePin,
+  use: VolumeUse,
+  task: Task,
+  service: Service,
+  read: StoreReader,
+): VolumePin | undefined {
+  if (!isMadeByDocker(task) || !hasContainer(task) || task.desiredState === TaskState.REMOVE) return undefined;
+  if (volumeBinding(use, service.spec) !== "pinned" || isUnpinned(pin) || pin.isReleased || pin.moveId !== "") {
+    return undefined;
+  }
+  const holders = pin.nodeId === "" ? pin.copies : [holderCopy(pin, read)];
+  if (holders.some(({ services }) => services.some((name) => name !== serviceName(service)))) return undefined;
+  const isLater = (other: Task) =>
+    (!use.isPerSlot || other.slot === task.slot) &&
+    other.desiredState !== TaskState.REMOVE &&
+    // Once our leader has created a task, the pin has had its chance to follow, and may have been changed on purpose since.
+    (!isMadeByDocker(other) || hasContainer(other)) &&
+    createdMs(other) > createdMs(task);
+  if (read.find("task", "service", service.id).some(isLater) || isScalingDown(task, use, read)) return undefined;
+  return { ...pinnedFor(heldBy(pin, read, task.nodeId), use, service), hasData: true };
 }
 
 /** Whether the task is known to have come up. One that was stopped before says nothing about its volumes. */
@@ -69,7 +102,7 @@ function adopted(
   }
   if (pin.nodeId === task.nodeId) return pin.hasData ? undefined : { ...pin, hasData: true };
   if (binding === "shared" || !isCurrent || pin.moveId !== "") return undefined;
-  if (!use.isPerSlot && isScalingDown(task, read)) return undefined;
+  if (isScalingDown(task, use, read)) return undefined;
   const copies = pin.nodeId === "" ? pin.copies : [holderCopy(pin, read)];
   if (pin.nodeId === "" && (pin.isReleased || copies.every(({ services }) => services.length === 0))) {
     return { ...pinnedFor(heldBy(pin, read, task.nodeId), use, service), hasData: true };
@@ -79,7 +112,8 @@ function adopted(
 }
 
 /** Whether other slots of the service still have their tasks, so that it is open which one stays. */
-function isScalingDown(task: Task, read: StoreReader): boolean {
+function isScalingDown(task: Task, use: VolumeUse, read: StoreReader): boolean {
+  if (use.isPerSlot) return false;
   const isRival = (other: Task) => other.slot !== task.slot && isWanted(other) && stateOf(other) <= TaskState.RUNNING;
   return read.find("task", "service", task.serviceId).some(isRival);
 }

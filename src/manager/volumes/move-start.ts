@@ -1,8 +1,10 @@
 /** Checks that a volume can move, chooses what moves with it and where to, and records the move. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -141,6 +143,11 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
       `volume ${name} is on node ${nodeName}, which ${node ? "is not ready" : "was removed"}: nothing can be copied from there`,
     );
   }
+  if (isDockerNode(node.description)) {
+    throw failedPrecondition(
+      `volume ${name} is on node ${nodeName}, which runs Docker: run "tsctl migrate host" there first`,
+    );
+  }
   if (!knowsPins(node)) throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm: upgrade it first`);
   const problem = stayingUser(read, nodeId, names);
   if (problem !== undefined) throw failedPrecondition(problem);
@@ -188,7 +195,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
 function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
   if (node.status?.state !== NodeState.READY) return "is not ready";
   if (!acceptsTasks(node)) return "is drained or paused";
-  if (!knowsPins(node)) return "runs an older tswarm";
+  if (!knowsPins(node)) return isDockerNode(node.description) ? "runs Docker" : "runs an older tswarm";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
   return `has another copy of ${taken}: check it, then run "tsctl volume rm --force --node ${hostnameOf(node)} ${taken}"`;

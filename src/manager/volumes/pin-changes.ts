@@ -1,4 +1,5 @@
 /** The changes of a pin that an operator asks for: choosing a copy, giving the data up, and forgetting a copy that was removed. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -7,6 +8,7 @@ import {
   VolumeCopy,
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -36,13 +38,15 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   const where = `node ${hostnameOf(node)}`;
   const pin = unmoving(tx, name) ?? newPin(name);
   const copy = survey.found.get(nodeId);
-  if (!copy) {
+  // Docker's nodes cannot be asked, so the operator's word counts.
+  const isUnchecked = isDockerNode(node.description);
+  if (!copy && !isUnchecked) {
     if (survey.silent.has(nodeId)) throw failedPrecondition(`${where} did not report whether it has volume ${name}`);
     throw notFound(
       `${where} has no volume ${name}: to move the data there, run "tsctl volume move ${name} --to ${hostnameOf(node)}"`,
     );
   }
-  if (copyKind(copy) !== CopyKind.LOCAL)
+  if (copy && copyKind(copy) !== CopyKind.LOCAL)
     throw failedPrecondition(`volume ${name} on ${where} is remote or per-node, and is never pinned`);
   if (isBeingPutAway(tx, name, nodeId)) {
     throw failedPrecondition(`the copy of volume ${name} on ${where} is left over from a move and is being cleaned up`);
@@ -55,6 +59,7 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
       `task ${taskLabel(task)} restarts there; what it wrote stays in the copy on ${nodeNameOf(tx, task.nodeId)}`,
     );
   }
+  if (isUnchecked) warnings.push(`${where} runs Docker, which creates volume ${name} empty if it is not there`);
   PINS.put(tx, { ...heldBy(pin, tx, nodeId), hasData: true });
   return warnings;
 }

@@ -1,4 +1,5 @@
 /** Decides what a volume's pin is, from what the nodes have said about it. The functions are pure. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -7,6 +8,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { type VolumeUse, volumeBinding, volumeKind, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
 import { isOnNode, isOver, stateOf } from "../task-life.js";
@@ -116,7 +118,11 @@ function copiesOf(pin: VolumePin, { survey, askers, isPatient }: PinQuestion, re
     const known = before.get(nodeId);
     const isAwaited = isPatient && read.get("node", nodeId)?.status?.state !== NodeState.DOWN;
     if (known && (known.kind !== CopyKind.UNKNOWN || pin.isReleased)) copies.push(known);
-    else if (ran.has(nodeId) || (isAwaited && askers.some(isPinned))) copies.push(copy(nodeId, CopyKind.UNKNOWN));
+    else if (isDockerNode(read.get("node", nodeId)?.description)) {
+      // Such a node will never answer, so its tasks tell whether it has a copy.
+      const hasCopy = read.find("task", "node", nodeId).some((task) => hasContainer(task) && mounts(task, pin.name));
+      if (hasCopy) copies.push(copy(nodeId, CopyKind.LOCAL));
+    } else if (ran.has(nodeId) || (isAwaited && askers.some(isPinned))) copies.push(copy(nodeId, CopyKind.UNKNOWN));
   }
   // A service whose own copy was on a node that has been removed must not take that of another service.
   for (const known of before.values()) {
@@ -139,6 +145,11 @@ function nodesThatRan({ service, use, slot }: Asker, read: StoreReader): readonl
   return tasks
     .filter((task) => task.nodeId !== "" && stateOf(task) >= TaskState.ASSIGNED && mounts(task, use.name))
     .map(({ nodeId }) => nodeId);
+}
+
+/** Whether a task's container was created, and its volumes with it. */
+export function hasContainer({ nodeId, status }: Task): boolean {
+  return nodeId !== "" && status?.runtimeStatus?.$case === "container" && status.runtimeStatus.value.containerId !== "";
 }
 
 export function mounts(task: Task, name: string): boolean {

@@ -1,7 +1,10 @@
 /** Says beforehand what a specification means for volumes. It tries the specification out on an overlay of the store, which it leaves as it is. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
+import { hostnamesText } from "../../model/load-balancing.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -110,7 +113,15 @@ function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordW
     labelWarning(volume),
     bindingWarning(volume, proposal, trial),
     isTiedTo(use, service, trial) ? dataWarning(volume, service, trial) : undefined,
+    isTiedTo(use, service, trial) ? dockerWarning(volume, trial) : undefined,
   ].filter((text) => text !== undefined);
+}
+
+/** Warns that a volume is about to get its node although Docker's nodes, which cannot be asked, may have its data. */
+function dockerWarning({ use, earlier, before, pin }: TriedVolume, read: StoreReader): string | undefined {
+  const nodes = read.all("node").filter(({ id, description }) => id !== pin.nodeId && isDockerNode(description));
+  if (earlier || before?.nodeId || nodes.length === 0) return undefined;
+  return `Docker on ${hostnamesText(nodes)} cannot be asked for volume ${use.name}: if its data is there, run "tsctl volume pin ${use.name} --node NODE"`;
 }
 
 function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | undefined {

@@ -1,8 +1,10 @@
 /** Asks the nodes which volumes they have. */
+
 import { status } from "@grpc/grpc-js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";
@@ -11,7 +13,7 @@ import type { NodeCaller } from "../access/own-call.js";
 export interface VolumeSurvey {
   /** The copies, by the id of their node. */
   readonly found: ReadonlyMap<string, NodeVolume>;
-  /** The ids of the nodes that have not answered, or could not ask their engine. */
+  /** The ids of the nodes that have not answered, could not ask their engine, or are Docker's and cannot be asked. */
   readonly silent: ReadonlySet<string>;
 }
 
@@ -65,7 +67,7 @@ export class Surveyor {
     name: string,
     withUsage: boolean,
   ): Promise<{ readonly volumes: readonly NodeVolume[]; readonly isWhole: boolean }> {
-    if (node.status?.state === NodeState.DOWN) return { volumes: [], isWhole: false };
+    if (node.status?.state === NodeState.DOWN || isDockerNode(node.description)) return { volumes: [], isWhole: false };
     // A node that has never connected has run nothing for this cluster, and may never come.
     if (!node.description) return { volumes: [], isWhole: true };
     try {

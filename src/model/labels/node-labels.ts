@@ -59,9 +59,10 @@ export function isTswarmAgent(description: NodeDescription | undefined): boolean
   return description?.engine?.labels[LOAD_BALANCER_LABEL] !== undefined;
 }
 
-/** Whether the node's agent is dockerd. A node that has never registered is neither this nor tswarm's. */
+/** Whether the node's agent is dockerd, which always reports its version. A node that has never registered is neither this nor tswarm's. */
 export function isDockerNode(description: NodeDescription | undefined): boolean {
-  return description?.engine !== undefined && !isTswarmAgent(description);
+  const { engineVersion = "", labels = {} } = description?.engine ?? {};
+  return engineVersion !== "" && !isTswarmAgent(description) && labels[FEATURES_LABEL] === undefined;
 }
 
 /** Returns the version of the node's container engine; without one that of its agent, which the description has in the engine's place. */

@@ -27,6 +27,11 @@ export function taskName(task: Task): string {
   return task.annotations?.name || (service ? `${service}.${task.slot || task.nodeId}.${task.id}` : task.id);
 }
 
+/** Whether one of Docker's leaders created a service's task. They leave its name empty, and tswarm's never have. */
+export function isMadeByDocker({ serviceId, annotations }: Task): boolean {
+  return serviceId !== "" && annotations?.name === "";
+}
+
 /** Returns a task's error. That its slot was given up comes first, because lists cut the text short. */
 export function errorOf({ annotations, status }: Task): string {
   const err = status?.err ?? "";

@@ -2,6 +2,7 @@
  * Describes a service by named fields, which are what two specifications are compared by. Clients write the same in many ways: a default may be there or
  * missing, and lists without an order may have any. Equal fields mean an equal service, and a difference can be shown to people.
  */
+
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { PlacementPreference } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
@@ -19,6 +20,7 @@ import {
 import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/process.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { isJob } from "../../model/service-spec.js";
+import { meaningOf } from "../../model/task-meaning.js";
 import { readWorkload } from "../../model/workload.js";
 import { freeText, type Json, lines, listText, text } from "./field-text.js";
 
@@ -159,7 +161,8 @@ interface Runtime {
 }
 
 function* runtimeFields(task: TaskSpec | undefined, naming: Naming): Iterable<readonly [string, string]> {
-  const workload = readWorkload(task);
+  // dockerd writes a duration that is not set as zero.
+  const workload = readWorkload(task && meaningOf(task));
   if (workload.kind === "other") return;
   const { settings } = workload;
   const stopGracePeriod = workload.spec.stopGracePeriod ?? DEFAULT_GRACE;

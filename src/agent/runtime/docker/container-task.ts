@@ -6,7 +6,7 @@ import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { parseImage } from "../../../model/image-reference.js";
 import { NODE_LABEL, PULL_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../../model/labels/spec-labels.js";
 import { taskLabel, taskName } from "../../../model/labels/task-label.js";
-import { networkOfNode } from "../../../model/node-local-networks.js";
+import { networkOfNode, nodeLocalDriver, predefinedNetwork } from "../../../model/node-local-networks.js";
 import { SECRETS_FOLDER } from "../../../model/process-rules.js";
 import { namedImages } from "../../../model/service-images.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
@@ -47,6 +47,8 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
   if (spec.image === "") fail("the service has no image");
   const { problem } = readHostPrivileges(spec.labels);
   if (problem !== undefined) fail(problem);
+  const unsupported = networkProblem(task);
+  if (unsupported !== undefined) fail(unsupported);
   // Other configs are for the engine itself, which accepts them on Windows only.
   const fileConfigs = spec.configs.filter(({ target }) => target?.$case !== "runtime");
   const name = taskName(task);
@@ -71,6 +73,18 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
     stopGraceMs: Math.max(0, stopGraceMs(task.spec)),
     memoryLimitBytes: resourceLimits(task.spec).memoryBytes,
   };
+}
+
+/** Names a use of networks that only Docker's nodes support, and that Docker's scheduler sends here all the same. */
+function networkProblem({ networks }: Task): string | undefined {
+  const local = networks.find(({ network }) => nodeLocalDriver(network) !== undefined)?.network;
+  if (!local) return undefined;
+  const name = local.spec?.annotations?.name;
+  if (!predefinedNetwork(local))
+    return `network ${name} has the driver ${nodeLocalDriver(local)}, which tswarm does not support`;
+  return networks.length > 1
+    ? `tswarm does not support network ${name} beside other networks or ingress ports`
+    : undefined;
 }
 
 /** Lists the images to pull. Credentials are passed on only for images from the registry that they belong to. */

@@ -33,6 +33,7 @@ import { ContainerController, type ContainerDependencies } from "./container-con
 import { ContainerLogs } from "./container-logs.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
 import { defaultRuntime, followDefaultRuntime } from "./default-runtime.js";
+import { engineLabels, enginePlugins } from "./engine-facts.js";
 import { EngineFitness } from "./engine-fitness.js";
 import { evidentProblem } from "./engine-problems.js";
 import { EngineProof, PROOF_TASK } from "./engine-proof.js";
@@ -89,6 +90,8 @@ export class DockerExecutor implements Executor {
   readonly #taskListeners = new Set<(taskIds: readonly string[]) => void>();
   /** Tasks that had containers when they were last listed. */
   #seen: ReadonlySet<string> = new Set();
+  /** The labels of the engine's owner. They are kept while the engine is away, or tasks with constraints on them would be evicted. */
+  #ownLabels: Readonly<Record<string, string>> = {};
 
   constructor(options: DockerExecutorOptions) {
     const {
@@ -239,10 +242,15 @@ export class DockerExecutor implements Executor {
   describe(): RuntimeDescription {
     const { state } = this.#watch;
     if (state.kind === "away") {
-      return { problem: state.reason, plugins: [], labels: { [ENGINE_PROBLEM_LABEL]: state.reason } };
+      return {
+        problem: state.reason,
+        plugins: [],
+        labels: { ...this.#ownLabels, [ENGINE_PROBLEM_LABEL]: state.reason },
+      };
     }
-    const { ServerVersion: version, Plugins: plugins, CDISpecDirs: cdiFolders } = state.info;
+    const { ServerVersion: version, CDISpecDirs: cdiFolders } = state.info;
     const { allowed } = this.#options;
+    this.#ownLabels = engineLabels(state.info);
     const problem = this.#problem(state.info);
     const named = (type: string, names: readonly string[] | null | undefined): PluginDescription[] =>
       (names ?? []).map((name) => ({ type, name }));
@@ -250,14 +258,17 @@ export class DockerExecutor implements Executor {
       problem,
       generic: engineResources(state.info),
       plugins: [
-        ...named("Volume", plugins?.Volume),
+        ...enginePlugins(state.info),
         ...(Number.parseInt(version, 10) >= FIRST_WITH_IMAGE_MOUNTS ? named("Volume", [IMAGE_VOLUME_DRIVER]) : []),
-        ...named("Log", plugins?.Log),
         ...named(PRIVILEGE_PLUGIN, allowed),
         ...(allowed.includes("devices") && cdiFolders?.length ? named(PRIVILEGE_PLUGIN, [CDI_DEVICES]) : []),
         ...(this.#options.apiSockets ? [SOCKET_PLUGIN] : []),
       ],
-      labels: { [ENGINE_LABEL]: `docker ${version}`, ...(problem && { [ENGINE_PROBLEM_LABEL]: problem }) },
+      labels: {
+        ...this.#ownLabels,
+        [ENGINE_LABEL]: `docker ${version}`,
+        ...(problem && { [ENGINE_PROBLEM_LABEL]: problem }),
+      },
     };
   }
 

@@ -2,7 +2,7 @@
 import { chmodSync, chownSync, statSync, utimesSync } from "node:fs";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { chosenSocket, hasSocketMark, isSocketMount } from "../../../model/docker-socket.js";
+import { chosenSocket, expectsSwarmSocket, isSocketMount } from "../../../model/docker-socket.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
 import type { TaskSockets } from "../../../model/local-sockets.js";
 import { containerOf } from "../../../model/workload.js";
@@ -17,7 +17,7 @@ export interface NodeSockets {
 /** Replaces the source of the task's mounts of the socket. @throws TaskError when the node lacks the socket that a label asks for */
 export function withSocket(task: Task, mounts: readonly Mount[], { engine, api }: NodeSockets): readonly Mount[] {
   if (!mounts.some(isSocketMount)) return mounts;
-  const isDefault = api !== undefined && hasSocketMark(task.serviceAnnotations?.labels);
+  const isDefault = api !== undefined && expectsSwarmSocket(task);
   const choice = chosenSocket(containerOf(task.spec)?.labels ?? {}) ?? (isDefault ? "tswarm" : undefined);
   if (choice === undefined) return mounts;
   const source = { engine, tswarm: api?.full, "read-only": api?.readOnly }[choice];

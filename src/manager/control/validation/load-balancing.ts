@@ -4,7 +4,7 @@ import {
   type NodeDescription,
   NodeStatus_State as NodeState,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, LOAD_BALANCER_LABEL } from "../../../model/labels/node-labels.js";
+import { hasFeature, isDockerNode, LOAD_BALANCER_LABEL } from "../../../model/labels/node-labels.js";
 import {
   type Algorithm,
   algorithmOf,
@@ -71,6 +71,7 @@ export function checkAlgorithm(read: StoreReader, serviceId: string, spec: Servi
 function whyLacking(description: NodeDescription | undefined, algorithm: Algorithm): string | undefined {
   const driver = description?.engine?.labels[LOAD_BALANCER_LABEL];
   if (!description || driver === "none" || hasAlgorithm(description, algorithm)) return undefined;
+  if (isDockerNode(description)) return '(Docker): run "tsctl migrate host" there';
   if (driver === undefined || !hasFeature(description, "load-balancing")) return "(older agent): upgrade tswarm there";
   return `(load balancer ${driver}): ${algorithmRemedy(algorithm, driver)}`;
 }

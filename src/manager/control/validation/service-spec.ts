@@ -1,7 +1,11 @@
 /** This module checks what a service may ask for. Texts are SwarmKit's where its clients show them. */
+import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { GenericResource, Resources } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { asWritten } from "../../../model/service-images.js";
+import { isSameEndpoint, meaningOf } from "../../../model/task-meaning.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
+import { withoutPull } from "../../orchestrator/dirty.js";
 import { ConstraintError, parseConstraints } from "../../scheduler/constraint.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
@@ -26,11 +30,23 @@ export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly Clust
   checkServiceLabels(spec.annotations?.labels, stored?.annotations?.labels);
   checkMode(spec);
   if (!spec.task) throw invalidArgument("TaskSpec: missing task specification");
+  // What Docker or an earlier release has stored may break a rule, and must not keep the service from being scaled or placed.
+  if (!stored || !hasSameRuntime(spec, stored)) checkRuntime(spec.task);
   checkTask(spec.task);
   checkServiceTemplates(spec);
   checkUpdate(spec.update, "update");
   checkUpdate(spec.rollback, "rollback");
-  checkEndpoint(spec.endpoint, clusterPorts);
+  if (!stored || !isSameEndpoint(spec.endpoint, stored.endpoint)) checkEndpoint(spec.endpoint, clusterPorts);
+}
+
+/** Whether two specifications run the same, with the same resources, whatever the manager has added to either. */
+export function hasSameRuntime(a: ServiceSpec, b: ServiceSpec): boolean {
+  const [one, other] = [a, b].map((spec) => {
+    const { task } = asWritten(spec);
+    const { runtime, resources } = task ? withoutPull(meaningOf(task)) : { runtime: undefined, resources: undefined };
+    return [runtime, resources];
+  });
+  return isDeepStrictEqual(one, other);
 }
 
 function checkMode({ mode, update }: ServiceSpec): void {
@@ -57,7 +73,6 @@ function checkCount(count: number, what: string): void {
 }
 
 function checkTask(task: TaskSpec): void {
-  checkRuntime(task);
   checkResources(task.resources?.limits);
   checkResources(task.resources?.reservations);
   checkRestart(task.restart);
