@@ -36,16 +36,21 @@ export function withAllKeys(cluster: Cluster, random: RandomBytes, nowMs: number
   return next;
 }
 
-/** Rotates the keys: returns the cluster with a new key in place of the oldest one of each ring. */
+/**
+ * Rotates the keys: returns the cluster with a new key in place of the oldest one of each ring. The new keys differ in their Lamport times, because
+ * dockerd takes a key for known if it has one of any subsystem with that time.
+ */
 export function withRotatedKeys(cluster: Cluster, random: RandomBytes, nowMs: number): Cluster {
-  return withNewKeys(cluster, random, nowMs, () => true);
+  const [first, second] = SUBSYSTEMS;
+  const half = withNewKeys(cluster, random, nowMs - 1000, (_, subsystem) => subsystem === first);
+  return withNewKeys(half, random, nowMs, (_, subsystem) => subsystem === second);
 }
 
 function withNewKeys(
   cluster: Cluster,
   random: RandomBytes,
   nowMs: number,
-  isWanted: (ring: readonly EncryptionKey[]) => boolean,
+  isWanted: (ring: readonly EncryptionKey[], subsystem: string) => boolean,
 ): Cluster {
   const { networkBootstrapKeys: keys, encryptionKeyLamportClock } = cluster;
   const highest = Math.max(encryptionKeyLamportClock, ...keys.map((key) => key.lamportTime));
@@ -53,7 +58,7 @@ function withNewKeys(
   const others = keys.filter(({ subsystem }) => !isOurs(subsystem));
   const rings = SUBSYSTEMS.flatMap((subsystem) => {
     const ring = ringOf(keys, subsystem);
-    if (!isWanted(ring)) return ring;
+    if (!isWanted(ring, subsystem)) return ring;
     const key = { subsystem, algorithm: Algorithm.AES_128_GCM, key: Buffer.from(random(KEY_BYTES)), lamportTime };
     return [...ring, key].slice(-RING_SIZE);
   });

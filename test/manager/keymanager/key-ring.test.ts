@@ -44,6 +44,14 @@ test("a rotation keeps the newest two keys, drops the oldest and records its tim
   t.is(lastRotationMs(after, laterMs), laterMs);
 });
 
+test("the new keys of a rotation differ in their Lamport times, by which dockerd tells them apart", (t) => {
+  for (const nowMs of [NOW_MS, NOW_MS + ROTATION_MS]) {
+    const rotated = withRotatedKeys(fresh(), randomBytes, nowMs);
+    const [gossip, ipsec] = SUBSYSTEMS.map((subsystem) => ring(rotated, subsystem).at(-1)!.lamportTime);
+    t.not(gossip, ipsec);
+  }
+});
+
 test("keys of other subsystems are kept, and an incomplete ring is filled", (t) => {
   const other = { subsystem: "storage:raft", algorithm: 0, key: Buffer.alloc(16, 1), lamportTime: 7 };
   const [first] = fresh().networkBootstrapKeys;
