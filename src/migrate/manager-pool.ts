@@ -1,6 +1,8 @@
 /** Connects to one of a cluster's managers, of either kind, and to the next one when a call fails. */
+import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Connection, openConnection, RpcError, UnreachableError } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
+import { listNodes } from "../client/objects.js";
 import type { TlsSettings } from "../client/rpc/channel.js";
 import { Status } from "../client/rpc/status.js";
 import type { SocketAddress } from "../client/socket-address.js";
@@ -8,6 +10,8 @@ import type { NodeCertificate } from "../security/node-certificate/node-certific
 
 /** The timeout of one call. It is short, so that a manager that has just been demoted does not hold up a move. */
 const CALL_TIMEOUT_MS = 10_000;
+/** How long a manager is taken for the leader without asking again. */
+const LEADER_CHECK_MS = 1000;
 
 export function tlsOf({ rootPem, certificatePem, keyPem }: NodeCertificate): TlsSettings {
   return { roots: rootPem, certificate: certificatePem, key: keyPem };
@@ -16,6 +20,7 @@ export function tlsOf({ rootPem, certificatePem, keyPem }: NodeCertificate): Tls
 export class ManagerPool {
   #addresses: readonly string[];
   #open: Connection | undefined;
+  #leadsUntilMs = 0;
 
   /** @param addresses "HOST:PORT" each, the best first */
   constructor(
@@ -36,6 +41,23 @@ export class ManagerPool {
   /** Appends the addresses that are new. */
   add(addresses: readonly string[]): void {
     this.#addresses = [...new Set([...this.#addresses, ...addresses])];
+  }
+
+  /**
+   * Returns a connection to the leader; to any manager while there is none. Docker's followers answer from their own store, refuse every write, and
+   * forward nothing.
+   * @throws ClientError when the present manager does not answer
+   */
+  async leader(): Promise<Connection> {
+    if (this.#open && performance.now() < this.#leadsUntilMs) return this.#open;
+    const nodes = await listNodes(this.connection, { roles: [NodeRole.MANAGER] });
+    const address = nodes.find(({ managerStatus }) => managerStatus?.leader)?.managerStatus?.addr;
+    if (address && address !== this.#addresses[0]) {
+      this.close();
+      this.#addresses = [...new Set([address, ...this.#addresses])];
+    }
+    this.#leadsUntilMs = performance.now() + LEADER_CHECK_MS;
+    return this.connection;
   }
 
   /** Turns to the next manager. */

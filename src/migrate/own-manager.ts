@@ -2,7 +2,6 @@
 import { LocalNodeState } from "../api/generated/tswarm/v1/node.js";
 import { type Connection, openConnection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
-import { currentCluster } from "../client/objects.js";
 import { readDockerIdentity } from "./docker-state/identity.js";
 import { ManagerPool, tlsOf } from "./manager-pool.js";
 import { isManager, knownManagers, swarmFolderOf, type ThisHost } from "./this-host.js";
@@ -22,11 +21,12 @@ export async function connectAsManager(host: ThisHost): Promise<Connection | und
   }
   const identity = readDockerIdentity(swarmFolderOf(host), await dockerUnlockKey(host));
   const pool = new ManagerPool(knownManagers(host), tlsOf(identity));
-  await pool.withAny(currentCluster).catch((error: unknown) => {
-    pool.close();
-    throw error;
-  });
-  return pool.connection;
+  return pool
+    .withAny(() => pool.leader())
+    .catch((error: unknown) => {
+      pool.close();
+      throw error;
+    });
 }
 
 /** @throws ClientError when the host's manager waits for the unlock key */

@@ -50,7 +50,7 @@ export class HostByHost implements Way {
     this.#access ??= (await this.#resume(host)) ?? (await this.#issue(host));
     const { pool } = this.#access;
     pool.add(this.#managers(host));
-    return pool.connection;
+    return pool.withAny(() => pool.leader());
   }
 
   reconnect(): void {
@@ -94,9 +94,10 @@ export class HostByHost implements Way {
     if (!access) return [];
     const { pool, ownId } = access;
     try {
-      await pool.withAny(async (connection) => {
+      await pool.withAny(async () => {
         // A removal whose answer was lost has voided the certificate.
-        await removeTemporaryManagers(connection, this.options.nodeId, ownId).catch((error: unknown) => {
+        const removed = pool.leader().then((leader) => removeTemporaryManagers(leader, this.options.nodeId, ownId));
+        await removed.catch((error: unknown) => {
           if (!isDenied(error)) throw error;
         });
       });

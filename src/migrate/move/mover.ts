@@ -122,7 +122,8 @@ export class Mover {
       isLeaving ? listTasks(connection, { nodeIds: [record.nodeId] }) : [],
       isLeaving ? runningTaskContainers(engine, record.nodeId) : [],
     ]);
-    if (connection.staleMs > 0) throw new ClientError("the managers have no leader");
+    if (connection.staleMs > 0 || !nodes.some(({ managerStatus }) => managerStatus?.leader))
+      throw new ClientError("the managers have no leader");
     const own =
       host.side === "docker"
         ? { manages: dockerManages(host), isConnected: host.engineInfo.Swarm.LocalNodeState === "active" }

@@ -60,7 +60,11 @@ async function assessReversal(survey: Survey, host: ThisHost): Promise<readonly 
 }
 
 /** No other manager could hand the present state to Docker, so the only host returns to the state that it has saved. */
-function restoreFindings(survey: Survey, folder: MoveFolder, { discardsChanges }: MoveRequest): readonly Finding[] {
+export function restoreFindings(
+  survey: Survey,
+  folder: MoveFolder,
+  { discardsChanges }: MoveRequest,
+): readonly Finding[] {
   const subject = `host ${survey.nodes.map(nodeName).find((name) => name !== "")}`;
   const saved = folder.swarm();
   const instead = "join a second host for the time of the move";
