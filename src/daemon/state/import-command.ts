@@ -41,9 +41,10 @@ export async function runImport(stateDir: string, flags: ImportFlags): Promise<s
     const imported = await prepareImport(stateDir, { ...flags, unlockKey: await unlockKeyOf(flags) });
     // This comes last, so that the user knows that the copy is good before Docker deletes the original.
     const hasAnswered = engineSocket !== undefined && (await checkEngine(engineSocket, imported.node.id));
-    await writeImport(stateDir, imported);
     const inUse = hasAnswered ? undefined : folderOfStoppedEngine(flags);
-    return `${describeImport(imported)}\n\n${describeNextSteps(imported, stateDir, inUse)}`;
+    const description = `${describeImport(imported)}\n\n${describeNextSteps(imported, stateDir, inUse)}`;
+    await writeImport(stateDir, imported);
+    return description;
   } finally {
     state.unlock();
   }

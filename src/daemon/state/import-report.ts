@@ -3,6 +3,8 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import { wrapText } from "../../help/wrapping-command.js";
+import { type Finding, isRefusal } from "../../migrate/check/findings.js";
+import { objectFindings } from "../../migrate/check/objects.js";
 import type { Takeover } from "../../migrate/docker-state/takeover.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import type { ImportedAddresses } from "./import-addresses.js";
@@ -21,19 +23,33 @@ export function describeImport(imported: Imported): string {
   const changedMs = Object.values(objects)
     .flat()
     .reduce((latest, { meta }) => Math.max(latest, timestampMs(meta?.updatedAt)), 0);
+  const {
+    node: nodes,
+    service: services,
+    network: networks,
+    secret: secrets,
+    config: configs,
+    volume: volumes,
+  } = objects;
+  const findings = objectFindings({ cluster, nodes, services, networks, secrets, configs, volumes });
   const contents = [
-    counted(objects.node, "node"),
-    counted(objects.service, "service"),
+    counted(nodes, "node"),
+    counted(services, "service"),
     counted(
-      objects.network.filter((network) => !predefinedNetwork(network)),
+      networks.filter((network) => !predefinedNetwork(network)),
       "network",
     ),
-    counted(objects.secret, "secret"),
-    counted(objects.config, "config"),
+    counted(secrets, "secret"),
+    counted(configs, "config"),
   ];
   return paragraphs([
     `Imported swarm ${cluster.id} as of its last change at ${utcText(changedMs)}: ${contents.join(", ")}. Node ${nameOf(node)} (${node.id}) is its only manager, at ${addresses.advertise}.`,
     ...Array.from(warningsOf(imported), (text) => `Warning: ${text}.`),
+    ...listed("tswarm cannot run these objects, which were imported as they are:", findings.filter(isRefusal)),
+    ...listed(
+      "These objects have settings that tswarm treats differently:",
+      findings.filter((one) => !isRefusal(one)),
+    ),
   ]);
 }
 
@@ -48,7 +64,7 @@ export function describeNextSteps({ store, node }: Imported, stateDir: string, d
     dockerFolder === undefined
       ? "Never start Docker with this swarm folder again while the cluster runs."
       : `Warning: dockerd must not start as a swarm node beside tswarmd. Before it starts, move ${dockerFolder} away and keep it: it is the way back.`,
-    `Next, start the daemon with "systemctl start tswarmd" or "tswarmd -d ${stateDir}", and run:`,
+    `Next, start tswarmd with the state directory ${stateDir} ("systemctl start tswarmd" for that of the package), and run:`,
     commands.map((command) => `    ${command}`).join("\n"),
   ]);
 }
@@ -67,6 +83,10 @@ function* warningsOf({ store, node, demoted, addresses, formerAddress, hostname 
   if (nameOf(node) !== hostname) {
     yield `the node will take this host's name, ${hostname}. For constraints on node.hostname, start tswarmd with --hostname ${nameOf(node)}`;
   }
+}
+
+function listed(heading: string, findings: readonly Finding[]): readonly string[] {
+  return findings.length === 0 ? [] : [heading, ...findings.map(({ subject, text }) => `- ${subject}: ${text}`)];
 }
 
 function nameOf({ id, description }: Node): string {

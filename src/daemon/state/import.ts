@@ -31,8 +31,9 @@ export interface ImportOptions {
  */
 export async function importDockerState(stateDir: string, options: ImportOptions): Promise<string> {
   const imported = await prepareImport(stateDir, options);
+  const description = describeImport(imported);
   await writeImport(stateDir, imported);
-  return describeImport(imported);
+  return description;
 }
 
 /** Reads and checks everything, and writes nothing. @throws as {@link importDockerState} */

@@ -60,6 +60,8 @@ export class LogReplay {
   }
 
   #addEntry(entry: Entry): void {
+    // Even an empty entry is sealed.
+    if (entry.Data.length === 0) throw new TypeError("not an entry");
     const place = entry.Index - this.#snapshot.index - 1;
     if (place > this.#entries.length) {
       const first = this.#snapshot.index + this.#entries.length + 1;

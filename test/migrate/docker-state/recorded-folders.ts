@@ -1,0 +1,35 @@
+/** The swarm folders that were recorded from Docker Engine 29.7.2. They have private keys, so they are kept beside the repository. */
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { ExecutionContext } from "ava";
+import { PROJECT } from "../../sources.js";
+
+export type Recording = "plain" | "locked" | "single" | "worker";
+
+export function recordedPath(name: Recording, file: string): string {
+  return join(PROJECT, "../shared/wire/docker-29", name, file);
+}
+
+export function recordedKey(): string {
+  return readFileSync(recordedPath("locked", "unlock-key.txt"), "utf8");
+}
+
+/** Unpacks a folder for the duration of a test. @returns its path */
+export function unpack(t: ExecutionContext, name: Recording): string {
+  const directory = mkdtempSync(join(tmpdir(), "tswarm-docker-state-"));
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  execFileSync("tar", ["-xzf", recordedPath(name, "swarm.tar.gz"), "-C", directory]);
+  return join(directory, "swarm");
+}
+
+/** Returns a text that changes when anything in a folder is written, created or removed. */
+export function fingerprint(folder: string): string {
+  const facts = ["", ...readdirSync(folder, { recursive: true, encoding: "utf8" }).sort()].map((name) => {
+    const { size, mode, ctimeNs } = statSync(join(folder, name), { bigint: true });
+    return `${name} ${size} ${mode} ${ctimeNs}`;
+  });
+  return createHash("sha256").update(facts.join("\n")).digest("hex");
+}
