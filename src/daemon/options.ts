@@ -27,7 +27,6 @@ import {
 } from "./flag-values.js";
 import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
 import type { StartFlags } from "./node/start-plan.js";
-import type { ImportFlags } from "./state/import-command.js";
 import type { NodeSettings } from "./state/membership.js";
 import type { RestoreFlags } from "./state/restore.js";
 
@@ -80,6 +79,15 @@ export interface ElectionFlags {
   readonly tickMs?: number;
   readonly electionTicks?: number;
   readonly heartbeatTicks?: number;
+}
+
+export interface ImportFlags {
+  readonly dockerState: string;
+  /** The file with the unlock key; "-" for standard input, undefined to ask. */
+  readonly unlockKeyFile: string | undefined;
+  readonly addresses: RequestedAddresses;
+  /** The socket of this host's Docker Engine; undefined for a host without one. */
+  readonly engineSocket: string | undefined;
 }
 
 export type DaemonCommand =

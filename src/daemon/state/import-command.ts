@@ -6,21 +6,12 @@ import { EngineClient } from "../../agent/engine/engine-client.js";
 import { EngineError } from "../../agent/engine/engine-error.js";
 import { checkSwarmFolder } from "../../migrate/docker-state/folder.js";
 import { readDockerKeyFile } from "../../migrate/docker-state/key-file.js";
-import type { RequestedAddresses } from "../addresses/choose.js";
 import { isInDockerSwarm } from "../agent/docker-swarm.js";
+import type { ImportFlags } from "../options.js";
 import { prepareImport, writeImport } from "./import.js";
 import { describeImport, describeNextSteps } from "./import-report.js";
 import { checkUnused, STAGING_FOLDER } from "./staging.js";
-import { CERTIFICATES_FOLDER, MANAGER_FOLDER, StateDirectory } from "./state-directory.js";
-
-export interface ImportFlags {
-  readonly dockerState: string;
-  /** The file with the unlock key; "-" for standard input, undefined to ask. */
-  readonly unlockKeyFile: string | undefined;
-  readonly addresses: RequestedAddresses;
-  /** The socket of this host's Docker Engine; undefined for a host without one. */
-  readonly engineSocket: string | undefined;
-}
+import { CERTIFICATES_FOLDER, MANAGER_FOLDER, StateDirectory, StateDirectoryBusyError } from "./state-directory.js";
 
 const STANDARD_INPUT = 0;
 /** An engine answers within a second, unless it is still starting. */
@@ -35,7 +26,7 @@ export async function runImport(stateDir: string, flags: ImportFlags): Promise<s
   const { dockerState, engineSocket } = flags;
   checkSwarmFolder(dockerState);
   checkApart(stateDir, dockerState);
-  const state = StateDirectory.open(stateDir);
+  const state = openState(stateDir);
   try {
     checkUnused(stateDir);
     const imported = await prepareImport(stateDir, { ...flags, unlockKey: await unlockKeyOf(flags) });
@@ -47,6 +38,16 @@ export async function runImport(stateDir: string, flags: ImportFlags): Promise<s
     return description;
   } finally {
     state.unlock();
+  }
+}
+
+function openState(stateDir: string): StateDirectory {
+  try {
+    return StateDirectory.open(stateDir);
+  } catch (error) {
+    // The package starts the daemon when it is installed.
+    if (!(error instanceof StateDirectoryBusyError)) throw error;
+    throw new Error(`${error.message}: stop it first, e.g. with "systemctl stop tswarmd"`);
   }
 }
 

@@ -21,6 +21,9 @@ export class StateDirectoryError extends Error {
   override readonly name = "StateDirectoryError";
 }
 
+/** Thrown while another process has the lock. */
+export class StateDirectoryBusyError extends StateDirectoryError {}
+
 export const MANAGER_FOLDER = "manager";
 export const CERTIFICATES_FOLDER = "certificates";
 /** The folder in the manager's folder for its log and the keys of that log. */
@@ -90,7 +93,7 @@ function lock(path: string, lockFile: string): number {
     const [pid = "", started = ""] = readFileSync(file, "utf8").trim().split(" ");
     if (!isFree || isFirstRelease(pid, started)) {
       closeSync(file);
-      throw new StateDirectoryError(`another tswarmd (process ${pid}) is using the state directory ${path}`);
+      throw new StateDirectoryBusyError(`another tswarmd (process ${pid}) is using the state directory ${path}`);
     }
     // The lock's last holder may have removed the file meanwhile.
     if (fstatSync(file).ino === statSync(lockFile, { throwIfNoEntry: false })?.ino) {
